@@ -75,7 +75,11 @@ pub trait BlackBox: Send + Sync {
     fn render(&self, bytes: &[u8]) -> String;
 
     /// Runs the user's check, if the service declares one.
-    fn check(&self, _history: &[crate::service::Call]) -> Option<crate::service::Objection> {
+    fn check(
+        &self,
+        _history: &[crate::service::Call],
+        _: &crate::service::Settings,
+    ) -> Option<crate::service::Objection> {
         None
     }
 

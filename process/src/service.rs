@@ -2,6 +2,7 @@
 
 mod calls;
 mod declaration;
+mod log_level;
 
 use std::net::SocketAddrV4;
 
@@ -9,6 +10,7 @@ use raft_core::{LogIndex, MemberChange, NodeId};
 
 pub use calls::*;
 pub use declaration::*;
+pub use log_level::level_of;
 
 /// What a server of a service has last reported about itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,6 +26,8 @@ pub struct Status {
 pub enum Instruction {
     /// The members, including this server.
     Members(Vec<NodeId>),
+    /// The settings that the run has chosen. The others have their defaults.
+    Settings(Settings),
     /// [`SETUP`] has succeeded on some server, so requests can be served.
     Serve,
     /// Calls [`SETUP`] at the next input. This instruction and `Terminate` make the process's timer due.
@@ -59,6 +63,13 @@ pub enum Notice {
         name: String,
         details: String,
     },
+    /// The server has logged this line, which contains this forbidden part.
+    ForbiddenLine {
+        part: &'static str,
+        line: String,
+    },
+    /// The hash of the call stack that causes the next file operations.
+    Stack(u64),
     Clue(Clue),
 }
 

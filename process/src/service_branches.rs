@@ -89,6 +89,13 @@ pub const ASSERTIONS_OPENED: &str = "assertions_opened";
 /// The first part of a TCP segment has arrived before the rest.
 pub const SHORT_READ: &str = "short_read";
 
+/// All members were restarted before the final reads.
+pub const FINAL_RESTART: &str = "final_restart";
+/// The prefix for a place at which a file is changed. The count is that of the crashes there.
+pub const CRASH_PLACE: &str = "crash_place: ";
+/// The prefix for a warning or an error in a server's log, without the parts that vary.
+pub const LOGGED_PROBLEM: &str = "logged_problem: ";
+
 /// Returns an equal string that is never freed. Each is allocated only once.
 pub fn interned(name: &str) -> &'static str {
     use std::{

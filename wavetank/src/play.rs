@@ -14,6 +14,7 @@ use wavetank_sim::{
 };
 
 use crate::{
+    files::mistake::Place,
     files::{
         mistake::{Cause, Mistake},
         scenario::{Scenario, Scripted, given},
@@ -317,6 +318,7 @@ pub(crate) fn set_up(
 /// # Errors
 /// When the implementation cannot begin with what is `given`.
 pub(crate) fn player(scenario: &Scenario, subject: Subject<'_>, keep: Keep) -> Result<Player, Mistake> {
+    check_settings(scenario, &subject)?;
     Ok(Player::new(scenario.cluster(), &given::files(scenario, subject.programs)?, subject, keep))
 }
 
@@ -343,6 +345,26 @@ impl Watched {
         }
         verdict
     }
+}
+
+/// A misspelt setting would silently test the default.
+fn check_settings(scenario: &Scenario, subject: &Subject<'_>) -> Result<(), Mistake> {
+    let declared =
+        subject.programs[0].declaration().service.map(|service| service.settings.clone()).unwrap_or_default();
+    for (name, value) in &scenario.cluster().settings {
+        let (problem, known) = match declared.get(name) {
+            Some(values) if values.contains(value) => continue,
+            Some(values) => (format!("the setting {name:?} has no value {value:?}"), values.clone()),
+            None => {
+                (format!("the implementation has no setting {name:?}"), declared.keys().cloned().collect())
+            }
+        };
+        let advice =
+            if known.is_empty() { "remove it".to_owned() } else { format!("expected one of {known:?}") };
+        let place = Place::find(scenario.source(), Place::whole(scenario.source()), &format!("{name:?}"));
+        return Err(scenario.mistake(place, problem, advice));
+    }
+    Ok(())
 }
 
 /// Plays a scenario, and takes the steps of `script` with this function.

@@ -5,6 +5,7 @@ package service
 import (
 	"maps"
 	"reflect"
+	"runtime/coverage"
 	"slices"
 
 	"wavetank/internal/kernel"
@@ -29,6 +30,7 @@ func declare(s *Service) map[string]any {
 		}
 	}
 	declaration["ElectionTimeout"] = s.electionTimeout()
+	declaration["CountedFunctions"] = coverage.WavetankFunctions()
 	return declaration
 }
 

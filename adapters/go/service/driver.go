@@ -53,7 +53,8 @@ type driver struct {
 
 // details are the JSON at the end of the record that starts a process.
 type details struct {
-	Members []int
+	Members  []int
+	Settings map[string]string
 	// History is set if the process only has to check it.
 	History []pastCall
 }
@@ -127,6 +128,7 @@ func (d *driver) run() {
 	var told details
 	// An older wavetank sends no details, and learns from the declaration that it is too old.
 	_ = json.Unmarshal(k.Settings.Details, &told)
+	settings = told.Settings
 	if told.History != nil {
 		d.check(told.History)
 	}

@@ -31,6 +31,10 @@ type Service struct {
 	// environment variables, write a configuration file, or start a goroutine.
 	Args func(Server) []string
 
+	// Settings lists the values of each setting. A run chooses one of them, which [Setting] returns.
+	// Put the simplest value first: scenarios use it by default, and shrinking prefers it.
+	Settings map[string][]string
+
 	// Get returns the value of a key, or "" if it has none. Clients never write an empty value.
 	Get func(ctx context.Context, key string) (string, error)
 	// Put sets the value of a key.
@@ -91,6 +95,9 @@ type Service struct {
 	// taken a snapshot, and that it has restored one. They are optional, but without them wavetank
 	// cannot tell whether any run has tested snapshots.
 	SnapshotLogs, RestoreLogs []string
+	// ForbiddenLogs lists parts of log lines that fail the run, such as "checksum mismatch". They are
+	// allowed on a server whose disk was damaged or has returned an error.
+	ForbiddenLogs []string
 
 	// StaleReads declares that Get may return an old value.
 	StaleReads bool
@@ -128,6 +135,19 @@ func (Server) Members() []int { return slices.Clone(members) }
 
 // members is not a field of Server, because a Server has to stay comparable.
 var members []int
+
+// settings has the values of this run.
+var settings map[string]string
+
+// Setting returns this run's value of one of the Settings. It is the same on all servers, after
+// restarts, and in Check. Init functions cannot use it, because they also run outside any run.
+func Setting(name string) string {
+	value, ok := settings[name]
+	if !ok {
+		panic("service.Setting: " + strconv.Quote(name) + " is not in Settings, or the caller is an init function")
+	}
+	return value
+}
 
 // Status is what a server knows about itself.
 type Status struct {

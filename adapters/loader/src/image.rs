@@ -137,7 +137,11 @@ impl Image {
             Some(function) => self.unwinding.rule(function, address),
             None => Some(Rule::FRAME_POINTER),
         };
-        Frame { function: names::function(&symbol, self.library.as_deref().unwrap_or_default()), rule }
+        Frame {
+            offset,
+            function: names::function(&symbol, self.library.as_deref().unwrap_or_default()),
+            rule,
+        }
     }
 }
 

@@ -145,6 +145,8 @@ pub enum Report {
     Executed(String),
     /// Describes a system call.
     Traced(String),
+    /// The hash of the call stack of the next call, which may change a file.
+    Stack(u64),
     /// A thread has reached this place for the first time.
     Place(String),
     /// The place at which a thread is held, and its description.
@@ -210,6 +212,8 @@ pub struct Segment {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Frame {
     pub function: Function,
+    /// The position of its instruction in its file, or 0 if it has none.
+    pub offset: u64,
     /// `None` for the outermost frame.
     pub rule: Option<Rule>,
 }

@@ -5,12 +5,12 @@
 mod template;
 mod images;
 mod imports;
+mod output;
+mod answer;
 mod file;
 mod link;
 mod recipe;
 mod program;
-mod output;
-mod answer;
 mod client;
 mod disk;
 mod programs;
@@ -23,7 +23,7 @@ use std::{
 
 use wavetank_process::{
     BlackBox, Boot, Declaration, Process, Service,
-    service::{Call, Objection},
+    service::{Call, Objection, Settings},
 };
 
 use crate::{
@@ -32,6 +32,7 @@ use crate::{
     process::Supervisor,
     running::Launcher,
     standalone,
+    start::Details,
 };
 pub use file::ServiceFile;
 pub use images::FileHash;
@@ -67,7 +68,9 @@ impl BinaryService {
     /// Returns the report of its end.
     pub fn try_client(&self) -> Result<(), String> {
         let until_idle = |event: &ServiceEvent| matches!(event, ServiceEvent::Idle { .. }).then_some(());
-        standalone::run(&self.launcher(), None, until_idle).map(drop).map_err(|crash| crash.report)
+        standalone::run(&self.launcher(), Details::default(), until_idle)
+            .map(drop)
+            .map_err(|crash| crash.report)
     }
 
     /// Returns the mounted files that servers have opened so far, and the files of the client.
@@ -106,8 +109,8 @@ impl BlackBox for BinaryService {
         Box::new(Supervisor::new(boot, self.recipe.declared, self.launcher()))
     }
 
-    fn check(&self, history: &[Call]) -> Option<Objection> {
-        standalone::check(&self.launcher(), history)
+    fn check(&self, history: &[Call], settings: &Settings) -> Option<Objection> {
+        standalone::check(&self.launcher(), history, settings)
     }
 
     fn render(&self, bytes: &[u8]) -> String {

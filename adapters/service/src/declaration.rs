@@ -54,6 +54,13 @@ pub(crate) fn complete(
         ensure((1..=MAX_FOUNDERS.cast_signed()).contains(size), "cluster_sizes", &message)?;
     }
     check_functions(&service)?;
+    check_settings(&service)?;
+    let has_blank = service.forbidden_logs.iter().any(|part| part.trim().is_empty());
+    ensure(
+        !has_blank,
+        "forbidden_logs",
+        &service.spell("a blank string in `ForbiddenLogs` would match every line"),
+    )?;
 
     service.election_timeout = election_timeout.as_nanos() as u64;
     service.own_operations = list_operations(&service)?;
@@ -67,6 +74,21 @@ fn check_functions(service: &Service) -> Result<(), Problem> {
     require(has_workload, "it needs both `Get` and `Put`, or else neither and some `Operations`")?;
     require(has(Get) || !(has(Delete) || has(Append)), "`Delete` and `Append` need `Get` and `Put`")?;
     require(has(AddMember) == has(RemoveMember), "it needs both `AddMember` and `RemoveMember`, or neither")
+}
+
+fn check_settings(service: &Service) -> Result<(), Problem> {
+    for (name, values) in &service.settings {
+        let require = |holds, need| ensure(holds, name, &format!("its setting {name:?} needs {need}"));
+        let is_name = name.starts_with(|first: char| first.is_ascii_alphabetic())
+            && name.chars().all(|letter| letter.is_ascii_alphanumeric() || letter == '_');
+        require(is_name, "a name of letters, digits and underscores that begins with a letter")?;
+        require(!values.is_empty(), "at least one value")?;
+        require(
+            !values.concat().contains(char::is_control),
+            "values without line breaks or other control characters",
+        )?;
+    }
+    Ok(())
 }
 
 fn list_operations(service: &Service) -> Result<Vec<Operation>, Problem> {

@@ -16,15 +16,18 @@ use litemap::LiteMap;
 use serde_json::Value;
 use wavetank_process::{
     BlackBox, Boot, Declaration, DeclarationSyntax, Process, Service,
-    service::{Call, Function, Objection},
+    service::{Call, Function, Objection, Settings},
 };
+use xxhash_rust::xxh3::xxh3_64;
 
 use crate::{
+    coverage::Build,
     declaration::{FUNCTIONS, complete, declare},
     messages::ServiceEvent,
     process::Supervisor,
     running::Launcher,
     standalone,
+    start::Details,
 };
 use child::GoChild;
 use pipe::Pipe;
@@ -47,10 +50,16 @@ pub struct GoService {
     declared: &'static Service,
     /// How init functions have used files and sockets.
     uses_in_init: Vec<String>,
+    counted: Option<Arc<Build>>,
 }
 
-fn parse_declaration(json: &[u8]) -> Result<&'static Service, String> {
-    let fields = serde_json::from_slice::<Value>(json).map_err(|error| error.to_string())?;
+fn parse_build(functions: Value) -> Option<Arc<Build>> {
+    let digest = xxh3_64(functions.to_string().as_bytes());
+    Some(Arc::new(Build { digest, functions: serde_json::from_value(functions).ok()? }))
+}
+
+fn parse_declaration(json: &[u8]) -> Result<(&'static Service, Option<Arc<Build>>), String> {
+    let mut fields = serde_json::from_slice::<Value>(json).map_err(|error| error.to_string())?;
     let version = fields["Version"].as_u64().filter(|version| VERSIONS.contains(version));
     let version = version.ok_or("it was built with another version of wavetank. Build it again")?;
     if let Some(problem) = fields["Problem"].as_str().filter(|problem| !problem.is_empty()) {
@@ -68,7 +77,8 @@ fn parse_declaration(json: &[u8]) -> Result<&'static Service, String> {
         ..serde_json::from_slice(json).map_err(|error| error.to_string())?
     };
     let election_timeout = Duration::from_nanos(fields["ElectionTimeout"].as_u64().unwrap_or(0));
-    complete(service, election_timeout).map_err(|problem| problem.message)
+    let service = complete(service, election_timeout).map_err(|problem| problem.message)?;
+    Ok((service, parse_build(fields["CountedFunctions"].take())))
 }
 
 impl GoService {
@@ -87,6 +97,13 @@ impl GoService {
         known.entry(command.to_owned()).or_insert_with(read).clone().map(Some)
     }
 
+    /// Returns how many different builds with coverage counters have been [named](Self::named).
+    pub fn builds_with_counters() -> usize {
+        let known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
+        let digests = known.values().flatten().filter_map(|service| Some(service.counted.as_ref()?.digest));
+        std::collections::BTreeSet::from_iter(digests).len()
+    }
+
     /// Runs the init functions of a service on an empty disk.
     fn read(command: &str) -> Result<Arc<Self>, String> {
         let mut uses_in_init = Vec::new();
@@ -99,10 +116,23 @@ impl GoService {
             }
             _ => None,
         };
-        let declared = standalone::run(&EitherProtocol::launcher(command.to_owned()), None, declaration_in)
-            .map_err(|crash| format!("while its init functions ran, {}", crash.report))?
-            .ok_or("one of its init functions never returns")??;
-        Ok(Arc::new(Self { command: command.to_owned(), declared, uses_in_init }))
+        let (declared, counted) = standalone::run(
+            &EitherProtocol::launcher(command.to_owned()),
+            Details::default(),
+            declaration_in,
+        )
+        .map_err(|crash| format!("while its init functions ran, {}", crash.report))?
+        .ok_or("one of its init functions never returns")??;
+        Ok(Arc::new(Self { command: command.to_owned(), declared, uses_in_init, counted }))
+    }
+
+    fn launcher(&self, command: String) -> Launcher {
+        let counted = self.counted.clone();
+        Box::new(move |_| {
+            let mut pipe = Pipe::spawn(&command, false)?;
+            pipe.count_coverage(counted.as_ref());
+            Ok(Box::new(GoChild { pipe }))
+        })
     }
 
     fn warning_about_added_file(&self) -> Option<String> {
@@ -137,13 +167,11 @@ impl BlackBox for GoService {
         if !self.declared.runs_on_linux {
             return Box::new(Supervisor::new(boot, self.declared, ProtocolTwo::launcher(command)));
         }
-        let launcher: Launcher =
-            Box::new(move |_| Ok(Box::new(GoChild { pipe: Pipe::spawn(&command, false)? })));
-        Box::new(Supervisor::new(boot, self.declared, launcher))
+        Box::new(Supervisor::new(boot, self.declared, self.launcher(command)))
     }
 
-    fn check(&self, history: &[Call]) -> Option<Objection> {
-        standalone::check(&EitherProtocol::launcher(self.command.clone()), history)
+    fn check(&self, history: &[Call], settings: &Settings) -> Option<Objection> {
+        standalone::check(&self.launcher(self.command.clone()), history, settings)
     }
 
     fn render(&self, bytes: &[u8]) -> String {

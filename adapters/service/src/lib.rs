@@ -10,6 +10,8 @@
 mod parts;
 mod cores;
 mod costs;
+#[doc(hidden)] // Internal.
+pub mod coverage;
 mod assertions;
 mod declaration;
 mod start;
@@ -17,6 +19,7 @@ mod messages;
 mod system;
 mod linux;
 mod running;
+mod log_problems;
 mod log;
 mod standalone;
 mod process;

@@ -1,10 +1,19 @@
 //! Judges and explains the end of a service by what it has printed last.
 
-use std::{collections::VecDeque, mem, time::Duration};
+use std::{
+    collections::{BTreeSet, VecDeque},
+    mem,
+    time::Duration,
+};
 
-use wavetank_process::{CrashCause, CrashInfo, service::Notice};
+use wavetank_process::{
+    CrashCause, CrashInfo,
+    service::Notice,
+    service_branches::{LOGGED_PROBLEM, interned},
+};
 
 use crate::{
+    log_problems::problem_in,
     messages::Source,
     running::{End, Exit, Manner, QUOTED_CHARACTERS},
 };
@@ -28,6 +37,8 @@ const PANIC_WORDS: [&str; 3] = ["panicked at ", "Exception in thread ", "http: p
 /// A warning quotes this much of a line.
 const EXAMPLE_CHARACTERS: usize = 120;
 
+/// The most kinds of warnings and errors that one process reports.
+const MAX_PROBLEMS: usize = 100;
 /// The size of the log is reported in steps of this many bytes.
 const REPORTED_BYTES: u64 = 1 << 16;
 
@@ -44,6 +55,7 @@ pub(crate) struct Log {
     later_messages: usize,
     /// The beginning of a panic that has not ended the process so far.
     panic: Option<Line>,
+    problems: BTreeSet<String>,
     unreported_lines: u64,
     unreported_bytes: u64,
 }
@@ -109,6 +121,14 @@ impl Log {
         }
         self.unreported_bytes += message.len() as u64;
         recent.drain(..recent.len().saturating_sub(KEPT_LINES));
+    }
+
+    /// Returns a counter if this line is a warning or an error of a new kind.
+    pub(crate) fn new_problem(&mut self, line: &str) -> Option<Notice> {
+        let problem = example(&problem_in(line).filter(|_| self.problems.len() < MAX_PROBLEMS)?);
+        self.problems
+            .insert(problem.clone())
+            .then(|| Notice::Counted(interned(&format!("{LOGGED_PROBLEM}{problem}"))))
     }
 
     /// Returns the line that announces an exit, if it is in one of the last messages.

@@ -71,6 +71,8 @@ pub(crate) enum ServiceEvent {
     },
     /// The messages of one write. A message may have several lines, and one that is indented continues the last.
     Log(Source, Vec<String>),
+    /// See [`Notice::Stack`](wavetank_process::service::Notice::Stack).
+    Stack(u64),
     /// Lines of JSON from the Antithesis SDK.
     Assertions(String),
     /// The simulation has refused this, and the service has continued.

@@ -11,7 +11,7 @@ use wavetank_process::{
     logging::{self, Level, Line},
     preemption::{Hold, Preemption, PreemptionOrder},
     raft_core::{LogIndex, MemberChange, NodeId},
-    service::{Clue, Instruction, Notice, Pending, Remains, Status},
+    service::{Clue, Instruction, Notice, Pending, Remains, Settings, Status},
     service_branches::{self, interned},
 };
 use xxhash_rust::xxh3::xxh3_64_with_seed;
@@ -59,6 +59,7 @@ pub(crate) struct Supervisor<S> {
     last_error: Option<LastError>,
     preemption: Preemption,
     members: Vec<NodeId>,
+    settings: Settings,
     calls: Calls,
     /// The instructions that wait for the next input.
     instructions: Vec<Instruction>,
@@ -97,6 +98,7 @@ impl<S: System> Supervisor<S> {
             last_error: None,
             preemption: Preemption::default(),
             members: Vec::new(),
+            settings: Settings::new(),
             calls: Calls::default(),
             instructions: Vec::new(),
             preparations: Vec::new(),
@@ -121,6 +123,7 @@ impl<S: System> Supervisor<S> {
     fn start(&mut self, seed: u64, context: &mut Context<'_>) {
         let snapshots = self.boot.options.snapshots.clone();
         let members = self.members.clone();
+        let settings = self.declared.settings_with(&self.settings);
         let start = Start {
             now: context.now().0,
             seed,
@@ -129,7 +132,7 @@ impl<S: System> Supervisor<S> {
             snapshots: &snapshots,
             delay: seed % (self.declared.election_timeout / DELAY_DIVISOR),
             only_declares: false,
-            details: Details { members: &members, history: None },
+            details: Details { members: &members, settings: Some(&settings), history: None },
         };
         self.log = Log::new(&self.declared.expected_exits);
         self.holds_thread = false;
@@ -212,6 +215,7 @@ impl<S: System> Supervisor<S> {
                     self.notices.push(context.pending(notice));
                 }
             }
+            ServiceEvent::Stack(hash) => self.notices.push(context.pending(Notice::Stack(hash))),
             ServiceEvent::Gap(what) => {
                 let counter = interned(&format!("{}{what}", service_branches::REFUSED));
                 self.notices.push(context.pending(Notice::Counted(counter)));
@@ -239,17 +243,20 @@ impl<S: System> Supervisor<S> {
         self.now = now;
     }
 
-    fn count_logged_branches(&self, text: &str, context: &mut Context<'_>) {
-        let branches = [
+    fn inspect_line(&mut self, line: &str, context: &mut Context<'_>) {
+        let found = |parts: &'static [String]| parts.iter().find(|part| line.contains(*part));
+        for (branch, parts) in [
             (service_branches::SNAPSHOT_TAKEN, &self.declared.snapshot_logs),
             (service_branches::SNAPSHOT_RESTORED, &self.declared.restore_logs),
-        ];
-        for (branch, parts) in branches.into_iter().filter(|(_, parts)| !parts.is_empty()) {
-            for line in text.lines() {
-                if parts.iter().any(|part| line.contains(part)) {
-                    context.emit(Output::Reached { branch });
-                }
+        ] {
+            if found(parts).is_some() {
+                context.emit(Output::Reached { branch });
             }
+        }
+        let forbidden = found(&self.declared.forbidden_logs)
+            .map(|part| Notice::ForbiddenLine { part, line: quoted(line).unwrap_or_default() });
+        for notice in forbidden.into_iter().chain(self.log.new_problem(line)) {
+            self.notices.push(context.pending(notice));
         }
     }
 
@@ -279,7 +286,7 @@ impl<S: System> Supervisor<S> {
         let has_exited = matches!(self.last_error, Some(LastError::Exit(_)));
         let matters = source == Source::Request || (source == Source::Status && self.status.is_none());
         if source == Source::Server {
-            self.count_logged_branches(&text, context);
+            text.lines().for_each(|line| self.inspect_line(line, context));
             self.last_log = text;
         } else if matters && !has_exited {
             self.last_error = quoted(&text).map(LastError::Call);
@@ -318,7 +325,7 @@ impl<S: System> Supervisor<S> {
     /// The run is about to end, so the clues of this input cannot wait for its file operations.
     fn keep_clues(&mut self) {
         let clues = self.system().take_notices().into_iter().filter(|it| matches!(it, Notice::Clue(_)));
-        self.notices.extend(clues.map(|report| Pending { report, file_operations: 0 }));
+        self.notices.splice(..0, clues.map(|report| Pending { report, file_operations: 0 }));
     }
 
     fn await_restart(&mut self, context: &mut Context<'_>) {
@@ -482,6 +489,7 @@ impl<S: System> Process for Supervisor<S> {
     fn instruct(&mut self, instruction: Instruction) {
         match instruction {
             Instruction::Members(members) => self.members = members,
+            Instruction::Settings(settings) => self.settings = settings,
             Instruction::Serve => self.calls.is_set_up = true,
             Instruction::SetUp | Instruction::Terminate => self.instructions.push(instruction),
             Instruction::CutSegments | Instruction::WatchDamage { .. } => {

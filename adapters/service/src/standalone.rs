@@ -33,13 +33,13 @@ impl Choose for NoChoices {
 /// waits for ever.
 pub(crate) fn run<Answer>(
     launcher: &Launcher,
-    history: Option<&[Call]>,
+    details: Details<'_>,
     mut answer_in: impl FnMut(&ServiceEvent) -> Option<Answer>,
 ) -> Result<Option<Answer>, Box<CrashInfo>> {
     let mut log = Log::default();
     let answered = simulated::enter(&Rc::default(), || {
         let snapshots = SnapshotOptions::default();
-        let start = Start::outside_run(&snapshots, Details { history, ..Details::default() });
+        let start = Start::outside_run(&snapshots, details);
         let linux = &mut Linux::new(Settings {
             server: 1,
             memory: *MAX_MEMORY,
@@ -74,13 +74,18 @@ pub(crate) fn run<Answer>(
 }
 
 /// Gives a history to the user's check, in a new process.
-pub(crate) fn check(launcher: &Launcher, history: &[Call]) -> Option<Objection> {
+pub(crate) fn check(
+    launcher: &Launcher,
+    history: &[Call],
+    settings: &wavetank_process::service::Settings,
+) -> Option<Objection> {
     let verdict_in = |event: &ServiceEvent| match event {
         ServiceEvent::Verdict(objection) => Some(objection.clone()),
         ServiceEvent::Unsupported(what) => Some(Some(Objection::Broken(format!("it {what}")))),
         _ => None,
     };
-    match run(launcher, Some(history), verdict_in) {
+    let details = Details { members: &[], settings: Some(settings), history: Some(history) };
+    match run(launcher, details, verdict_in) {
         Ok(Some(objection)) => objection,
         Ok(None) => Some(Objection::Broken("it never returns".to_owned())),
         Err(crash) if crash.cause == CrashCause::Host => Some(Objection::NotRun(crash.report)),

@@ -3,7 +3,11 @@
 use std::{env, sync::LazyLock};
 
 use serde::Serialize;
-use wavetank_process::{SnapshotOptions, raft_core::NodeId, service::Call};
+use wavetank_process::{
+    SnapshotOptions,
+    raft_core::NodeId,
+    service::{Call, Settings},
+};
 
 /// The most memory of a process, in bytes.
 pub(crate) static MAX_MEMORY: LazyLock<u64> = LazyLock::new(|| {
@@ -32,6 +36,8 @@ pub(crate) struct Start<'s> {
 #[serde(rename_all = "PascalCase")]
 pub(crate) struct Details<'s> {
     pub(crate) members: &'s [NodeId],
+    /// `None` if the process belongs to no run.
+    pub(crate) settings: Option<&'s Settings>,
     /// With this, the process sends a verdict instead of its declaration.
     pub(crate) history: Option<&'s [Call]>,
 }

@@ -1,5 +1,7 @@
 //! What a service declares about itself, in Go or in its service file.
 
+use std::collections::BTreeMap;
+
 use serde::Deserialize;
 
 use super::{Operation, OperationKind};
@@ -46,10 +48,11 @@ named_fields! {
         pub maintenance: Vec<String>,
         pub recovery_factor: Option<u64>,
         pub cluster_sizes: Option<Vec<i64>>,
-        /// This and the next two are parts of log lines.
+        /// This and the next three are parts of log lines.
         pub expected_exits: Vec<String>,
         pub snapshot_logs: Vec<String>,
         pub restore_logs: Vec<String>,
+        pub forbidden_logs: Vec<String>,
         /// Whether a read may return an old value.
         pub stale_reads: bool,
         /// Whether a write may be answered before it is committed.
@@ -68,6 +71,8 @@ named_fields! {
         pub full_disks: bool,
     }
     derived {
+        /// The values of each setting. The first one is the default.
+        pub settings: BTreeMap<String, Vec<String>>,
         /// In nanoseconds. The settings of a run cannot change it.
         #[serde(skip)]
         pub election_timeout: u64,
@@ -82,6 +87,9 @@ named_fields! {
         pub uses_snake_case: bool,
     }
 }
+
+/// One value for each setting of a service.
+pub type Settings = BTreeMap<String, String>;
 
 /// A function of a Go service, or a request that the client of a binary answers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Deserialize)]
@@ -119,6 +127,14 @@ impl Service {
     /// Returns `true` if the history of the clients must be linearizable as it is.
     pub fn is_linearizable(&self) -> bool {
         !self.stale_reads && !self.early_writes
+    }
+
+    /// Returns the value of every setting, given some of them.
+    pub fn settings_with(&self, given: &Settings) -> Settings {
+        let value = |(name, values): (&String, &Vec<String>)| {
+            (name.clone(), given.get(name).unwrap_or(&values[0]).clone())
+        };
+        self.settings.iter().map(value).collect()
     }
 
     pub fn operation(&self, name: &str) -> Option<&Operation> {

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use wavetank_process::{
     BlackBox, Boot, Declaration, Description, MessageKind, Process, Promise, Service,
     raft_core::Term,
-    service::{Call, Function, Objection},
+    service::{Call, Function, Objection, Settings},
 };
 
 use crate::{
@@ -89,8 +89,8 @@ impl Implementation for ServiceImplementation {
         }
     }
 
-    fn check_history(&self, history: &[Call]) -> Option<Objection> {
-        self.black_box.check(history)
+    fn check_history(&self, history: &[Call], settings: &Settings) -> Option<Objection> {
+        self.black_box.check(history, &self.service.settings_with(settings))
     }
 
     fn evidence(&self, counts: Counts<'_>) -> Option<Evidence> {

@@ -9,6 +9,7 @@ pub(crate) mod lookup;
 pub(crate) mod order;
 pub(crate) mod shared;
 pub mod choices;
+pub(crate) mod odds;
 pub mod network;
 pub mod disk;
 pub mod clock;

@@ -129,6 +129,14 @@ pub struct Summary {
     pub changes: u64,
     /// The number of times each coverage point was reached.
     pub branches: BTreeMap<String, u64>,
+    /// The places at which a service has changed files, and whether it has crashed at each.
+    #[doc(hidden)] // Internal.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub crash_places: BTreeMap<String, bool>,
+    /// The passing runs in which a service has logged each kind of warning or error.
+    #[doc(hidden)] // Internal.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub logged_problems: BTreeMap<String, Warned>,
     /// Activity counters for each run.
     pub richness: Vec<Richness>,
 }
@@ -335,6 +343,12 @@ impl Summary {
         for (rule, warned) in later.warnings {
             self.warnings.entry(rule).or_default().append(warned);
         }
+        for (place, has_crashed) in later.crash_places {
+            *self.crash_places.entry(place).or_default() |= has_crashed;
+        }
+        for (line, warned) in later.logged_problems {
+            self.logged_problems.entry(line).or_default().append(warned);
+        }
         self.changes += later.changes;
         for (branch, count) in later.branches {
             *self.branches.entry(branch).or_default() += count;
@@ -371,12 +385,20 @@ impl Summary {
             allowed: report.allowed,
             warnings: tally.warnings.rules().map(warning).collect(),
             changes: tally.changes,
-            branches: report.branches.into_iter().map(|(branch, count)| (branch.to_owned(), count)).collect(),
             over_budget: tally.is_over_budget.then_some(seed).into_iter().collect(),
             has_state_changed: tally.has_state_changed,
             richness: vec![richness],
             ..Self::default()
         };
+        for (branch, count) in report.branches {
+            if let Some(place) = branch.strip_prefix(service_branches::CRASH_PLACE) {
+                summary.crash_places.insert(place.to_owned(), 0 < count);
+            } else if let Some(line) = branch.strip_prefix(service_branches::LOGGED_PROBLEM) {
+                summary.logged_problems.extend((verdict == Verdict::Pass).then(|| warning(line)));
+            } else {
+                summary.branches.insert(branch.to_owned(), count);
+            }
+        }
         let outcome = Outcome { seed, verdict, hash, events };
         match &outcome.verdict {
             Verdict::Pass => summary.passed = 1,

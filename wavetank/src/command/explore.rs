@@ -4,6 +4,8 @@ pub(super) mod groups;
 pub(super) mod kept;
 mod runner;
 mod gaps;
+pub(super) mod code;
+mod reach;
 mod summary;
 pub(super) mod for_exam;
 
@@ -23,9 +25,11 @@ use crate::{
     warning::{Tested, Warning, blind_spot::BlindSpots},
 };
 use clap::Args;
+use code::CoverageFile;
 use groups::{First, ShrinkTime};
 use kept::ExplorationJournal;
 use runner::{Runner, Unfinished};
+use wavetank_service::coverage::Coverage;
 use wavetank_sim::{
     checking::names,
     cluster::implementation::{Capability, Implementation},
@@ -97,6 +101,8 @@ pub(super) struct Arguments {
     shrink_time: ShrinkTime,
     #[command(flatten)]
     known: KnownOptions,
+    #[command(flatten)]
+    coverage: CoverageFile,
     /// Show how often each fault took effect and each check was exercised
     #[arg(long, short, conflicts_with = "json")]
     verbose: bool,
@@ -211,6 +217,7 @@ pub(super) fn explore(arguments: &Arguments, output: &mut Output) -> Result<Exit
     let gate = &arguments.known.open()?;
     // While a program starts, a signal ends the command at once.
     let programs = implementations::known().find(&[arguments.implementation.or_usual()])?;
+    arguments.coverage.check(wavetank_service::GoService::builds_with_counters())?;
     let interrupt = &Interrupt::watch()?;
     let explored = run_seeds(arguments, &programs[0], gate, interrupt, output)?;
     if let Some(diagnosis) = &explored.diagnosis {
@@ -254,6 +261,7 @@ struct Explored<'a> {
     /// The number of seeds in the range.
     seeds: u64,
     summary: Summary,
+    code: Coverage,
     /// The time that all attempts together took.
     wall: Duration,
     /// Whether everything could be written to the output folder.
@@ -271,6 +279,8 @@ impl Explored<'_> {
             is_interrupted: self.summary.runs() < self.seeds && !arguments.is_done(self),
             is_verbose: arguments.verbose,
             summary: &self.summary,
+            code: &self.code,
+            middle_seed: self.summary.first_seed.saturating_add(self.summary.runs().div_ceil(2)),
             wall: self.wall,
             questions,
             gate: self.gate,
@@ -290,9 +300,10 @@ impl Explored<'_> {
         if let Some(remark) = arguments.work_left(&found) {
             _ = writeln!(anstream::stderr(), "{remark}");
         }
+        let profiled = arguments.coverage.write(&self.code);
         let folder = arguments.output.as_deref().unwrap_or(Path::new(FOLDER));
         let exit = found.print(folder, arguments.shrink_time.effort(), interrupt, arguments.json, output)?;
-        Ok(output.written(exit, [self.kept]))
+        Ok(output.written(exit, [self.kept, profiled]))
     }
 }
 
@@ -322,7 +333,7 @@ fn run_seeds<'a>(
         ExplorationJournal::open(folder, program.name(), seeds, until.is_some(), arguments.shard, search, run)
     };
     let (mut journal, so_far) = arguments.output.as_deref().map(open).transpose()?.unzip();
-    let (mut summary, before) = so_far.unwrap_or_default();
+    let (mut summary, mut code, before) = so_far.unwrap_or_default();
     gate.set_aside(&mut summary);
 
     let elapsed = || before + stopwatch.elapsed();
@@ -383,8 +394,9 @@ fn run_seeds<'a>(
                 if output.is_closed() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
             },
         );
+        let new_code = code.merge(runner.take_coverage());
         if let Some(journal) = journal.as_mut().filter(|_| 0 < part.runs()) {
-            kept = journal.write(&part, stopwatch.elapsed() - began);
+            kept = journal.write(&part, new_code, stopwatch.elapsed() - began);
         }
         // A seed may have failed while an earlier one was cut off. The folder has no place for it,
         // since its seeds have no gaps, but the user is told.
@@ -414,6 +426,7 @@ fn run_seeds<'a>(
         gate,
         seeds: wanted,
         summary,
+        code,
         wall,
         kept,
         unfinished: runner.unfinished(),
@@ -431,6 +444,9 @@ pub(super) struct Exploration<'a> {
     /// Whether all counters are shown.
     pub(super) is_verbose: bool,
     pub(super) summary: &'a Summary,
+    pub(super) code: &'a Coverage,
+    /// The first seed of the second half of the runs.
+    pub(super) middle_seed: u64,
     /// The time that the exploration took.
     pub(super) wall: Duration,
     /// The questions before it, if it is a part of an exam.

@@ -7,6 +7,7 @@ use std::{
 };
 
 use clap::Args;
+use wavetank_service::coverage::Coverage;
 use wavetank_sim::random::explore::Summary;
 
 use crate::minimize::Effort;
@@ -16,6 +17,7 @@ use super::{
     exit::{Exit, exit_codes},
     explore::{
         Exploration,
+        code::CoverageFile,
         groups::{First, ShrinkTime},
         kept::{self, Stretch},
     },
@@ -53,6 +55,8 @@ pub(super) struct Arguments {
     shrink_time: ShrinkTime,
     #[command(flatten)]
     known: KnownOptions,
+    #[command(flatten)]
+    coverage: CoverageFile,
     /// Alias for --shrink
     #[arg(long, value_name = "TIME", value_parser = parse_limit, conflicts_with = "shrink")]
     until: Option<Duration>,
@@ -91,6 +95,8 @@ pub(super) fn merge(arguments: &Arguments, output: &mut Output) -> Result<Exit, 
     }
     let caveats = caveats(arguments, &stretches);
     let (mut summary, mut wall, mut next) = (Summary::default(), Duration::ZERO, 0);
+    let middle_seed = middle_seed(&stretches);
+    let mut code = Coverage::default();
     for (folder, stretch) in stretches {
         if stretch.implementation != implementation {
             return Err(problem(folder, "these results are for a different implementation"));
@@ -106,6 +112,7 @@ pub(super) fn merge(arguments: &Arguments, output: &mut Output) -> Result<Exit, 
         }
         next = stretch.summary.first_seed.saturating_add(stretch.summary.runs());
         wall += stretch.wall;
+        _ = code.merge(stretch.code);
         summary.append(stretch.summary);
     }
     if arguments.implementation.is_none() {
@@ -122,13 +129,24 @@ pub(super) fn merge(arguments: &Arguments, output: &mut Output) -> Result<Exit, 
         is_interrupted: wanted.is_some_and(|wanted| summary.runs() < wanted),
         is_verbose: arguments.verbose,
         summary: &summary,
+        code: &code,
+        middle_seed,
         wall,
         questions: None,
         gate,
         caveats,
     };
     let effort = arguments.until.map_or(arguments.shrink_time.effort(), Effort::For);
-    found.print(Path::new(FOLDER), effort, &Interrupt::watch()?, arguments.json, output)
+    let profiled = arguments.coverage.write(&code);
+    let exit = found.print(Path::new(FOLDER), effort, &Interrupt::watch()?, arguments.json, output)?;
+    Ok(output.written(exit, [profiled]))
+}
+
+/// The seeds of different shards may lie far apart.
+fn middle_seed(stretches: &[(&PathBuf, Stretch)]) -> u64 {
+    let runs = stretches.iter().map(|(_, stretch)| stretch.summary.runs()).sum::<u64>();
+    let mut seeds = stretches.iter().flat_map(|(_, stretch)| stretch.summary.first_seed..stretch.end());
+    seeds.nth(runs.div_ceil(2) as usize).unwrap_or(u64::MAX)
 }
 
 /// Warns if shards are missing, or if the results come from another implementation or an earlier

@@ -9,6 +9,7 @@ use crate::{
 };
 use clap::Args;
 use linearizability::OutcomeCounts;
+use wavetank_process::service::Settings;
 use wavetank_sim::{
     checking::checks::Violation,
     cluster::{Keep, Tally},
@@ -107,8 +108,7 @@ pub(super) fn replay(arguments: &Arguments, output: &mut Output) -> Result<Exit,
     let verdict = verdict_of(&target, &report, difference.as_ref());
     // Before signals are watched, since its trials have no cutoff.
     let warnings = target.warnings(report.tally.warnings);
-    // A trace is the explanation that the user has asked for.
-    let diagnosed_seed = target.seed().filter(|_| !arguments.trace && difference.is_none());
+    let diagnosed_seed = target.seed().filter(|_| difference.is_none());
     let diagnosis = diagnosed_seed
         .and_then(|seed| Diagnosis::of(&implementations::known(), &target.programs[0], seed, &report));
     match &diagnosis {
@@ -227,6 +227,12 @@ impl Replayed<'_> {
         Duration::from_nanos(self.report.virtual_time.as_nanos())
     }
 
+    fn settings(&self) -> Option<Settings> {
+        let service = self.target.programs[0].declaration().service?;
+        Some(service.settings_with(&self.target.options.tank.settings))
+            .filter(|settings| !settings.is_empty())
+    }
+
     fn print_json(&self, output: &mut Output) {
         let line = Object::default()
             .with_verdict(&self.verdict)
@@ -238,6 +244,7 @@ impl Replayed<'_> {
             .with("implementation", self.target.implementation())
             .with_any("seed", self.target.seed())
             .with_any("deterministic", self.deterministic)
+            .with_any("settings", self.settings())
             .with("warnings", &self.warnings)
             .with("operations", self.report.operations);
         output.json(&line);
@@ -264,6 +271,10 @@ impl Replayed<'_> {
             number(lossy_crashes),
             number(refused_messages)
         ));
+        if let Some(settings) = self.settings() {
+            let pairs = Vec::from_iter(settings.iter().map(|(name, value)| format!("{name}={value}")));
+            output.line(format_args!("settings      {}", pairs.join(", ")));
+        }
         if let Some(path) = self.arguments.save.as_ref().filter(|_| self.is_saved) {
             output.line(format_args!("saved to      {}", path.display()));
         }

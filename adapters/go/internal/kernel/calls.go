@@ -88,6 +88,9 @@ func (k *Kernel) serve(c *call) int {
 	if operation := c.fileOperation(); mayHold && operation != "" {
 		k.BeforeFileOperation(operation)
 	}
+	if k.mayChangeFile(c) {
+		k.sendStack()
+	}
 	switch c.Number {
 	case syscall.SYS_READ:
 		return k.read(c)

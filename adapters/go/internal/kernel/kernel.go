@@ -40,6 +40,7 @@ type Kernel struct {
 
 	now         uint64 // the nanoseconds since the run began, on this server's clock
 	lastMessage string
+	stackHashes map[stack]uint64
 
 	scratch     []byte // for the data of a record
 	descriptors []*descriptor
@@ -57,7 +58,7 @@ type Kernel struct {
 // Boot waits for the simulator's first record, and then takes over the system calls of the process.
 // The caller must be the first goroutine of the bubble.
 func Boot() *Kernel {
-	k := &Kernel{syncs: map[uint64]chan int{}}
+	k := &Kernel{syncs: map[uint64]chan int{}, stackHashes: map[stack]uint64{}}
 	start := k.receiveAfterNews()
 	k.Settings = readSettings(start.Data)
 	// Without a run, nothing would end a sync.
@@ -70,7 +71,7 @@ func Boot() *Kernel {
 	runtime.WavetankCountLocks(neverPreempted)
 	runtime.WavetankKernel = k.trap
 	runtime.WavetankOnExit = k.beforeExit
-	runtime.WavetankOnPanic = k.flush
+	runtime.WavetankOnPanic = k.sendCoverage
 	runtime.WavetankOnFault = k.noteStore
 	return k
 }
@@ -125,6 +126,7 @@ func (k *Kernel) Next() Record {
 
 // End sends a last record, and ends the process.
 func (k *Kernel) End(kind Kind, data []byte) {
+	k.sendCoverage()
 	k.Tell(kind, 0, 0, data)
 	k.flush()
 	syscall.Exit(0)

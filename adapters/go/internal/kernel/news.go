@@ -61,6 +61,8 @@ func (k *Kernel) receiveAfterNews() Record {
 			k.viewAt(uintptr(record.First)).resize(uintptr(record.Second))
 		case fillMap:
 			k.viewAt(uintptr(record.First)).fill(uintptr(record.First), record.Data)
+		case askCoverage:
+			k.sendCoverage()
 		case endPreemption:
 			k.IsPreemptionOver = true
 		default:

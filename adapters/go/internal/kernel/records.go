@@ -49,6 +49,7 @@ const (
 	_ // an unknown call
 
 	Terminate
+	askCoverage
 )
 
 // What a service reports.
@@ -82,6 +83,12 @@ const (
 	Recorded Kind = 27 + iota
 	Finished
 	Verdict
+)
+
+// The records that show which code has run.
+const (
+	callStack Kind = 30 + iota
+	reachedBlocks
 )
 
 // A Record has two numbers and some bytes, whose meaning depends on its kind.

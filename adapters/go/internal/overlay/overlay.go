@@ -31,6 +31,9 @@ var serviceRuntimeFile string
 //go:embed runtime_linked.go.txt
 var linkedRuntimeFile string
 
+//go:embed coverage.go.txt
+var coverageFile string
+
 //go:embed syscall.go.txt
 var syscallFile string
 
@@ -64,10 +67,11 @@ func (t Toolchain) patched() (map[string]string, error) {
 	}
 	source := filepath.Join(t.GOROOT, "src")
 	texts := map[string]string{
-		filepath.Join(source, "runtime", "wavetank.go"):         runtimeFile,
-		filepath.Join(source, "runtime", "wavetank_service.go"): serviceRuntimeFile,
-		filepath.Join(source, "runtime", "wavetank_linked.go"):  linkedRuntimeFile,
-		filepath.Join(source, "syscall", "wavetank_linux.go"):   syscallFile,
+		filepath.Join(source, "runtime", "wavetank.go"):             runtimeFile,
+		filepath.Join(source, "runtime", "wavetank_service.go"):     serviceRuntimeFile,
+		filepath.Join(source, "runtime", "wavetank_linked.go"):      linkedRuntimeFile,
+		filepath.Join(source, "syscall", "wavetank_linux.go"):       syscallFile,
+		filepath.Join(source, "runtime", "coverage", "wavetank.go"): coverageFile,
 	}
 	for _, p := range slices.Concat(patches, linkedPatches, servicePatches, gapPatches, patchesByVersion[language]) {
 		if err := p.apply(source, texts); err != nil {

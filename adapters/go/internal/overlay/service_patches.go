@@ -82,6 +82,10 @@ var servicePatches = []patch{
 		"if runtime.WavetankIsService() { runtime.WavetankOnExit(code); runtime.WavetankPrintExit() } else $0"},
 	{"runtime/panic.go", 1, "preprintpanics(&p)", "$0; if WavetankIsService() { WavetankOnPanic() }"},
 
+	// Go would write its coverage counters to the simulated disk, and only at an exit.
+	{"internal/coverage/cfile/hooks.go", 1, "package cfile", importRuntime},
+	{"internal/coverage/cfile/hooks.go", 1, "func InitHook(istest bool) {", "$0 if " + isService + " { return };"},
+
 	// A server has time zones even before any init function has run.
 	{"time/tzdata/tzdata.go", 1, "func init() {", "$0 WavetankRegister() }; func WavetankRegister() {"},
 

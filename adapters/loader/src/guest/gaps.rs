@@ -9,12 +9,11 @@ use super::{Guest, call::Call};
 use crate::protocol::{Ending, Report};
 
 /// Standard libraries try these, and have another way.
-const HARMLESS: [&str; 7] =
-    ["rseq", "statx", "membarrier", "openat2", "pidfd_open", "copy_file_range", "splice"];
+const HARMLESS: [&str; 8] =
+    ["rseq", "statx", "membarrier", "openat2", "pidfd_open", "copy_file_range", "splice", "perf_event_open"];
 
 /// These are nearly always harmless, so they are mentioned only if the guest's end follows at once.
-const MOSTLY_HARMLESS: [&str; 6] =
-    ["IPv6", "get_mempolicy", "O_TMPFILE", "memfd_create", "perf_event_open", "of prctl"];
+const MOSTLY_HARMLESS: [&str; 5] = ["IPv6", "get_mempolicy", "O_TMPFILE", "memfd_create", "of prctl"];
 
 /// The C library and other standard libraries look for paths that begin like these, and do without them.
 const OPTIONAL_PATHS: [&str; 14] = [

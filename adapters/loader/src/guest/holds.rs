@@ -7,8 +7,9 @@
 
 use linux_raw_sys::general::*;
 use litemap::LiteMap;
-use wavetank_linux::Random;
+use wavetank_linux::{Quiet, Random};
 use wavetank_process::preemption::{Hold, PlaceClass};
+use xxhash_rust::xxh3::xxh3_64;
 
 use super::{Guest, call::Call, futexes, locks::LOCK_CALL, threads::Wait};
 use crate::protocol::{Function, Report};
@@ -26,6 +27,7 @@ const LOCK_LOTTERY_ODDS: u64 = 3;
 const LOCKS_PER_LOTTERY: usize = 10_000;
 
 const NAMED_FUNCTIONS: usize = 2;
+const HASHED_FUNCTIONS: usize = 12;
 
 #[derive(Default)]
 struct Place {
@@ -157,6 +159,25 @@ impl Guest {
             self.link.send(&Report::Held(name, format!("the {kind} in {functions}")));
         }
         is_held
+    }
+
+    /// Identifies the code that is about to change a file, so that the simulator can aim crashes at it.
+    pub(super) fn report_stack(&mut self, call: Call) {
+        let may_change_file = match call.number {
+            // Only logs, sockets and pipes have an outlook.
+            __NR_write | __NR_writev => {
+                self.link.outlooks.get(call.int(0) as usize).is_none_or(|it| *it == (Quiet::No as u8, false))
+            }
+            __NR_openat => call.flags(2) & (O_CREAT | O_TRUNC) != 0,
+            __NR_mkdirat | __NR_linkat | __NR_symlinkat | __NR_truncate | __NR_fallocate => true,
+            _ => kind_of(call).is_some_and(|(_, changes_files)| changes_files),
+        };
+        if may_change_file && !self.launch.is_client {
+            let offsets = Vec::from_iter(
+                self.stack(HASHED_FUNCTIONS).iter().flat_map(|frame| frame.offset.to_le_bytes()),
+            );
+            self.link.send(&Report::Stack(xxh3_64(&offsets)));
+        }
     }
 
     pub(super) fn resume_held(&mut self) {

@@ -79,7 +79,8 @@ impl Guest {
                 is_indirect: false,
                 saved_frame_pointer: None,
             };
-            let frame = Frame { function: Function::of_runtime("(a lock)".to_owned()), rule: Some(rule) };
+            let frame =
+                Frame { offset: 0, function: Function::of_runtime("(a lock)".to_owned()), rule: Some(rule) };
             self.code.frames.insert(stubs.end(), frame.into());
             let mut entry = Assembly { start: function, bytes: Vec::new() };
             if stubs.continue_in(function).and(entry.jump(&JUMP, stub)).is_some() {

@@ -336,8 +336,12 @@ impl Guest {
                 if matches!(call.number, __NR_clock_gettime | __NR_gettimeofday | __NR_time) {
                     self.work_for(self.jitter(TRAP_TIME));
                 }
-                let outcome =
-                    if self.is_held_before(call) { self.wait(Wait::Held, None) } else { self.answer(call) };
+                let outcome = if self.is_held_before(call) {
+                    self.wait(Wait::Held, None)
+                } else {
+                    self.report_stack(call);
+                    self.answer(call)
+                };
                 if self.launch.traces_calls {
                     self.trace(call, outcome);
                 }

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use wavetank_process::{
     Service,
     raft_core::NodeId,
-    service::{Arguments, Call, Ending, Function, Objection},
+    service::{Arguments, Call, Ending, Function, Objection, Settings},
 };
 
 use super::answer::{self, misplaced_value, text_of};
@@ -43,6 +43,7 @@ struct Request {
 #[derive(Default)]
 pub(super) struct Client {
     election_timeout: u64,
+    settings: Settings,
     /// By their ids. A call may still record values after its answer.
     requests: Vec<Request>,
     /// The ids of those without an answer, each with the time at which it is given up.
@@ -81,15 +82,18 @@ fn past_call(call: &Call) -> Value {
 }
 
 impl Client {
-    pub(super) fn new(declared: &Service) -> Self {
+    pub(super) fn new(declared: &Service, settings: Settings) -> Self {
         let next_sample = if declared.has(Function::Status) { 0 } else { u64::MAX };
-        Self { election_timeout: declared.election_timeout, next_sample, ..Self::default() }
+        Self { election_timeout: declared.election_timeout, settings, next_sample, ..Self::default() }
     }
 
     fn send(&mut self, mut line: Value, purpose: Purpose, now: u64, timeout: Option<u64>) {
         let timeout = timeout.unwrap_or(USUAL_TIMEOUTS * self.election_timeout);
         line["id"] = self.requests.len().into();
         line["timeout"] = std::time::Duration::from_nanos(timeout).as_secs_f64().into();
+        if !self.settings.is_empty() {
+            line["settings"] = json!(self.settings);
+        }
         self.unsent.extend_from_slice(format!("{line}\n").as_bytes());
         self.open.push((self.requests.len(), now + PATIENCE * timeout));
         self.requests.push(Request { purpose, begun: now, has_succeeded: None });

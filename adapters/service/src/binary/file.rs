@@ -9,7 +9,10 @@ use serde::{
 use wavetank_loader::protocol::Fork;
 use wavetank_process::{Service, named_fields, service::snake_case};
 
-use super::template::List;
+use super::{
+    answer::text_of,
+    template::{BUILT_IN, List},
+};
 use crate::declaration::{self, FUNCTIONS, Problem, ensure};
 
 /// The most entries of one map.
@@ -31,6 +34,7 @@ named_fields! {
         pub(super) first: Role,
         pub(super) added: Role,
         pub(super) lists: Map<List>,
+        pub(super) settings: Map<Vec<serde_json::Value>>,
         pub(super) fork: Fork,
         pub(super) domain: Option<String>,
         pub(super) client: Vec<String>,
@@ -131,7 +135,16 @@ impl<'d, Value: Deserialize<'d>> Visitor<'d> for Map<Value> {
 
 impl ServiceFile {
     pub(super) fn declared(&self, election_timeout: Duration) -> Result<&'static Service, Problem> {
-        let service = Service { runs_on_linux: true, uses_snake_case: true, ..self.service.clone() };
+        let mut service = Service { runs_on_linux: true, uses_snake_case: true, ..self.service.clone() };
+        for (name, values) in &self.settings.0 {
+            let is_taken =
+                BUILT_IN.contains(&name.as_str()) || self.lists.0.iter().any(|(list, _)| list == name);
+            ensure(!is_taken, name, "another placeholder has this name: rename the setting")?;
+            let are_plain =
+                values.iter().all(|value| value.is_string() || value.is_i64() || value.is_boolean());
+            ensure(are_plain, name, "expected strings, integers or booleans: put other values in quotes")?;
+            service.settings.insert(name.clone(), values.iter().map(text_of).collect());
+        }
         let service = declaration::complete(service, election_timeout)?;
         // The client could not tell such an operation from the request.
         for name in FUNCTIONS.map(|function| snake_case(&format!("{function:?}"))) {

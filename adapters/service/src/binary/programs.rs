@@ -81,6 +81,7 @@ impl Programs {
     pub(super) fn new(recipe: Arc<Recipe>, start: &Start<'_>) -> Self {
         const CHECKED: &str = "the file has been checked";
         let members = Vec::from_iter(start.details.members.iter().map(|member| member.number()));
+        let settings = recipe.declared.settings_with(&start.details.settings.cloned().unwrap_or_default());
         let values = Values {
             id: start.id.number(),
             founders: start.founders as u64,
@@ -88,8 +89,9 @@ impl Programs {
             snapshot_entries: start.snapshot_entries(),
             kept_entries: start.snapshots.keep_entries_behind_snapshot,
             lists: &[],
+            settings: Some(&settings),
         };
-        let mut client = Client::new(recipe.declared);
+        let mut client = Client::new(recipe.declared, settings.clone());
         if let Some(history) = start.details.history {
             client.check(history);
         }
@@ -295,6 +297,7 @@ impl Programs {
                 }
             }
             Some(loader::Report::Warning(warning)) => self.events.push_back(ServiceEvent::Warning(warning)),
+            Some(loader::Report::Stack(hash)) => self.events.push_back(ServiceEvent::Stack(hash)),
             Some(loader::Report::Suspect(what)) => self.suspect = Some(format!("just before, {what}")),
             Some(loader::Report::Executed(path)) if side == Side::Server && self.is_set_up() => {
                 self.name = path;

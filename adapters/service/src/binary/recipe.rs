@@ -7,7 +7,7 @@ use wavetank_loader::{
     mounts::{Mounts, interpreter_of, normalised},
     protocol::Launch,
 };
-use wavetank_process::Service;
+use wavetank_process::{Service, service::Settings};
 
 use super::{
     file::{Role, ServiceFile},
@@ -141,21 +141,27 @@ impl Recipe {
 
     /// Makes sure that no later [plan](Self::plan) fails.
     fn check_plans(&mut self) -> Result<(), Problem> {
+        let settings = self.declared.settings_with(&Settings::new());
+        let usual = Values { settings: Some(&settings), ..Values::default() };
+        let other_settings =
+            settings.iter().map(|(name, value)| (name.clone(), format!("not {value}"))).collect();
         for (name, list) in &self.file.lists.0 {
             ensure(
                 !BUILT_IN.contains(&name.as_str()),
                 name,
                 "this is a built-in placeholder: choose another name",
             )?;
-            expand(Values::default(), &list.each)?;
+            expand(usual, &list.each)?;
         }
         // These are the first server, another founder and one that is added.
         let ids = [1, 2, 3];
         for id in ids {
-            let values = Values { id, founders: 2, members: &ids, ..Values::default() };
+            let values = Values { id, founders: 2, members: &ids, ..usual };
             let client = self.client(values, 0)?;
-            let other =
-                self.client(Values { snapshot_entries: 1, kept_entries: 1, ..Values::default() }, 0)?;
+            let other = self.client(
+                Values { snapshot_entries: 1, kept_entries: 1, settings: Some(&other_settings), ..usual },
+                0,
+            )?;
             let is_same = (client.arguments, client.environment) == (other.arguments, other.environment);
             ensure(
                 is_same || !self.file.copy_client,
@@ -341,7 +347,9 @@ fn expand(values: Values<'_>, text: &str) -> Result<String, Problem> {
 }
 
 fn unknown(values: Values<'_>, near: &str, name: &str, place: &str) -> Problem {
-    let known = values.lists.iter().fold(BUILT_IN.join(", "), |known, (list, _)| format!("{known}, {list}"));
+    let own =
+        values.lists.iter().map(|(list, _)| list).chain(values.settings.into_iter().flat_map(Settings::keys));
+    let known = own.fold(BUILT_IN.join(", "), |known, name| format!("{known}, {name}"));
     let message = format!(
         "unknown placeholder {{{name}}}{place}. Use one of {known}, or write {{{{{name}}}}} to keep it"
     );

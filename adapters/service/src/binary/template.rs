@@ -2,6 +2,7 @@
 
 use serde::Deserialize;
 use wavetank_linux::ip_of;
+use wavetank_process::service::Settings;
 
 /// After the name of a list, this makes one argument of each item.
 const SPREAD: &str = "...";
@@ -33,6 +34,7 @@ pub(super) struct Values<'v> {
     pub(super) snapshot_entries: u64,
     pub(super) kept_entries: u64,
     pub(super) lists: &'v [(String, List)],
+    pub(super) settings: Option<&'v Settings>,
 }
 
 /// Returns the placeholder with which a text begins, without its braces, and the rest.
@@ -85,7 +87,7 @@ impl Values<'_> {
             "host" => return Some(format!("n{}", self.id)),
             "ip" => return Some(ip_of(self.id).to_string()),
             _ => {
-                let list = self.list(&name)?;
+                let Some(list) = self.list(&name) else { return self.settings?.get(&name).cloned() };
                 return Some(self.items(list)?.join(list.separator.as_deref().unwrap_or(",")));
             }
         };

@@ -2,13 +2,14 @@
 //!
 //! A process that exceeds a limit ends like one that has crashed, so it fails only its own run.
 
-use std::mem;
+use std::{mem, sync::Arc};
 
 use wavetank_pipe::Subprocess;
 use wavetank_process::{CrashCause, CrashInfo};
 
 use super::record::{NoRecord, Order, Record, Report, manner, push_record};
 use crate::{
+    coverage::{self, Build},
     running::{End, Ended, Exit, Manner, ended, start_process},
     start::MAX_MEMORY,
 };
@@ -43,6 +44,17 @@ pub(super) struct Pipe {
     is_preemptible: bool,
     /// Set once the process has said that it exits.
     exit: Option<Exit>,
+    is_idle: bool,
+    /// Set if its coverage is wanted.
+    counted: Option<Arc<Build>>,
+}
+
+impl Drop for Pipe {
+    fn drop(&mut self) {
+        if self.counted.is_some() {
+            self.ask(Order::Coverage);
+        }
+    }
 }
 
 impl Pipe {
@@ -62,7 +74,24 @@ impl Pipe {
             bytes: 0,
             is_preemptible: true,
             exit: None,
+            is_idle: false,
+            counted: None,
         })
+    }
+
+    pub(super) fn count_coverage(&mut self, build: Option<&Arc<Build>>) {
+        self.counted = build.filter(|_| coverage::is_collected()).cloned();
+    }
+
+    /// Asks a question between two inputs. Returns `None` if the process is busy or has ended.
+    fn ask(&mut self, question: Order) -> Option<Record<Report>> {
+        if !self.is_idle {
+            return None;
+        }
+        self.begin(&Record::new(question, 0, 0, [])).ok()?;
+        let answer = self.next().ok()?;
+        self.is_idle = true;
+        Some(answer)
     }
 
     /// Sends an input. The process then sends records until it is [idle](Report::Idle).
@@ -92,6 +121,7 @@ impl Pipe {
 
     /// Sends a record for which the process waits.
     pub(super) fn answer(&mut self, result: &Record<Order>) -> Result<(), Ended> {
+        self.is_idle &= result.kind == Order::EndPreemption;
         self.queue(result.kind, [result.first, result.second], &result.data);
         let written = self.subprocess.write(&self.queued);
         self.queued.clear();
@@ -106,9 +136,17 @@ impl Pipe {
                 Ok(record) => {
                     self.taken = self.received.len() - rest.len();
                     // Most calls leave nothing behind. Those that do are counted when they are served.
-                    self.records += u64::from(!matches!(record.kind, Report::Call | Report::Memory));
+                    self.records +=
+                        u64::from(!matches!(record.kind, Report::Call | Report::Memory | Report::Stack));
                     self.count_bytes(record.data.len())?;
                     self.exit = exit_in(&record).or(self.exit);
+                    self.is_idle = record.kind == Report::Idle;
+                    if let (Report::Coverage, Some(build)) = (record.kind, &self.counted) {
+                        coverage::note(
+                            build,
+                            record.data.as_chunks().0.iter().copied().map(u64::from_le_bytes).collect(),
+                        );
+                    }
                     return Ok(record);
                 }
                 Err(NoRecord::Incomplete) => {

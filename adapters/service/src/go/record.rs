@@ -94,6 +94,8 @@ pub(super) enum Order {
 
     /// An input: the process gets SIGTERM.
     Terminate,
+    /// Asks an idle process for a [`Report::Coverage`].
+    Coverage,
 }
 
 /// Makes the enum, whose variants are numbered in order, and the way from a number to a variant.
@@ -174,6 +176,10 @@ reports! {
     Finished,
     /// The data is the error of the user's check, or empty.
     Verdict,
+    /// The first number is the hash of the call stack of the next call, which may change a file.
+    Stack,
+    /// The data has the key of each block that has run, in 64 bits.
+    Coverage,
 }
 
 impl Report {

@@ -103,6 +103,7 @@ pub(super) fn event_of(record: Record<Report>) -> Option<ServiceEvent> {
             };
             ServiceEvent::log(source, record.text())
         }
+        Report::Stack => ServiceEvent::Stack(first),
         Report::Unsupported => ServiceEvent::Unsupported(record.text()),
         Report::Declaration => ServiceEvent::Declaration(record.data),
         Report::Warning => ServiceEvent::UseInInit(record.text()),

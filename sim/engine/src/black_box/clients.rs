@@ -30,18 +30,8 @@ use crate::environment::{
     time::Time,
 };
 
-/// Most requests go to a run's few busy keys, where they race. One in this many goes to any of [`KEYS`]
-/// keys. These quiet keys are rarely overwritten, so damage from a snapshot or a restart stays visible.
-const QUIET_KEY_ODDS: u64 = 3;
-const KEYS: u64 = 12;
-
-/// Half of the writes to quiet keys go to a new key with this prefix instead. Such a key is written
-/// only once, so no later write can hide its loss.
+/// A key with this prefix is written only once, so no later write can hide its loss.
 const ONCE: &str = "once";
-
-/// The percentages of writes that are deletes and appends, if the service has them.
-const DELETE_PERCENT: u64 = 20;
-const APPEND_PERCENT: u64 = 20;
 
 /// The keys of probers begin with this.
 const PROBE: &str = "probe";
@@ -154,20 +144,21 @@ impl Clients {
     }
 
     fn any_command(&mut self, turn: &mut Turn<'_>) -> Command {
-        let is_quiet = turn.choose(labels::CLIENT_KEY, QUIET_KEY_ODDS) == QUIET_KEY_ODDS - 1;
-        let keys = if is_quiet { KEYS } else { turn.options.keys };
+        let odds = self.mix.odds(turn);
+        let is_quiet = turn.choose(labels::CLIENT_KEY, 100) < odds.quiet_key.0;
+        let keys = if is_quiet { odds.quiet_keys } else { turn.options.keys };
         let key = format!("k{}", 1 + turn.choose(labels::CLIENT_KEY, keys));
         if turn.choose(labels::CLIENT_OPERATION, 100) < turn.options.read_percent {
             return Command::Get { key };
         }
         let value = new_value(turn);
-        if is_quiet && turn.choose(labels::CLIENT_KEY, 2) == 1 {
+        if is_quiet && turn.choose(labels::CLIENT_KEY, 100) < odds.new_key.0 {
             return Command::Put { key: self.new_key(), value };
         }
         let percent = turn.choose(labels::CLIENT_OPERATION, 100);
-        if percent < DELETE_PERCENT && self.declared.has(Function::Delete) {
+        if percent < odds.delete.0 && self.declared.has(Function::Delete) {
             Command::Delete { key }
-        } else if 100 - APPEND_PERCENT <= percent
+        } else if 100 - odds.append.0 <= percent
             && self.declared.has(Function::Append)
             && self.declared.is_linearizable()
         {

@@ -6,26 +6,22 @@ use wavetank_process::{
     service::{FINAL, Function, Operation, OperationKind, OwnRequest},
 };
 
-use crate::environment::{choices::labels, client::Turn};
-
-/// The percentage of all requests for each kind. The rest are reads and writes of keys.
-const LONG_PERCENT: u64 = 8;
-const MAINTENANCE_PERCENT: u64 = 10;
-const REQUEST_PERCENT: u64 = 20;
-
-/// Each long operation and each maintenance task is disabled in one of this many runs, since one operation
-/// may hide another's bugs. Requests are never disabled, because they often depend on each other.
-const LEFT_OUT_ODDS: u64 = 3;
+use crate::environment::{choices::labels, client::Turn, odds::RequestOdds};
 
 pub(super) struct Mix {
     service: &'static Service,
     /// The operations of this run, once they are chosen.
     used: Option<Vec<&'static Operation>>,
+    odds: Option<RequestOdds>,
 }
 
 impl Mix {
     pub(super) fn new(service: &'static Service) -> Self {
-        Self { service, used: None }
+        Self { service, used: None, odds: None }
+    }
+
+    pub(super) fn odds(&mut self, turn: &mut Turn<'_>) -> RequestOdds {
+        *self.odds.get_or_insert_with(|| RequestOdds::draw(|bound| turn.choose(labels::CLIENT_VALUE, bound)))
     }
 
     /// Returns `None` if the client is to read or write a key.
@@ -33,20 +29,22 @@ impl Mix {
         if self.service.own_operations.is_empty() {
             return None;
         }
+        let odds = self.odds(turn);
         let kind = match turn.choose(labels::CLIENT_VALUE, 100) {
-            percent if percent < REQUEST_PERCENT => OperationKind::Request,
-            percent if percent < REQUEST_PERCENT + LONG_PERCENT => OperationKind::Long,
-            percent if 100 - MAINTENANCE_PERCENT <= percent => OperationKind::Maintenance,
+            percent if percent < odds.own_request.0 => OperationKind::Request,
+            percent if percent < odds.own_request.0 + odds.long_operation.0 => OperationKind::Long,
+            percent if 100 - odds.maintenance.0 <= percent => OperationKind::Maintenance,
             _ => return None,
         };
         self.of_kind(kind, turn)
     }
 
     pub(super) fn of_kind(&mut self, kind: OperationKind, turn: &mut Turn<'_>) -> Option<Bytes> {
+        let odds = self.odds(turn);
         let used = self.used.get_or_insert_with(|| {
             let is_used = |operation: &&Operation| {
                 operation.kind == OperationKind::Request
-                    || turn.choose(labels::CLIENT_VALUE, LEFT_OUT_ODDS) < LEFT_OUT_ODDS - 1
+                    || turn.choose(labels::CLIENT_VALUE, 100) < 100 - odds.omitted.0
             };
             self.service.own_operations.iter().filter(is_used).collect()
         });

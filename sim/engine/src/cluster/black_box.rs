@@ -186,6 +186,21 @@ impl Cluster {
         }
     }
 
+    /// A cluster may need all its members for a cold start, and has nothing to read back before its first write.
+    pub(crate) fn wants_final_restart(&self) -> bool {
+        let is_whole =
+            self.roster().intact_members() == self.roster().members() && self.lost_member().is_none();
+        self.options().final_restart && !self.options().is_without("crash") && is_whole && self.is_complete()
+    }
+
+    pub(crate) fn restart_members(&mut self) {
+        for action in [Action::Crash, Action::Start] {
+            // A violation may have ended the run in the meantime.
+            self.roster().members().into_iter().for_each(|member| _ = self.apply(action(member)));
+        }
+        self.world.count(service_branches::FINAL_RESTART);
+    }
+
     pub(crate) fn restored_snapshots(&self) -> u64 {
         self.branches().get(service_branches::SNAPSHOT_RESTORED).copied().unwrap_or(0)
     }

@@ -194,7 +194,7 @@ pub trait Implementation: Send + Sync {
 
     /// Runs a service's own check.
     #[doc(hidden)] // Internal.
-    fn check_history(&self, _history: &[service::Call]) -> Option<service::Objection> {
+    fn check_history(&self, _history: &[service::Call], _: &service::Settings) -> Option<service::Objection> {
         None
     }
 

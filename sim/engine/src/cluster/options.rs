@@ -1,5 +1,7 @@
 //! Configuration for a simulated cluster.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 use wavetank_process::{LastingFault, RaftOptions, raft_core::NodeId};
 
@@ -31,6 +33,12 @@ pub struct ClusterOptions {
     /// Whether some TCP segments of a service arrive in two parts.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub short_reads: bool,
+    /// Whether the recovery phase of a service restarts all members before its final reads.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub final_restart: bool,
+    /// The values of a service's own settings, as in `{"sync": "always"}`. A missing one has its first value.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub settings: BTreeMap<String, String>,
     /// The network options.
     pub network: NetworkOptions,
     /// The disk options.
@@ -57,6 +65,8 @@ impl Default for ClusterOptions {
             tick: Span::from_millis(10),
             drift_ppm: Vec::new(),
             short_reads: false,
+            final_restart: false,
+            settings: BTreeMap::new(),
             network: NetworkOptions::default(),
             disk: DiskOptions::default(),
             clients: Vec::new(),

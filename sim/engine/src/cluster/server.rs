@@ -127,10 +127,12 @@ pub(super) struct SimulatedServer {
     pub(super) exits_when_retired: bool,
     /// Whether the process has got SIGTERM.
     pub(super) is_terminating: bool,
-    /// The last file that the process has renamed before it has synced that file.
-    pub(super) renamed_unsynced: Option<u64>,
-    /// The notices that wait for a file operation.
-    notices: Vec<Pending<Notice>>,
+    /// The hash of the call stack that a service has last reported, and that of the place of its last file operation.
+    stack: Option<u64>,
+    pub(super) place: u64,
+    /// The notices that wait for a file operation, and the number of operations that their input has begun.
+    notices: VecDeque<Pending<Notice>>,
+    passed_operations: usize,
     /// The files of the process. The process may read these files whenever it is called.
     files: Rc<RefCell<Files>>,
     /// An input that the process has not finished.
@@ -206,6 +208,8 @@ pub(super) enum Activity<'a> {
     Reached(&'static str),
     /// The server is permanently lost.
     Abandoned,
+    /// The process is about to be killed.
+    Crashes,
     SwitchedOff {
         has_lost_power: bool,
     },
@@ -258,8 +262,10 @@ impl SimulatedServer {
             exits_when_retired: false,
             is_terminating: false,
 
-            renamed_unsynced: None,
-            notices: Vec::new(),
+            stack: None,
+            place: 0,
+            passed_operations: 0,
+            notices: VecDeque::new(),
             files: Rc::default(),
             unfinished: None,
             syncs: Syncs::default(),
@@ -338,6 +344,13 @@ impl SimulatedServer {
 
     pub(super) fn waits_for_file_operation(&self) -> bool {
         self.unfinished.as_ref().is_some_and(|unfinished| unfinished.waits_for.is_some())
+    }
+
+    /// Returns the index of the file operation that a crash would interrupt now. A background sync
+    /// counts only at the instant when it begins, since a later crash has a different effect.
+    pub(super) fn pending_file_operation(&self, now: Time) -> Option<usize> {
+        let last = self.file_operations.len().checked_sub(1)?;
+        (self.waits_for_file_operation() || self.start_of_sync(last) == Some(now)).then_some(last)
     }
 
     /// Reports a violation by this server.

@@ -27,6 +27,8 @@ pub(super) struct ServiceState {
     pub(super) setup: Setup,
     pub(super) outages: Outages,
     pub(super) work: Work,
+    /// By their hashes.
+    pub(super) places: LiteMap<u64, CrashPlace>,
     /// What to tell each damaged server at its next start.
     pub(super) unseen_damage: Vec<(NodeId, Instruction)>,
 }
@@ -37,6 +39,14 @@ pub(super) struct Outages {
     pub(super) since: LiteMap<NodeId, Time>,
     /// The server that has acknowledged the first write.
     pub(super) first_writer: Option<NodeId>,
+}
+
+/// A call stack that changes a file, together with the kind of the change and the file's extension. An interpreter
+/// has one stack for many tasks.
+#[derive(Clone, Copy, Default)]
+pub(super) struct CrashPlace {
+    pub(super) visits: u64,
+    pub(super) crashes: u64,
 }
 
 /// What all servers have done so far. It takes the simulator's time and memory, but hardly any virtual time.

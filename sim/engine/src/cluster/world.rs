@@ -158,6 +158,7 @@ impl World {
             history: History::default(),
             outages: Outages::default(),
             work: Work::default(),
+            places: LiteMap::new(),
             unseen_damage: Vec::new(),
             setup: if has_setup { Setup::Wanted { turn: 0, failures: 0 } } else { Setup::Done },
         };

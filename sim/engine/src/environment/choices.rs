@@ -164,6 +164,8 @@ pub mod labels {
         FAULT_TERM = 331;
         /// Selects the file operation at which a service crashes, and its membership changes.
         FAULT_SERVICE = 337;
+        /// The value of one of a service's own settings.
+        SERVICE_SETTING = 350;
         /// Selects the places at which threads are preempted. The subject is the server.
         FAULT_PREEMPTION = 335;
 

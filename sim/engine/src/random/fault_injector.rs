@@ -242,6 +242,8 @@ impl FaultInjector {
             self.watch_held_replies(cluster);
             self.preempt(cluster);
             self.strike_due(cluster);
+        } else if faults_wait && self.quiet_period.is_none() {
+            self.strike_due(cluster);
         }
         true
     }
@@ -342,6 +344,9 @@ impl FaultInjector {
         let due = self.planned.iter().take_while(|fault| fault.event <= progress).count();
         for position in 0..due {
             let fault = self.planned[position];
+            if self.is_in_episode() && !self.tactics.interrupts_episodes(fault) {
+                continue;
+            }
             if fault.kind == FaultKind::LostServer {
                 // A permanent loss strikes at the beginning of the recovery phase.
                 continue;

@@ -445,6 +445,9 @@ table! {
         priorities[63] = OneOf(vec![0, 0, 0, 1, 0, 0, 0, 0, 0, 2, 0, 0]), "priority", needs [Datagrams];
         /// Whether some TCP segments of a service arrive in two parts, so that a read returns a part of a write.
         short_reads[69] = OneOf(vec![0, 1]), "short_read", needs [Signals];
+        /// Whether all members of a service are killed and restarted before the final reads, which then come from
+        /// their disks. This needs `crashes`.
+        final_restart[70] = OneOf(vec![0, 1, 0]), "final_restart", needs [Signals];
         /// The fault that persists on a minority of servers at the end of a run, given as its
         /// 1-based position in [`LastingFault::ALL`], or 0 for none. Only applies to
         /// implementations that [tolerate](wavetank_process::Adapter::endures) the fault.

@@ -570,6 +570,7 @@ fn report(
     let tally = Tally { has_served, is_over_budget: is_over_budget(&verdict, cluster), ..cluster.tally() };
     let mut branches = cluster.branches().clone();
     branches.extend(cluster.recorder().counters());
+    branches.extend(cluster.crashes_by_place());
     let trace = cluster.take_trace();
     let history = if trace.is_empty() { None } else { cluster.recorder().write() };
     Report {

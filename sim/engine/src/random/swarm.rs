@@ -147,6 +147,8 @@ impl RunOptions {
                 raft: raft(chosen),
                 tick: Span::from_millis(10),
                 short_reads: 0 < chosen.short_reads,
+                final_restart: 0 < chosen.final_restart,
+                settings: std::collections::BTreeMap::new(),
                 drift_ppm: (0..servers).map(|server| drift(chosen, server, choices)).collect(),
                 network: network(chosen),
                 disk: DiskOptions {

@@ -1,5 +1,7 @@
 //! The cluster settings of a script, and their comparison with the defaults.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use wavetank_process::{LastingFault, RaftOptions, SnapshotOptions, Tuning};
@@ -70,6 +72,9 @@ pub struct ScenarioCluster {
     pub client_timeout: Span,
     /// Random variation, as in a seed's run. By default there is none.
     pub environment: Environment,
+    /// The values of a service's own settings, as in `{"sync": "always"}`. A missing one has its first value.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub settings: BTreeMap<String, String>,
 }
 
 /// The network, disks and clocks of a scenario that varies at random. The shrunk runs of services keep
@@ -93,6 +98,9 @@ pub struct Environment {
     /// Whether some TCP segments of a service arrive in two parts.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub short_reads: bool,
+    /// Whether the recovery phase of a service restarts all members before its final reads.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub final_restart: bool,
 }
 
 impl Default for ScenarioCluster {
@@ -130,6 +138,7 @@ impl ScenarioCluster {
             latency: NetworkOptions::default().latency_mean,
             client_timeout: Span::from_secs(2),
             environment: Environment::default(),
+            settings: cluster.settings.clone(),
         }
     }
 
@@ -179,6 +188,8 @@ impl ScenarioCluster {
             without: self.without.clone(),
             drift_ppm: self.environment.drift_ppm.clone(),
             short_reads: self.environment.short_reads,
+            final_restart: self.environment.final_restart,
+            settings: self.settings.clone(),
         }
     }
 }

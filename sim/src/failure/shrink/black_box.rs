@@ -59,11 +59,12 @@ const KINDS: [fn(&Step) -> bool; 6] = [
 
 /// Each function simplifies one cluster setting. Its second argument is the default cluster. Without random
 /// variation, the rest of a run changes less when a step is left out, so these are tried first.
-const SETTINGS: [fn(&mut ScenarioCluster, ScenarioCluster); 14] = [
+const SETTINGS: [fn(&mut ScenarioCluster, ScenarioCluster); 15] = [
     |cluster, _| cluster.environment.loss_permille = 0,
     |cluster, _| cluster.environment.tail_permille = 0,
     |cluster, _| cluster.environment.drift_ppm.clear(),
     |cluster, _| cluster.environment.short_reads = false,
+    |cluster, _| cluster.environment.final_restart = false,
     |cluster, usual| (cluster.latency, cluster.environment.latency_spread) = (usual.latency, Span::ZERO),
     |cluster, _| cluster.environment.disk_latency = Span::ZERO,
     |cluster, _| cluster.environment.seed = None,
@@ -142,6 +143,12 @@ impl Search<'_, '_, '_, '_> {
             if script != self.annotated {
                 self.adopt_first(&[script])?;
             }
+        }
+        // A setting that is left out has its first value.
+        for name in self.annotated.cluster.settings.clone().keys() {
+            let mut script = self.annotated.clone();
+            script.cluster.settings.remove(name);
+            self.adopt_first(&[script])?;
         }
         for is_of_kind in KINDS {
             self.leave_out(is_of_kind, most_parts)?;

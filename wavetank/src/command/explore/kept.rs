@@ -10,6 +10,7 @@ use std::{
 };
 
 use serde::{Deserialize, Serialize};
+use wavetank_service::coverage::Coverage;
 use wavetank_sim::random::{explore::Summary, run::Report};
 
 use crate::command::{
@@ -44,11 +45,14 @@ pub(in crate::command) struct Stretch {
     pub(in crate::command) search: String,
     pub(in crate::command) wall: Duration,
     pub(in crate::command) summary: Summary,
+    /// The code that no earlier block of this folder has reached.
+    #[serde(default, skip_serializing_if = "Coverage::is_empty")]
+    pub(in crate::command) code: Coverage,
 }
 
 impl Stretch {
     /// The seed after the last one of this block.
-    fn end(&self) -> u64 {
+    pub(in crate::command) fn end(&self) -> u64 {
         self.summary.first_seed.saturating_add(self.summary.runs())
     }
 }
@@ -112,7 +116,7 @@ impl ExplorationJournal {
         shard: Option<(u64, u64)>,
         search: &str,
         run: impl Fn(u64) -> Option<Report>,
-    ) -> Result<(Self, (Summary, Duration)), Mistake> {
+    ) -> Result<(Self, (Summary, Coverage, Duration)), Mistake> {
         let implementation = implementation.to_owned();
         let build = journal::build(slice::from_ref(&implementation))?;
         let (seeds, wall, summary) = ((*seeds.start(), *seeds.end()), Duration::ZERO, Summary::default());
@@ -127,6 +131,7 @@ impl ExplorationJournal {
             search: search.to_owned(),
             wall,
             summary,
+            code: Coverage::default(),
         };
         let mut stretches = Vec::new();
         let file = journal::Journal::open(folder, FILE, |kept: Stretch| {
@@ -157,19 +162,22 @@ impl ExplorationJournal {
             return Err(problem(folder, why));
         }
         let (mut summary, mut wall) = (Summary::default(), Duration::ZERO);
+        let mut code = Coverage::default();
         for kept in stretches {
+            _ = code.merge(kept.code);
             wall += kept.wall;
             summary.append(kept.summary);
         }
-        Ok((Self { file, next }, (summary, wall)))
+        Ok((Self { file, next }, (summary, code, wall)))
     }
 
     /// Writes the results of the next seeds.
     ///
     /// # Errors
     /// When the file cannot be written.
-    pub(super) fn write(&mut self, summary: &Summary, wall: Duration) -> Result<(), Mistake> {
+    pub(super) fn write(&mut self, summary: &Summary, code: Coverage, wall: Duration) -> Result<(), Mistake> {
         self.next.wall = wall;
+        self.next.code = code;
         self.next.summary = summary.clone();
         self.file.write(&self.next)
     }

@@ -11,6 +11,7 @@ use std::{
     time::Duration,
 };
 
+use wavetank_service::coverage::{self, Coverage};
 use wavetank_sim::{
     cluster::{Keep, implementation::Implementation},
     limits::{cutoff::Cutoff, stopwatch::Stopwatch},
@@ -97,6 +98,7 @@ pub(super) struct Runner<'a> {
     /// The runs that have failed, until they are [taken](Self::take_failures).
     failures: Mutex<BTreeMap<u64, Report>>,
     times: Mutex<Times>,
+    code: Mutex<Coverage>,
 }
 
 impl<'a> Runner<'a> {
@@ -132,6 +134,7 @@ impl<'a> Runner<'a> {
             stops_at_diagnosis,
             failures: Mutex::default(),
             times: Mutex::default(),
+            code: Mutex::default(),
         }
     }
 
@@ -144,17 +147,19 @@ impl<'a> Runner<'a> {
     pub(super) fn run(&self, seed: u64) -> Option<Report> {
         let run = || self.cutoff.apply(|| self.known.run(self.program, seed));
         let stopwatch = Stopwatch::start();
-        let (report, has_hung) = match self.program.declaration().shares_subprocess {
-            // If a run has its own processes, a hang says nothing about other seeds.
-            false => hangs::noticed(run),
-            true => self.hangs.watch(|| format!("seed {seed}"), run),
-        };
+        let ((report, has_hung), reached) =
+            coverage::collect(|| match self.program.declaration().shares_subprocess {
+                // If a run has its own processes, a hang says nothing about other seeds.
+                false => hangs::noticed(run),
+                true => self.hangs.watch(|| format!("seed {seed}"), run),
+            });
         self.times.lock().unwrap_or_else(PoisonError::into_inner).record(
             seed,
             stopwatch.elapsed(),
             report.is_some(),
         );
         let mut report = report?;
+        self.code.lock().unwrap_or_else(PoisonError::into_inner).add(seed, reached);
         let is_first = self.repeated.contains(&seed);
         let is_new_failure = |verdict: &Verdict| matches!(verdict, Verdict::Fail(violation) if !self.gate.excuses(violation, Source::Seed(seed)));
         if self.diagnosed_seeds.contains(&seed) && is_new_failure(&report.verdict) {
@@ -209,6 +214,11 @@ impl<'a> Runner<'a> {
 
     pub(super) fn unfinished(&self) -> Vec<Unfinished> {
         self.times.lock().unwrap_or_else(PoisonError::into_inner).unfinished()
+    }
+
+    /// The code that has run since the last call.
+    pub(super) fn take_coverage(&self) -> Coverage {
+        std::mem::take(&mut self.code.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
     /// The runs that have failed since the last call.

@@ -30,6 +30,7 @@ use super::{
     Exploration, first_line,
     gaps::{Gaps, nothing_lost},
     groups::{self, Group},
+    reach,
 };
 
 /// The most runs of one kind that are listed.
@@ -75,6 +76,7 @@ pub(super) fn print_json(
         .with_list("unsupported", &gaps.unsupported)
         .with_any("service_checks", gaps.evidence.as_ref().map(Evidence::paragraph))
         .with_any("service_warning", gaps.evidence.and_then(|evidence| evidence.own_warning));
+    let line = reach::add_to(line, found);
     output.json(&match found.questions {
         Some(questions) => questions.add_to(line, found.exit()),
         None => line.with("blind_spots", blind_spots),
@@ -118,6 +120,7 @@ pub(super) fn print(found: &Exploration<'_>, groups: &[Group], warnings: &[Warni
 
 fn print_gaps(found: &Exploration<'_>, output: &mut Output) {
     let Gaps { warnings, unsupported, evidence } = gaps(found);
+    reach::print(found, evidence.is_some(), output);
     for warning in warnings {
         output.styled(OPEN, "warning", format_args!(": {warning}"));
     }

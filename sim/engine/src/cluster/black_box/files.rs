@@ -80,9 +80,15 @@ impl Cluster {
         disk.stored_files().iter().map(|file| (file.path.clone(), disk.used_length(file))).collect()
     }
 
-    pub(crate) fn has_unsynced_renamed_file(&self, server: NodeId) -> bool {
-        let server = &self.simulated[server];
-        server.renamed_unsynced.is_some_and(|file| server.disk.was_never_synced(file))
+    /// Returns how often any server has been at the place of this server's last file operation.
+    pub(crate) fn visits_of_place(&self, server: NodeId) -> u64 {
+        self.world.service.places.get(&self.simulated[server].place).map_or(0, |place| place.visits)
+    }
+
+    /// Returns the number of crashes at each place that the run has reached.
+    pub(crate) fn crashes_by_place(&self) -> impl Iterator<Item = (&'static str, u64)> {
+        let name = |hash| service_branches::interned(&format!("{}{hash:x}", service_branches::CRASH_PLACE));
+        self.world.service.places.iter().map(move |(hash, place)| (name(*hash), place.crashes))
     }
 
     pub(crate) fn has_tearable_append(&self, server: NodeId) -> bool {
@@ -99,11 +105,8 @@ impl Cluster {
         last_ended.map_or(0, |position| position + 1)
     }
 
-    /// Returns the index of the file operation that a crash would interrupt now. A background sync
-    /// counts only at the instant when it begins, since a later crash has a different effect.
+    /// See [`SimulatedServer::pending_file_operation`].
     pub(crate) fn pending_file_operation(&self, server: NodeId) -> Option<usize> {
-        let server = self.simulated.of(server)?;
-        let last = server.file_operations.len().checked_sub(1)?;
-        (server.waits_for_file_operation() || server.start_of_sync(last) == Some(self.now())).then_some(last)
+        self.simulated.of(server)?.pending_file_operation(self.now())
     }
 }

@@ -147,7 +147,7 @@ pub(super) fn check_history(program: &dyn Implementation, service: &Service, wor
     if service.has(Function::Final) && !history.calls.iter().any(is_final) {
         return;
     }
-    let objection = program.check_history(&history.calls);
+    let objection = program.check_history(&history.calls, &world.options.settings);
     if matches!(objection, None | Some(Objection::Violated(_))) {
         history.verdicts.evaluations += 1;
         history.verdicts.non_trivial += u64::from(!history.calls.is_empty());

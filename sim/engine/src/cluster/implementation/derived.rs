@@ -172,8 +172,12 @@ impl Implementation for Derived {
         self.versions[0].recorder()
     }
 
-    fn check_history(&self, history: &[service::Call]) -> Option<service::Objection> {
-        self.versions[0].check_history(history)
+    fn check_history(
+        &self,
+        history: &[service::Call],
+        settings: &service::Settings,
+    ) -> Option<service::Objection> {
+        self.versions[0].check_history(history, settings)
     }
 
     fn evidence(&self, counts: Counts<'_>) -> Option<Evidence> {

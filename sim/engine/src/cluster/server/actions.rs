@@ -182,6 +182,7 @@ impl SimulatedServer {
     /// kept, lost or torn.
     fn switch_off(&mut self, world: &mut World, crash: Crash) -> Applied {
         possible(self.status != Status::Down, Impossible::DownAlready)?;
+        self.show(Activity::Crashes, world);
         let has_lost_power = !matches!(crash, Crash::Process);
         if has_lost_power {
             self.remains = None;

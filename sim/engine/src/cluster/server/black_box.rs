@@ -12,6 +12,7 @@ use wavetank_process::{
     service::{Function, Instruction, Notice},
     service_branches,
 };
+use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::{Activity, SimulatedServer, observe::halves};
 use crate::{
@@ -50,6 +51,7 @@ pub(super) fn observe(
         Activity::Notified(notice) => take_notice(notice, service, server, world),
         Activity::GetsStartOrRequest => {
             server.instruct(Instruction::Members(world.service.roster.known_to(server.id())));
+            server.instruct(Instruction::Settings(world.options.settings.clone()));
             let id = server.id();
             for (_, watch) in world.service.unseen_damage.extract_if(.., |(damaged, _)| *damaged == id) {
                 server.instruct(watch);
@@ -78,17 +80,35 @@ pub(super) fn observe(
             world.service.statuses.pasts.restored(server.id());
         }
         Activity::Abandoned => world.service.roster.lost = Some(server.id()),
-        Activity::AnsweredClient | Activity::Reached(_) => (),
+        Activity::Crashes if server.pending_file_operation(world.now).is_some() => {
+            world.service.places.entry(server.place).or_default().crashes += 1;
+        }
+        Activity::Crashes | Activity::AnsweredClient | Activity::Reached(_) => (),
     }
 }
 
-fn take_notice(notice: &Notice, service: &Service, server: &SimulatedServer, world: &mut World) {
+fn take_notice(notice: &Notice, service: &Service, server: &mut SimulatedServer, world: &mut World) {
     let id = server.id();
     if let Some(backdrop) = world.backdrop() {
         backdrop.clues.entry(id).or_default().add(notice);
     }
     match notice {
         Notice::Clue(_) => (),
+        Notice::Stack(hash) => server.stack = Some(*hash),
+        Notice::ForbiddenLine { .. } if world.is_damaged(id) || server.has_seen_disk_error() => (),
+        Notice::ForbiddenLine { part, line } => {
+            let about = About {
+                kind: Some("forbidden-log".into()),
+                reason: Some((*part).into()),
+                clause: Some(service.spell("no server logs a line that matches `ForbiddenLogs`").into()),
+                ..About::default()
+            };
+            world.violate(
+                names::ASSERTION,
+                format!("{id} logs the forbidden text \"{part}\"\n  {line}"),
+                about.servers([id]),
+            );
+        }
         Notice::Confirmed(change) => {
             let is_removal = matches!(change, MemberChange::Remove(_));
             world.reach(id, if is_removal { branches::MEMBER_REMOVED } else { branches::VOTER_ADDED });
@@ -130,10 +150,20 @@ fn read_status(server: &SimulatedServer, world: &mut World) {
 
 fn record_file_operation(operation: &Operation, server: &mut SimulatedServer, world: &mut World) {
     let (kind, path, words) = server.disk.describe_operation(operation);
-    server.file_operations.push(format!("{kind} {}", without_numbers(&path)));
-    let renamed = server.disk.renamed_file(operation).filter(|file| server.disk.was_never_synced(*file));
-    server.renamed_unsynced = renamed.or(server.renamed_unsynced);
-
+    let name = format!("{kind} {}", without_numbers(&path));
+    server.place = match server.stack {
+        Some(stack) => {
+            let extension = name
+                .rsplit_once('.')
+                .map(|(_, end)| end)
+                .filter(|end| end.bytes().all(|it| it.is_ascii_lowercase()));
+            xxh3_64_with_seed([kind, extension.unwrap_or_default()].concat().as_bytes(), stack)
+        }
+        // An executable from an earlier release reports no stacks.
+        None => xxh3_64_with_seed(name.as_bytes(), 0),
+    };
+    world.service.places.entry(server.place).or_default().visits += 1;
+    server.file_operations.push(name);
     world.service.work.file_operations += 1;
     if let Operation::File(_, FileOperation::Edit(Edit::Write(_, bytes))) = operation {
         world.service.work.written_bytes += bytes.len() as u64;

@@ -95,18 +95,6 @@ impl SectorDisk {
         }
     }
 
-    /// Returns the file that this operation renames.
-    pub(crate) fn renamed_file(&self, operation: &Operation) -> Option<u64> {
-        let Operation::Name(Naming::Rename((folder, name), ..)) = operation else { return None };
-        self.names.find(*folder, name).ok()
-    }
-
-    /// Whether a file has content, none of which is durable.
-    pub(crate) fn was_never_synced(&self, file: u64) -> bool {
-        let content = self.files.get(&name_of(file)).map(|file| &file.content);
-        content.is_some_and(|content| content.on_disk.size() == 0 && 0 < content.now.size())
-    }
-
     /// Whether a write is in progress that extends a file's data, and of which a power loss may keep a part.
     pub(crate) fn has_tearable_append(&self) -> bool {
         self.files.values().any(|file| {

@@ -1,8 +1,11 @@
 //! Aims faults at a service, and operates it.
 //!
-//! The simulator cannot tell when a service takes a snapshot or recovers its log. But such moments show as
-//! file operations that are rare: a crash that waits for one hits them far more often than a crash at a
-//! random time, which nearly always meets an idle server or an append to its log.
+//! A crash at a random time nearly always meets an idle server or an append to its log. So most crashes wait for
+//! a *place*: a call stack that changes a file. Their chance falls with the place's visits in this run. Early
+//! crashes therefore strike the places that every run has, and later ones remain for those that few runs reach.
+//!
+//! A stack's hash only tells places apart, and the seed chooses among them. So a run needs no table from
+//! other runs, and stays the same when an edit moves the service's lines.
 
 mod progress;
 mod plans;
@@ -17,7 +20,6 @@ use wavetank_process::{
     raft_core::{ConfChange, MemberChange, NodeId},
     service::Function,
 };
-use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::{
     Budget, Fault, FaultInjector, FaultKind, Operated, Phase, Planned, Proof, QuietPeriod, Strike, Tactics,
@@ -27,38 +29,12 @@ use super::{
 use crate::{
     cluster::{Cluster, Status, action::Action, position},
     environment::choices::{Choices, Site, labels},
+    environment::odds::{FaultOdds, Percent},
     random::model::LEAST_WITH_MINORITY,
 };
 use progress::Progress;
 
 const SITE: Site = Site::global(labels::FAULT_SERVICE);
-
-/// In one of this many runs, faults strike before the first writes.
-const EARLY_ODDS: u64 = 8;
-
-/// In such a run, one in this many crashes at a file operation comes while the cluster first starts.
-const BOOTSTRAP_ODDS: u64 = 3;
-
-/// The cluster's initial startup takes about this much progress.
-const BOOTSTRAP_PROGRESS: u64 = 16;
-
-/// A waiting crash strikes at one in this many operations that were never seen before. With a
-/// probability of one half, it would seldom get to the last operation of a snapshot.
-const NEW_OPERATION_ODDS: u64 = 4;
-
-/// One in this many power losses waits for a record that it can tear. Most records fit into one sector.
-const TEAR_ODDS: u64 = 5;
-
-/// One in this many crashes strikes all servers. Nothing else destroys every copy of a write that
-/// was acknowledged before it was synced.
-const OUTAGE_ODDS: u64 = 7;
-
-/// One in this many power losses waits for a file that was renamed without a sync. Correct services have few.
-const RENAME_ODDS: u64 = 8;
-
-/// Such a power loss then strikes at one in this many file operations. The delay gives the service
-/// time to rely on the renamed file.
-const AFTER_RENAME_ODDS: u64 = 6;
 
 /// A rolling upgrade begins after this much progress, so that the old version has left data.
 const UPGRADE_PROGRESS: u64 = 2_000;
@@ -67,16 +43,21 @@ const UPGRADE_PROGRESS: u64 = 2_000;
 /// a service may answer reads without a leader.
 const RECOVERED_ANSWERS: u64 = 15;
 
+fn happens(Percent(percent): Percent, choices: &mut Choices) -> bool {
+    choices.chance(SITE, percent, 100)
+}
+
 /// What the injector knows and remembers about a service.
 #[derive(Debug)]
 pub(super) struct BlackBoxTactics {
     service: &'static Service,
     progress: Progress,
-    /// How often each file operation has followed each other one, by a hash of both names.
-    counts: LiteMap<u64, u64>,
+    odds: FaultOdds,
+    /// Whether crashes at places also strike during episodes, which lead to many of the rare places.
+    interrupts_episodes: bool,
     /// The number of file operations that have been counted for each server.
     counted: LiteMap<NodeId, usize>,
-    /// The server that has begun a file operation in the last event, and the count of that operation.
+    /// The server that has begun a file operation in the last event, and the visits of its place.
     begun: Option<(NodeId, u64)>,
     /// How often the operator has repeated a request. Without a known leader, it asks the members in turn.
     repetitions: usize,
@@ -88,11 +69,13 @@ pub(super) struct BlackBoxTactics {
 impl BlackBoxTactics {
     pub(super) fn new(service: &'static Service, choices: &mut Choices) -> Self {
         let mut progress = Progress::default();
-        progress.begins_early = choices.chance(SITE, 1, EARLY_ODDS);
+        let odds = FaultOdds::draw(|bound| choices.choose(SITE, bound));
+        progress.begins_early = happens(odds.early, choices);
         Self {
             service,
             progress,
-            counts: LiteMap::new(),
+            odds,
+            interrupts_episodes: happens(odds.either, choices),
             counted: LiteMap::new(),
             begun: None,
             repetitions: 0,
@@ -126,7 +109,7 @@ impl BlackBoxTactics {
         begins
     }
 
-    /// Counts the file operation that the last event has begun, if there is one.
+    /// Notes the file operation that the last event has begun, if there is one.
     fn watch_file_operations(&mut self, cluster: &Cluster) {
         self.begun = None;
         for server in cluster.ids() {
@@ -134,38 +117,29 @@ impl BlackBoxTactics {
             if self.counted.insert(server, operations.len()) == Some(operations.len()) {
                 continue;
             }
-            let last_two = operations.iter().rev().take(2);
-            let pair = last_two.fold(0, |hash, name| xxh3_64_with_seed(name.as_bytes(), hash));
-            let count = self.counts.entry(pair).or_default();
-            *count += 1;
-            self.begun = cluster.pending_file_operation(server).map(|_| (server, *count));
+            self.begun =
+                cluster.pending_file_operation(server).map(|_| (server, cluster.visits_of_place(server)));
         }
     }
 }
 
 impl Tactics for BlackBoxTactics {
     fn aim(&self, planned: Planned, choices: &mut Choices) -> Planned {
-        if planned.kind == FaultKind::PowerLoss && choices.chance(SITE, 1, TEAR_ODDS) {
+        if planned.kind == FaultKind::PowerLoss && happens(self.odds.tear, choices) {
             return Planned { phase: Phase::TearableAppend, ..planned };
-        }
-        let is_crash = matches!(planned.kind, FaultKind::Crash | FaultKind::PowerLoss);
-        if planned.kind == FaultKind::PowerLoss && choices.chance(SITE, 1, RENAME_ODDS) {
-            return Planned { event: 1, phase: Phase::UnsyncedRename, ..planned };
-        }
-        if is_crash && !self.service.own_operations.is_empty() && choices.chance(SITE, 1, 4) {
-            return Planned { phase: Phase::Operation, ..planned };
         }
         // Each change waits for the one before it, so they begin early.
         if planned.kind == FaultKind::Change && self.service.repeated_changes {
             return Planned { event: planned.event / 4, phase: Phase::Any, ..planned };
         }
-        if planned.kind == FaultKind::Stop && choices.chance(SITE, 1, 2) {
-            return Planned { phase: Phase::RareOperation, ..planned };
-        }
-        if is_crash && choices.chance(SITE, 2, 3) {
-            let is_early = self.progress.begins_early && choices.chance(SITE, 1, BOOTSTRAP_ODDS);
-            let event = if is_early { choices.choose(SITE, BOOTSTRAP_PROGRESS) } else { planned.event };
-            return Planned { event, phase: Phase::RareOperation, ..planned };
+        let ends_process = matches!(planned.kind, FaultKind::Crash | FaultKind::PowerLoss | FaultKind::Stop);
+        if ends_process && happens(self.odds.at_place, choices) {
+            let is_early = self.progress.begins_early && happens(self.odds.unusual, choices);
+            return Planned {
+                event: if is_early { 0 } else { planned.event },
+                phase: Phase::Place,
+                ..planned
+            };
         }
         match planned.phase {
             Phase::UnsyncedWrite => planned,
@@ -204,37 +178,35 @@ impl Tactics for BlackBoxTactics {
         cluster: &Cluster,
         choices: &mut Choices,
     ) -> Option<Episode> {
+        let odds = self.odds;
         let has_minority = LEAST_WITH_MINORITY <= cluster.options().voters;
         let can_hold =
             *cluster.status(position(victim)) == Status::Up && cluster.held_threads(victim).is_none();
         let has_operations = !self.service.own_operations.is_empty();
         let can_lag = has_minority && operations::lag_for_snapshot(cluster.options()).is_some();
         let concurrent =
-            |plan: Plan| Some(Episode::concurrent(kind, vec![Stage::Then(plan, victim)], cluster));
+            |plan: Plan| Some(Episode::concurrent(kind, vec![Stage::Then(plan, victim)], odds, cluster));
         let plan: Plan = match kind {
-            FaultKind::Pause if has_minority && choices.chance(SITE, 3, 4) => plans::pause_leader,
-            FaultKind::Pause if has_operations && choices.chance(SITE, 1, 2) => {
+            FaultKind::Pause if has_minority && happens(odds.usual, choices) => plans::pause_leader,
+            FaultKind::Pause if has_operations && happens(odds.either, choices) => {
                 operations::pause_in_operation
             }
-            FaultKind::PowerLoss if phase == Phase::Any && choices.chance(SITE, 2, 3) => {
+            FaultKind::PowerLoss if phase == Phase::Any && happens(odds.usual, choices) => {
                 plans::cut_power_after_write
             }
-            FaultKind::Crash | FaultKind::PowerLoss if phase == Phase::Operation => {
-                operations::crash_in_operation
-            }
-            FaultKind::Partition if can_lag && choices.chance(SITE, 1, 2) => operations::restore_amid_work,
+            FaultKind::Partition if can_lag && happens(odds.either, choices) => operations::restore_amid_work,
             FaultKind::Hold => plans::hold_links,
             FaultKind::ShortTerm => plans::change_leaders,
-            FaultKind::Preemption if can_hold && has_operations && choices.chance(SITE, 1, 4) => {
+            FaultKind::Preemption if can_hold && has_operations && happens(odds.unusual, choices) => {
                 operations::hold_operation
             }
-            FaultKind::Preemption if can_hold && choices.chance(SITE, 2, 3) => plans::interrupt_write,
+            FaultKind::Preemption if can_hold && happens(odds.usual, choices) => plans::interrupt_write,
             FaultKind::Preemption if can_hold => return concurrent(plans::hold_thread),
             FaultKind::Stop if self.begins_upgrade(cluster) => {
                 return concurrent(operator::upgrade_all);
             }
             FaultKind::Stop if self.is_upgrade_due(cluster) => return None,
-            FaultKind::SlowDisk if choices.chance(SITE, 1, 3) => plans::stall_disk,
+            FaultKind::SlowDisk if happens(odds.unusual, choices) => plans::stall_disk,
             FaultKind::Stop if phase == Phase::Any && can_hold => {
                 return concurrent(operator::stop_while_starting);
             }
@@ -242,7 +214,7 @@ impl Tactics for BlackBoxTactics {
             FaultKind::RottenDisk if self.may_damage(victim, cluster) => operator::damage,
             _ => return None,
         };
-        Some(Episode::exclusive(kind, plan, victim, cluster))
+        Some(Episode::exclusive(kind, plan, victim, odds, cluster))
     }
 
     fn may_corrupt(&self, _budget: &Budget, _cluster: &Cluster) -> bool {
@@ -262,26 +234,23 @@ impl Tactics for BlackBoxTactics {
         cluster.has_formed()
     }
 
-    fn victim_at_file_operation(
-        &self,
-        phase: Phase,
-        cluster: &Cluster,
-        choices: &mut Choices,
-    ) -> Option<usize> {
-        let (server, count) = self.begun?;
-        let odds = match phase {
-            Phase::UnsyncedRename => {
-                cluster.has_unsynced_renamed_file(server).then_some(AFTER_RENAME_ODDS)?
-            }
-            _ => NEW_OPERATION_ODDS * count,
-        };
+    fn victim_at_place(&mut self, choices: &mut Choices) -> Option<usize> {
+        // A visit gets one chance, however many crashes are waiting.
+        let (server, visits) = self.begun.take()?;
+        let odds = self.odds.new_places * visits.pow(self.odds.decay as u32);
         choices.chance(SITE, 1, odds).then(|| position(server))
+    }
+
+    fn interrupts_episodes(&self, fault: Planned) -> bool {
+        self.interrupts_episodes && fault.phase == Phase::Place && fault.kind != FaultKind::Stop
     }
 
     fn strike(&mut self, kind: FaultKind, victim: usize, cluster: &Cluster, choices: &mut Choices) -> Strike {
         let server = cluster.servers()[victim].id;
         match kind {
-            FaultKind::Crash | FaultKind::PowerLoss => Strike::Special(crash(kind, choices, server, cluster)),
+            FaultKind::Crash | FaultKind::PowerLoss => {
+                Strike::Special(crash(kind, &self.odds, choices, server, cluster))
+            }
             // These wait until their episodes are possible.
             FaultKind::Stop | FaultKind::RottenDisk => Strike::Waits,
             FaultKind::FullDisk if !self.may_damage(server, cluster) => Strike::Waits,
@@ -342,8 +311,14 @@ fn with_constant_latency(mut fault: Fault) -> Fault {
 }
 
 /// Kills this server or all of them, or cuts their power.
-fn crash(kind: FaultKind, choices: &mut Choices, victim: NodeId, cluster: &Cluster) -> Fault {
-    let is_outage = choices.chance(SITE, 1, OUTAGE_ODDS);
+fn crash(
+    kind: FaultKind,
+    odds: &FaultOdds,
+    choices: &mut Choices,
+    victim: NodeId,
+    cluster: &Cluster,
+) -> Fault {
+    let is_outage = happens(odds.outage, choices);
     let others = cluster.ids().filter(|id| is_outage && *id != victim);
     let servers = [victim].into_iter().chain(others).collect::<Vec<_>>();
     let action = |&server: &NodeId| match kind {
@@ -353,8 +328,7 @@ fn crash(kind: FaultKind, choices: &mut Choices, victim: NodeId, cluster: &Clust
     Fault {
         actions: servers.iter().map(action).collect(),
         end: servers.into_iter().map(Action::Start).collect(),
-        // Only a server that stays down while the others work falls behind.
-        within: if is_outage || choices.chance(SITE, 1, 2) { 1 } else { 4 },
+        within: if !is_outage && happens(odds.long_downtime, choices) { 4 } else { 1 },
         proof: Proof::AtOnce,
     }
 }

@@ -19,6 +19,7 @@ use crate::{
         action::{Action, Effect},
         position,
     },
+    environment::odds::{FaultOdds, Percent},
     environment::{
         choices::{Choices, Site, labels},
         client,
@@ -92,6 +93,7 @@ pub(super) struct Turn<'t> {
     pub(super) choices: &'t mut Choices,
     /// An episode uses only the kinds of crashes that its run has.
     pub(super) budget: &'t Budget,
+    pub(super) odds: FaultOdds,
     /// The number of servers that it has given another version.
     upgrades: u64,
 }
@@ -122,8 +124,8 @@ impl Turn<'_> {
         self.cluster.election_timeout()
     }
 
-    pub(super) fn one_in(&mut self, odds: u64) -> bool {
-        self.choices.chance(SITE, 1, odds)
+    pub(super) fn happens(&mut self, Percent(percent): Percent) -> bool {
+        self.choices.chance(SITE, percent, 100)
     }
 
     pub(super) fn sleep_up_to(&mut self, most: Span) -> Stage {
@@ -183,10 +185,16 @@ pub(super) struct Episode {
     pub(super) due: Time,
     awaited: Option<Goal>,
     stages: VecDeque<Stage>,
+    odds: FaultOdds,
 }
 
 impl Episode {
-    pub(super) fn concurrent(kind: FaultKind, stages: Vec<Stage>, cluster: &Cluster) -> Self {
+    pub(super) fn concurrent(
+        kind: FaultKind,
+        stages: Vec<Stage>,
+        odds: FaultOdds,
+        cluster: &Cluster,
+    ) -> Self {
         Self {
             kind,
             is_exclusive: false,
@@ -194,13 +202,20 @@ impl Episode {
             due: cluster.now() + REACTION,
             awaited: None,
             stages: stages.into(),
+            odds,
         }
     }
 
     /// Returns an episode that waits until the cluster accepts writes, and then follows a plan.
-    pub(super) fn exclusive(kind: FaultKind, plan: Plan, victim: NodeId, cluster: &Cluster) -> Self {
+    pub(super) fn exclusive(
+        kind: FaultKind,
+        plan: Plan,
+        victim: NodeId,
+        odds: FaultOdds,
+        cluster: &Cluster,
+    ) -> Self {
         let stages = vec![Stage::commit(None), Stage::Then(plan, victim)];
-        Self { is_exclusive: true, ..Self::concurrent(kind, stages, cluster) }
+        Self { is_exclusive: true, ..Self::concurrent(kind, stages, odds, cluster) }
     }
 
     /// Is called after each event.
@@ -271,7 +286,13 @@ impl super::FaultInjector {
         cluster.run_to(due);
         let mut episode = self.episodes.remove(position);
         let had_taken_effect = episode.has_taken_effect;
-        let mut turn = Turn { cluster, choices: &mut self.choices, budget: &self.budget, upgrades: 0 };
+        let mut turn = Turn {
+            cluster,
+            choices: &mut self.choices,
+            budget: &self.budget,
+            odds: episode.odds,
+            upgrades: 0,
+        };
         let continues = episode.advance(&mut turn);
         if let upgrades @ 1.. = turn.upgrades {
             self.count_upgrades(upgrades);

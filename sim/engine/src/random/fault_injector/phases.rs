@@ -27,15 +27,10 @@ pub(super) enum Phase {
     Candidate,
     /// There is a leader. The fault strikes this leader.
     Leader,
-    /// A service has begun a file operation, most likely a rare one. The fault strikes this server.
-    RareOperation,
+    /// A service has begun a file operation, most likely at a rare place. The fault strikes this server.
+    Place,
     /// A service appends across the end of a sector. The fault strikes this server.
     TearableAppend,
-    /// A service has begun a file operation while a file that it has renamed is not synced. The fault strikes
-    /// this server.
-    UnsyncedRename,
-    /// The fault begins one of the service's own operations on any server, and strikes during that.
-    Operation,
 }
 
 impl FaultInjector {
@@ -60,7 +55,7 @@ impl FaultInjector {
             _ => self.choices.choose(site, servers as u64) as usize,
         };
         match phase {
-            Phase::Any | Phase::Operation => Some(leader_or_any(cluster.leader())),
+            Phase::Any => Some(leader_or_any(cluster.leader())),
             Phase::UnsyncedWrite => {
                 (0..servers).find(|&m| *cluster.status(m) == Status::Up && 0 < cluster.unsynced_bytes(m))
             }
@@ -81,9 +76,7 @@ impl FaultInjector {
             Phase::TearableAppend => cluster.ids().position(|server| {
                 cluster.pending_file_operation(server).is_some() && cluster.has_tearable_append(server)
             }),
-            Phase::RareOperation | Phase::UnsyncedRename => {
-                self.tactics.victim_at_file_operation(phase, cluster, &mut self.choices)
-            }
+            Phase::Place => self.tactics.victim_at_place(&mut self.choices),
         }
     }
 

@@ -52,10 +52,14 @@ impl FaultInjector {
             counters.entry(name.to_owned()).or_default().add(FaultCounters::of_effects(struck));
         }
         if cluster.service().is_some() {
-            use wavetank_process::service_branches::{BIT_FLIPPED, DISK_LOST, FILE_TRUNCATED, SHORT_READ};
+            use wavetank_process::service_branches::{
+                BIT_FLIPPED, DISK_LOST, FILE_TRUNCATED, FINAL_RESTART, SHORT_READ,
+            };
 
             let seen = |name| cluster.branches().get(name).copied().unwrap_or(0);
-            counters.insert(SHORT_READ.to_owned(), FaultCounters::of_effects(seen(SHORT_READ)));
+            for name in [SHORT_READ, FINAL_RESTART] {
+                counters.insert(name.to_owned(), FaultCounters::of_effects(seen(name)));
+            }
             let noticed = seen(BIT_FLIPPED) + seen(FILE_TRUNCATED) + seen(DISK_LOST);
             counters.entry("rotten_disk".to_owned()).and_modify(|damage| damage.effective = noticed);
         }

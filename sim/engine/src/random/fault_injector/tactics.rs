@@ -7,7 +7,7 @@ use std::{
 
 use wavetank_process::raft_core::NodeId;
 
-use super::{Budget, Fault, FaultInjector, FaultKind, Phase, Planned, QuietPeriod, disks, episodes::Episode};
+use super::{Budget, Fault, FaultInjector, FaultKind, Planned, QuietPeriod, disks, episodes::Episode};
 use crate::{
     cluster::{Cluster, position},
     environment::choices::Choices,
@@ -83,8 +83,13 @@ pub(super) trait Tactics: Debug + Send + Sync + UnwindSafe + RefUnwindSafe {
     }
 
     /// Returns the server whose file operation a waiting crash interrupts now.
-    fn victim_at_file_operation(&self, _: Phase, _: &Cluster, _: &mut Choices) -> Option<usize> {
+    fn victim_at_place(&mut self, _: &mut Choices) -> Option<usize> {
         None
+    }
+
+    /// Returns `true` if this fault need not wait for the end of an episode.
+    fn interrupts_episodes(&self, _: Planned) -> bool {
+        false
     }
 
     fn strike(&mut self, _: FaultKind, _victim: usize, _: &Cluster, _: &mut Choices) -> Strike {

@@ -11,6 +11,8 @@ use crate::{
 pub(super) const PLAN: RecoveryPlan = RecoveryPlan {
     steps: &[
         Run::finish_changes,
+        Run::await_repairs,
+        Run::restart_all,
         Run::await_damaged,
         Run::probe_members,
         Run::apply_everywhere,
@@ -60,6 +62,20 @@ impl Run {
 
     fn finish_changes(&mut self) -> Option<Stage> {
         Some(Stage::Demand { demand: Demand::Settlement, until: self.service_deadline() })
+    }
+
+    /// Lets the members catch up first, so that the restart also tests what they have stored of that.
+    fn await_repairs(&mut self) -> Option<Stage> {
+        let until = self.cluster.now() + self.cluster.options().longest_election_timeout() * 2;
+        self.cluster.wants_final_restart().then_some(Stage::Rest { demand: None, until })
+    }
+
+    /// A prober reads the old keys only after a write has succeeded, so this need not wait.
+    fn restart_all(&mut self) -> Option<Stage> {
+        if self.cluster.wants_final_restart() {
+            self.cluster.restart_members();
+        }
+        None
     }
 
     /// Gives damaged servers time to detect the damage and exit, so that the probers do not wait for them.

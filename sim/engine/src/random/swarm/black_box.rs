@@ -1,11 +1,16 @@
 //! Scales the configuration of a random run to a service.
 
 use wavetank_process::{RaftOptions, Service, SnapshotOptions};
+use xxhash_rust::xxh3::xxh3_64;
 
 use super::RunOptions;
 use crate::{
     cluster::{ClusterOptions, implementation::Implementation},
-    environment::{choices::Choices, client::ClientOptions, time::Span},
+    environment::{
+        choices::{Choices, Site, labels},
+        client::ClientOptions,
+        time::Span,
+    },
     language::MAX_NAMED,
     random::model::{Amount, FaultModel, LEAST_WITH_MINORITY},
 };
@@ -60,6 +65,12 @@ pub(super) fn choose(
     if !can_fail_over {
         options.faults.lost_servers = 0;
     }
+    options.tank.final_restart &= model.crashes.bounds() != Some((0, 0));
+    for (name, values) in &service.settings {
+        // A new setting leaves the choices for the others unchanged.
+        let site = Site::of(labels::SERVICE_SETTING, xxh3_64(name.as_bytes()) >> u32::BITS);
+        options.tank.settings.insert(name.clone(), choices.pick(site, values).clone());
+    }
     adapt(&mut options.tank, service);
     options
 }
@@ -95,9 +106,9 @@ fn model(given: &FaultModel, service: &'static Service, program: &dyn Implementa
             |model| &model.storm_events,
             Amount::OneOf([&LENGTHS.repeat(6)[..], &[LONG]].concat()),
         ),
-        // Each kind is missing from half of the runs, since a bug that one fault shows easily hides all others.
-        crashes: unless_set(|model| &model.crashes, Amount::Sometimes(2..=6)),
-        power_losses: unless_set(|model| &model.power_losses, Amount::Sometimes(2..=6)),
+        // Each kind is missing from about half of the runs, since a bug that one fault shows easily hides all others.
+        crashes: unless_set(|model| &model.crashes, Amount::OneOf(vec![0, 3, 0, 6, 0, 12, 24])),
+        power_losses: unless_set(|model| &model.power_losses, Amount::Sometimes(2..=10)),
         partitions: unless_set(|model| &model.partitions, Amount::Sometimes(1..=3)),
         one_way_cuts: unless_set(|model| &model.one_way_cuts, Amount::OneOf(vec![0, 1, 0, 0, 2])),
         pauses: unless_set(|model| &model.pauses, Amount::Sometimes(2..=4)),

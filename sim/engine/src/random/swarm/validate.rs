@@ -108,6 +108,8 @@ impl ClusterOptions {
             tick,
             drift_ppm,
             short_reads: _,
+            final_restart: _,
+            settings: _,
             network,
             disk,
             clients,

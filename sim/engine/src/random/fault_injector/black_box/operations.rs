@@ -15,9 +15,6 @@ use crate::{
     random::fault_injector::episodes::{Goal, SITE, Stage, Turn},
 };
 
-/// A crash comes after up to this many syncs of an operation.
-const MAX_SYNCS: u64 = 6;
-
 /// A follower is cut off for this many election timeouts. If its connections survived, TCP would resend
 /// the entries that it has missed.
 const LAG_TIMEOUTS: u64 = 6;
@@ -51,28 +48,6 @@ impl Turn<'_> {
     }
 }
 
-/// Crashes a server during one of the service's own operations. A request is sent just before, so
-/// that the operation has a recent change to work on.
-pub(super) fn crash_in_operation(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
-    let mut stages = Vec::from_iter(turn.call(server, &[OperationKind::Request]));
-    stages.push(turn.await_answer());
-    // Prefer a maintenance task, since other crashes interrupt requests often enough.
-    let task = turn.call(server, &[OperationKind::Maintenance]);
-    stages.extend(task.or_else(|| turn.call_any(server)));
-    stages.extend([Stage::Sleep(turn.latency()), Stage::Then(crash_after_syncs, server)]);
-    stages
-}
-
-fn crash_after_syncs(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
-    let syncs = turn.cluster.begun_syncs(server) + turn.choices.choose(SITE, MAX_SYNCS);
-    let mut stages = vec![
-        Stage::Await(Goal::Synced(server, syncs), turn.timeout() / 4),
-        turn.sleep_on_any_scale(turn.timeout() / 4),
-    ];
-    stages.extend(turn.restart(server));
-    stages
-}
-
 /// Pauses a server during an operation, for long enough that timeouts expire.
 pub(super) fn pause_in_operation(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
     let mut stages = Vec::from_iter(turn.call_any(server));
@@ -80,7 +55,7 @@ pub(super) fn pause_in_operation(turn: &mut Turn<'_>, server: NodeId) -> Vec<Sta
         Stage::Sleep(turn.latency()),
         turn.sleep_up_to(turn.latency() * REQUEST_HOPS),
         Stage::Do(Action::Pause(server)),
-        turn.sleep_up_to(turn.timeout() * LAG_TIMEOUTS),
+        turn.sleep_up_to(turn.timeout() * turn.odds.stall),
         Stage::Do(Action::Resume(server)),
     ]);
     stages
@@ -104,7 +79,7 @@ fn overtake(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
     let mut stages = vec![Stage::Write(turn.leader().unwrap_or(server)), turn.await_answer()];
     stages.extend(turn.call_any(server));
     stages.push(turn.await_answer());
-    if turn.one_in(4) {
+    if turn.happens(turn.odds.unusual) {
         stages.extend(keep_holding(turn, server));
     }
     stages
@@ -144,13 +119,13 @@ pub(super) fn restore_amid_work(turn: &mut Turn<'_>, victim: NodeId) -> Vec<Stag
 fn restore(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
     if turn.budget.preemptions == 0 || turn.cluster.held_threads(server).is_some() {
         let mut stages = vec![turn.await_restore()];
-        if 0 < turn.budget.stops && turn.one_in(2) {
+        if 0 < turn.budget.stops && turn.happens(turn.odds.either) {
             stages.push(Stage::Then(operator::stop, server));
         }
         return stages;
     }
     // Either a task waits while the snapshot is restored, or the snapshot waits for other work.
-    let task = turn.call(server, &[OperationKind::Maintenance]).filter(|_| turn.one_in(3));
+    let task = turn.call(server, &[OperationKind::Maintenance]).filter(|_| turn.happens(turn.odds.unusual));
     let mut stages = match task {
         Some(task) => vec![turn.preempt(server, PlaceClass::Soon), task, turn.await_restore()],
         None => vec![
@@ -164,7 +139,7 @@ fn restore(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
 }
 
 fn overtake_snapshot(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
-    if turn.one_in(2) {
+    if turn.happens(turn.odds.either) {
         return overtake(turn, server);
     }
     vec![Stage::Then(lag, server), Stage::Sleep(turn.timeout() * RESTORE_TIMEOUTS)]

@@ -12,15 +12,6 @@ use crate::{
 /// A process is killed if it still runs this many election timeouts after SIGTERM.
 const GRACE_TIMEOUTS: u64 = 5;
 
-/// A server stays down for up to this many election timeouts.
-const DOWN_TIMEOUTS: u64 = 3;
-
-/// The leader is restarted up to this often after damage.
-const CHANCES_TO_LEAD: u64 = 2;
-
-/// The maximum number of files that are damaged at one restart.
-const MAX_FILES: u64 = 3;
-
 fn shut_down(turn: &Turn<'_>, server: NodeId) -> Vec<Stage> {
     vec![
         Stage::Do(Action::Terminate(server)),
@@ -35,7 +26,7 @@ fn kill_if_lingering(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
 
 pub(super) fn stop(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
     let mut stages = shut_down(turn, server);
-    stages.extend([turn.sleep_up_to(turn.timeout() * DOWN_TIMEOUTS), Stage::Do(Action::Start(server))]);
+    stages.extend([turn.sleep_up_to(turn.timeout() * turn.odds.downtime), Stage::Do(Action::Start(server))]);
     stages
 }
 
@@ -74,7 +65,7 @@ pub(super) fn upgrade_all(turn: &mut Turn<'_>, _victim: NodeId) -> Vec<Stage> {
     let first = turn.choices.choose(SITE, servers.len() as u64);
     servers.rotate_left(first as usize);
     // Most operators upgrade the leader last.
-    if !turn.one_in(4) {
+    if turn.happens(turn.odds.usual) {
         servers.sort_by_key(|server| Some(*server) == turn.leader());
     }
     servers.into_iter().map(|server| Stage::Then(upgrade, server)).collect()
@@ -89,7 +80,7 @@ fn upgrade(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
     stages.extend([
         Stage::Do(Action::ChangeVersion { server, version: *next.end() }),
         Stage::Sleep(turn.timeout()),
-        turn.sleep_up_to(turn.timeout() * DOWN_TIMEOUTS),
+        turn.sleep_up_to(turn.timeout() * turn.odds.downtime),
         Stage::Do(Action::Start(server)),
         Stage::Sleep(turn.timeout()),
     ]);
@@ -97,9 +88,9 @@ fn upgrade(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
 }
 
 /// Restarts a server with a damaged disk, and gives it chances to lead. Only then do others rely on its data.
-pub(super) fn damage(_turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
+pub(super) fn damage(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
     let mut stages = vec![Stage::Then(restart_damaged, server)];
-    for _ in 0..CHANCES_TO_LEAD {
+    for _ in 0..turn.odds.repetitions {
         stages
             .extend([Stage::commit(None), Stage::If(Goal::LeaderOtherThan(server), replace_leader, server)]);
     }
@@ -119,10 +110,10 @@ fn replace_leader(turn: &mut Turn<'_>, damaged: NodeId) -> Vec<Stage> {
 /// write depends on this follower's copy, and the leader is cut off.
 fn restart_damaged(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
     let mut restart = vec![Stage::Do(Action::Crash(server))];
-    restart.extend((0..turn.choices.range(SITE, 1, MAX_FILES)).map(|_| Stage::Then(damage_disk, server)));
+    restart.extend((0..turn.odds.repetitions).map(|_| Stage::Then(damage_disk, server)));
     restart.push(Stage::Do(Action::Start(server)));
     let may_cut = 0 < turn.budget.partitions + turn.budget.holds;
-    let leader = turn.leader().filter(|_| may_cut && turn.one_in(2));
+    let leader = turn.leader().filter(|_| may_cut && turn.happens(turn.odds.either));
     let Some(leader) = leader.filter(|leader| *leader != server) else { return restart };
     let mut lagging = turn.others(Some(leader));
     let minority = lagging.len() / 2;
@@ -145,9 +136,9 @@ fn damage_disk(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
     if files.is_empty() {
         return Vec::new();
     }
-    // Half of the time, prefer large files, which real damage hits most often. Otherwise choose
+    // Sometimes prefer large files, which real damage hits most often. Otherwise choose
     // uniformly, since a small file may matter as much.
-    let draws = if turn.one_in(2) { files.len() } else { 1 };
+    let draws = if turn.happens(turn.odds.either) { files.len() } else { 1 };
     let drawn = (0..draws).map(|_| turn.choices.pick(SITE, &files));
     let (path, length) = drawn.max_by_key(|(_, length)| length).expect("there is a draw");
     let bit = turn.choices.choose(SITE, 8 * length);

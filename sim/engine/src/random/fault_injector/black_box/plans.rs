@@ -20,23 +20,8 @@ const SUCCESSION_TIMEOUTS: u64 = 4;
 /// A request that is forwarded and confirmed by a quorum takes this many messages in a row.
 pub(super) const REQUEST_HOPS: u64 = 4;
 
-/// How many election timeouts a server waits for a thread to reach a rare place.
-const RARE_TIMEOUTS: u64 = 8;
-
-/// A long hold lasts for up to `2^MAX_DOUBLINGS` election timeouts.
-const MAX_DOUBLINGS: u64 = 4;
-
 /// Limits how often `sleep_on_any_scale` halves its maximum duration.
 const MAX_HALVINGS: u64 = 8;
-
-/// A disk stalls for up to this many election timeouts.
-const STALL_TIMEOUTS: u64 = 6;
-
-/// The maximum number of leaders that are deposed in a row.
-const MAX_TERMS: u64 = 4;
-
-/// A power loss gives up waiting for unsynced data after about this many writes.
-const MEAN_SYNCED_WRITES: u64 = 12;
 
 type Link = (NodeId, NodeId);
 
@@ -95,7 +80,7 @@ pub(super) fn pause_leader(turn: &mut Turn<'_>, victim: NodeId) -> Vec<Stage> {
     let leader = turn.leader().unwrap_or(victim);
     let asked = turn.others(None).pop().unwrap_or(leader);
     vec![
-        if turn.one_in(4) { Stage::Write(asked) } else { Stage::Read(asked) },
+        if turn.happens(turn.odds.unusual) { Stage::Write(asked) } else { Stage::Read(asked) },
         Stage::Sleep(turn.latency()),
         turn.sleep_up_to(turn.latency() * (REQUEST_HOPS - 1)),
         Stage::Do(Action::Pause(leader)),
@@ -123,7 +108,7 @@ pub(super) fn hold_links(turn: &mut Turn<'_>, victim: NodeId) -> Vec<Stage> {
     let mut stages = Vec::from_iter(cut(&held));
     stages.extend([Stage::Write(leader), Stage::Await(Goal::Answered, turn.timeout() / 2)]);
     stages.extend(cut(&all));
-    match current.first().filter(|_| turn.one_in(2)) {
+    match current.first().filter(|_| turn.happens(turn.odds.either)) {
         Some(follower) => stages.extend(turn.restart(*follower)),
         None => stages.push(Stage::Write(leader)),
     }
@@ -143,7 +128,7 @@ pub(super) fn hold_links(turn: &mut Turn<'_>, victim: NodeId) -> Vec<Stage> {
 
 /// Deposes several leaders in a row, each of them with an entry that it cannot commit.
 pub(super) fn change_leaders(turn: &mut Turn<'_>, victim: NodeId) -> Vec<Stage> {
-    let terms = turn.choices.range(SITE, 2, MAX_TERMS);
+    let terms = 1 + turn.odds.repetitions;
     let mut stages = Vec::from_iter((0..terms).map(|_| Stage::Then(depose, victim)));
     stages.push(Stage::Do(Action::MendAll));
     stages
@@ -153,7 +138,7 @@ fn depose(turn: &mut Turn<'_>, victim: NodeId) -> Vec<Stage> {
     let leader = turn.leader().unwrap_or(victim);
     let mut stages = vec![Stage::Do(Action::MendAll)];
     // Sometimes wait first, so that the previous leader can begin to catch up.
-    if turn.one_in(2) {
+    if turn.happens(turn.odds.either) {
         stages.extend([Stage::Write(leader), turn.sleep_up_to(turn.timeout() / 4)]);
     }
     stages.extend(cut(&turn.links_of(leader)));
@@ -190,7 +175,7 @@ fn write_until_unsynced(turn: &mut Turn<'_>, leader: NodeId) -> Vec<Stage> {
     let repeat_if_synced = |turn: &mut Turn<'_>, leader| {
         let is_synced =
             (0..turn.cluster.servers().len()).all(|server| turn.cluster.unsynced_bytes(server) == 0);
-        if is_synced && !turn.one_in(MEAN_SYNCED_WRITES) {
+        if is_synced && !turn.happens(turn.odds.gives_up) {
             write_until_unsynced(turn, leader)
         } else {
             Vec::new()
@@ -206,7 +191,7 @@ fn write_until_unsynced(turn: &mut Turn<'_>, leader: NodeId) -> Vec<Stage> {
 /// Lets a few syncs take so long that the others may elect a leader meanwhile.
 pub(super) fn stall_disk(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
     let usual = turn.cluster.options().disk.clone();
-    let latency = turn.timeout() * turn.choices.range(SITE, 2, STALL_TIMEOUTS);
+    let latency = turn.timeout() * turn.choices.range(SITE, 2, turn.odds.stall);
     let stalled = DiskOptions { latency_min: latency, latency_mean: latency, ..usual.clone() };
     vec![
         Stage::Do(Action::SetDisk { server, options: stalled }),
@@ -223,7 +208,7 @@ pub(super) fn stall_disk(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
 /// That shows whether the other thread makes half of an update durable.
 pub(super) fn interrupt_write(turn: &mut Turn<'_>, victim: NodeId) -> Vec<Stage> {
     // Usually spare the leader: followers store writes too, and crashing one causes no election.
-    let spared = turn.leader().filter(|_| !turn.one_in(4));
+    let spared = turn.leader().filter(|_| turn.happens(turn.odds.usual));
     let is_free = |server: &NodeId, turn: &Turn<'_>| turn.cluster.held_threads(*server).is_none();
     let server = turn.others(spared).into_iter().find(|server| is_free(server, turn)).unwrap_or(victim);
     vec![
@@ -251,10 +236,10 @@ fn crash_soon(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
 /// Holds a thread while the other faults continue, since a hold only exposes a bug if the server's
 /// state changes meanwhile.
 pub(super) fn hold_thread(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
-    let class = if turn.one_in(3) { PlaceClass::Any } else { PlaceClass::Rare };
+    let class = if turn.happens(turn.odds.unusual) { PlaceClass::Any } else { PlaceClass::Rare };
     vec![
         turn.preempt(server, class),
-        Stage::Await(Goal::Held(server), turn.timeout() * RARE_TIMEOUTS),
+        Stage::Await(Goal::Held(server), turn.timeout() * turn.odds.preemption),
         Stage::Proof(Goal::Held(server)),
         Stage::If(Goal::Held(server), keep_holding, server),
         Stage::Do(Action::Resume(server)),
@@ -262,9 +247,8 @@ pub(super) fn hold_thread(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
 }
 
 pub(super) fn keep_holding(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
-    if turn.one_in(2) {
-        return if turn.one_in(2) { turn.restart(server) } else { crash_soon(turn, server) };
+    if turn.happens(turn.odds.either) {
+        return if turn.happens(turn.odds.either) { turn.restart(server) } else { crash_soon(turn, server) };
     }
-    let timeouts = 1 << turn.choices.range(SITE, 0, MAX_DOUBLINGS);
-    vec![turn.sleep_up_to(turn.timeout() * timeouts)]
+    vec![turn.sleep_up_to(turn.timeout() * turn.odds.preemption)]
 }

@@ -1,0 +1,182 @@
+//! Reports which statements of a Go service have run.
+
+use std::{cmp::Reverse, collections::BTreeMap, fmt::Write as _, path::PathBuf};
+
+use clap::Args;
+use serde::Serialize;
+use wavetank_service::coverage::{Coverage, Profile};
+
+use crate::command::{
+    files,
+    mistake::Mistake,
+    output::Output,
+    render::{count, number},
+};
+
+/// A profile of `go tool cover` begins with this.
+const MODE: &str = "mode: ";
+/// Seeds that add less than one in this many statements are not worth their time.
+const NEGLIGIBLE: u64 = 50;
+pub(super) const HOW_TO_COUNT: &str = "build the Go service with `wavetank go build -cover`";
+
+#[derive(Debug, Default, Args)]
+pub(in crate::command) struct CoverageFile {
+    /// Write a profile for `go tool cover`. Needs a Go service that was built with -cover
+    #[arg(long, value_name = "FILE", value_parser = profile_path)]
+    coverage: Option<PathBuf>,
+}
+
+/// Profiles have no usual extension, so the content decides whether a file may be replaced.
+fn profile_path(path: &str) -> Result<PathBuf, String> {
+    let path = PathBuf::from(path);
+    let is_profile = || {
+        let mut start = [0; MODE.len()];
+        std::fs::File::open(&path)
+            .and_then(|mut file| std::io::Read::read_exact(&mut file, &mut start))
+            .is_ok()
+            && start == MODE.as_bytes()
+    };
+    match path.metadata() {
+        Ok(file) if !file.is_file() || 0 < file.len() && !is_profile() => {
+            Err("this exists, and is not a coverage profile: choose another name".to_owned())
+        }
+        _ => Ok(path),
+    }
+}
+
+impl CoverageFile {
+    /// Fails if a profile is wanted, but the number of builds with counters does not allow one.
+    pub(super) fn check(&self, builds: usize) -> Result<(), Mistake> {
+        match (&self.coverage, builds) {
+            (None, _) | (_, 1) => Ok(()),
+            (_, 0) => Err(Mistake::with_advice("--coverage needs runs with coverage counters", HOW_TO_COUNT)),
+            _ => Err(Mistake::with_advice(
+                "a profile cannot combine different sources",
+                "build only one version with -cover",
+            )),
+        }
+    }
+
+    pub(in crate::command) fn write(&self, coverage: &Coverage) -> Result<(), Mistake> {
+        self.check(coverage.profiles().count())?;
+        let (Some(path), Some(profile)) = (&self.coverage, coverage.profiles().next()) else { return Ok(()) };
+        let mut text = format!("{MODE}set\n");
+        for function in &profile.functions {
+            for ([line, column, last_line, last_column, statements], seed) in profile.blocks_of(function) {
+                let has_run = u8::from(seed.is_some());
+                _ = writeln!(
+                    text,
+                    "{}:{line}.{column},{last_line}.{last_column} {statements} {has_run}",
+                    function.file
+                );
+            }
+        }
+        files::write_text(path, &text)
+    }
+}
+
+#[derive(Clone, Copy, Default, Serialize)]
+struct Share {
+    statements: u64,
+    reached: u64,
+}
+
+impl Share {
+    fn add(&mut self, statements: u64, has_run: bool) {
+        self.statements += statements;
+        self.reached += if has_run { statements } else { 0 };
+    }
+
+    fn text(self) -> String {
+        let permille = 1_000 * self.reached / self.statements.max(1);
+        format!("{}.{}% of {}", permille / 10, permille % 10, count(self.statements, "statement"))
+    }
+}
+
+#[derive(Serialize)]
+struct UnusedFunction<'p> {
+    name: &'p str,
+    file: &'p str,
+    line: u32,
+    statements: u64,
+}
+
+/// The figures of one build.
+#[derive(Default, Serialize)]
+pub(super) struct CodeReport<'p> {
+    #[serde(flatten)]
+    total: Share,
+    /// The statements that only the second half of the seeds has reached.
+    reached_late: u64,
+    files: BTreeMap<&'p str, Share>,
+    /// The largest come first.
+    never_ran: Vec<UnusedFunction<'p>>,
+}
+
+/// A folder and a name nearly always identify a file.
+fn short(file: &str) -> &str {
+    file.rmatch_indices('/').nth(1).map_or(file, |(slash, _)| &file[slash + 1..])
+}
+
+impl<'p> CodeReport<'p> {
+    pub(super) fn of(profile: &'p Profile, middle_seed: u64) -> Self {
+        let mut report = Self::default();
+        for function in &profile.functions {
+            let mut own = Share::default();
+            let of_file = report.files.entry(&function.file).or_default();
+            for ([.., statements], seed) in profile.blocks_of(function) {
+                for share in [&mut own, &mut *of_file, &mut report.total] {
+                    share.add(statements.into(), seed.is_some());
+                }
+                if seed.is_some_and(|seed| middle_seed <= seed) {
+                    report.reached_late += u64::from(statements);
+                }
+            }
+            if own.reached == 0 && 0 < own.statements {
+                let [line, ..] = function.blocks[0];
+                report.never_ran.push(UnusedFunction {
+                    name: &function.name,
+                    file: &function.file,
+                    line,
+                    statements: own.statements,
+                });
+            }
+        }
+        report.never_ran.sort_by_key(|function| Reverse(function.statements));
+        report
+    }
+
+    pub(super) fn print(&self, runs: u64, rows: usize, output: &mut Output) {
+        output.line(format_args!("code coverage: {}", self.total.text()));
+        if 1 < runs {
+            let advice = if self.reached_late * NEGLIGIBLE <= self.total.reached {
+                "more seeds add little, but new operations and settings may"
+            } else {
+                "more seeds still add coverage"
+            };
+            output.line(format_args!(
+                "  the second half of the seeds added {}: {advice}",
+                number(self.reached_late)
+            ));
+        }
+        let mut files = Vec::from_iter(&self.files);
+        files.sort_by_key(|(_, share)| Reverse(share.statements));
+        output.line(format_args!("  the largest of {}:", count(files.len() as u64, "file")));
+        for (file, share) in files.iter().take(rows) {
+            output.line(format_args!("    {}: {}", short(file), share.text()));
+        }
+        if !self.never_ran.is_empty() {
+            output.line(format_args!(
+                "  the largest of {} that never ran:",
+                count(self.never_ran.len() as u64, "function")
+            ));
+        }
+        for UnusedFunction { name, file, line, statements } in self.never_ran.iter().take(2 * rows) {
+            output.line(format_args!(
+                "    {name} ({}:{line}): {}",
+                short(file),
+                count(*statements, "statement")
+            ));
+        }
+    }
+}
