@@ -28,7 +28,7 @@ func compact(ctx context.Context, choice uint64) error {
 }
 
 func defragment(ctx context.Context, _ uint64) error {
-	_, err := pb.NewMaintenanceClient(client().ActiveConnection()).Defragment(ctx, &pb.DefragmentRequest{})
+	_, err := maintainer().Defragment(ctx, &pb.DefragmentRequest{})
 	return err
 }
 
@@ -63,15 +63,21 @@ func findMember(ctx context.Context, id int) (*pb.Member, error) {
 	return nil, nil
 }
 
-// addMember adds a learner, and promotes it once it has started and caught up.
+// addMember adds a voter, or a learner that it promotes once it has started and caught up.
 func addMember(ctx context.Context, id int) error {
 	for {
 		member, err := findMember(ctx, id)
 		switch {
 		case err != nil:
+		case member == nil && service.Setting("join") == "voter":
+			_, err = client().MemberAdd(ctx, []string{peerURL(id)})
 		case member == nil:
 			_, err = client().MemberAddAsLearner(ctx, []string{peerURL(id)})
 		case member.Name == "":
+			if workload() == "operator" && downgradeTarget != "" {
+				// A downgrade would keep the new server out.
+				_ = cancelDowngrade(ctx)
+			}
 			time.Sleep(300 * time.Millisecond)
 		case member.IsLearner:
 			_, err = client().MemberPromote(ctx, member.ID)

@@ -4,7 +4,12 @@ package main
 
 // This file has the names that differ between releases of etcd.
 
-import "go.etcd.io/etcd/server/v3/storage/wal"
+import (
+	"context"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/server/v3/storage/wal"
+)
 
 var segmentBytes = &wal.SegmentSizeBytes
 
@@ -13,3 +18,27 @@ const thresholds = `
 snapshot-catchup-entries: %[4]d
 compaction-batch-limit: %[4]d
 `
+
+const corruptionChecks = `
+feature-gates: InitialCorruptCheck=true,CompactHashCheck=true
+corrupt-check-time: 2000000000
+compact-hash-check-time: 2000000000`
+
+const alternatives = `
+feature-gates: LeaseCheckpoint=true,TxnModeWriteWithSharedBuffer=false,StopGRPCServiceOnDefrag=true,FastLeaseKeepAlive=false
+backend-bbolt-freelist-type: array
+compaction-sleep-interval: 500000000`
+
+const canEnableAuth = true
+
+const frequentProgress = "watch-progress-notify-interval: 1000000000"
+
+const downgradeTarget = "3.6"
+
+func getStream(ctx context.Context, key string, options ...clientv3.OpOption) (*clientv3.GetResponse, error) {
+	stream, err := client().GetStream(ctx, key, options...)
+	if err != nil {
+		return nil, err
+	}
+	return clientv3.GetStreamToGetResponse(stream)
+}

@@ -73,7 +73,7 @@ func sendRequests(stream pb.Watch_WatchClient, first delivery, d dice) {
 		_ = stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: all}})
 	}
 	if first.Watchers == 1 && d.oneIn(6) {
-		time.Sleep(time.Millisecond << d.IntN(12))
+		time.Sleep(d.pause())
 		progress := &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}
 		_ = stream.Send(&pb.WatchRequest{RequestUnion: progress})
 	}
@@ -87,7 +87,7 @@ func recordResponse(ctx context.Context, response *pb.WatchResponse) {
 	for len(events) > 0 {
 		next := delivery{Watcher: response.WatchId, Revision: events[0].Kv.ModRevision}
 		for ; len(events) > 0 && events[0].Kv.ModRevision == next.Revision; events = events[1:] {
-			next.Events += describeEvent(string(events[0].Kv.Key), string(events[0].Kv.Value))
+			next.Events += describeEvent(string(events[0].Kv.Key), unpadded(events[0].Kv.Value))
 		}
 		service.Record(ctx, next)
 	}

@@ -12,82 +12,52 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"strings"
-	"sync"
+	"time"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"wavetank/service"
 )
 
-// This flag follows the executable, as in `wavetank explore './etcd-server -members'`.
+// These flags follow the executable, as in `wavetank explore './etcd-server -narrow'`.
 var (
 	flags         = flag.NewFlagSet("etcd-server", flag.ExitOnError)
-	membersChange = flags.Bool("members", false, "add and remove members")
+	membersChange = flags.Bool("members", false, "add and remove members, even with -narrow")
+	isNarrow      = flags.Bool("narrow", false, "use only the basic workload and the first value of each setting")
 )
 
 func init() {
 	_ = flags.Parse(os.Args[1:]) // It exits after an error.
 	s := service.Service{
 		Args: args, Get: get, Put: put, Delete: remove, Status: status,
-		Operations:     map[string]service.Operation{"write-pair": writePair, "read-pair": readPair},
-		LongOperations: map[string]service.Operation{"watch": watch, "lease": holdLease},
-		Maintenance: map[string]service.Operation{
-			"compact": compact, "defragment": defragment, "list-alarms": listAlarms, "move-leader": moveLeader,
-		},
-		Check:        check,
-		SnapshotLogs: []string{"saved snapshot"},
-		RestoreLogs:  []string{"applied snapshot"},
+		Settings:       settings,
+		Operations:     operationsOf(request),
+		LongOperations: operationsOf(long),
+		Maintenance:    operationsOf(maintenance),
+		Check:          check,
+		SnapshotLogs:   []string{"saved snapshot"},
+		RestoreLogs:    []string{"applied snapshot"},
 	}
-	if *membersChange {
+	if *isNarrow {
+		for name, values := range settings {
+			settings[name] = values[:1]
+		}
+	} else {
+		s.Final, s.ForbiddenLogs = final, corruptionLogs
+	}
+	if *membersChange || !*isNarrow {
 		s.AddMember, s.RemoveMember, s.RepeatedChanges = addMember, removeMember, true
-		// A new server exits until it has been added.
-		s.ExpectedExits = []string{"member count is unequal", "cannot fetch cluster info"}
+		// A new server exits until the member that it asks knows the latest changes, and during a downgrade.
+		s.ExpectedExits = []string{"error validating peerURLs", "cannot fetch cluster info", "incompatible with current running cluster"}
 	}
 	service.Register(s)
 }
 
 func check(history []service.Call) error {
-	return errors.Join(checkPairs(history), checkLeases(history), checkWatches(history))
+	nameSlots(history)
+	return errors.Join(checkPairs(history), checkLeases(history), checkWatches(history), checkFindings(history))
 }
-
-// The small quota keeps etcd from growing its database by 16 MB.
-const configuration = `
-name: %[1]s
-listen-peer-urls: http://0.0.0.0:2380
-initial-advertise-peer-urls: http://%[1]s:2380
-initial-cluster: %[2]s
-initial-cluster-state: %[5]s
-snapshot-count: %[3]d
-quota-backend-bytes: 900000
-` + thresholds
-
-func args(s service.Server) []string {
-	// Each WAL file would otherwise take 64 MB, and no run would fill one.
-	*segmentBytes = 4 << 10
-
-	var peers []string
-	for _, id := range s.Members() {
-		peers = append(peers, service.Host(id)+"="+peerURL(id))
-	}
-	state := "new"
-	if s.ID > s.Founders {
-		state = "existing"
-	}
-	// To etcd, 0 kept entries means its default of 5000.
-	kept := max(1, s.KeptEntries)
-	text := fmt.Sprintf(configuration, service.Host(s.ID), strings.Join(peers, ","), s.SnapshotEntries, kept, state)
-	must(os.WriteFile("etcd.yml", []byte(text), 0o600))
-	return []string{"--config-file", "etcd.yml"}
-}
-
-func peerURL(id int) string { return "http://" + service.Host(id) + ":2380" }
-
-var client = sync.OnceValue(func() *clientv3.Client {
-	c, err := clientv3.NewFromURL("localhost:2379")
-	must(err)
-	return c
-})
 
 func get(ctx context.Context, key string) (string, error) {
 	response, err := client().Get(ctx, key)
@@ -101,6 +71,9 @@ func put(ctx context.Context, key, value string) error {
 	response, err := client().Put(ctx, key, value)
 	if err == nil {
 		service.Record(ctx, response.Header.Revision)
+	} else if errors.Is(err, rpctypes.ErrNoSpace) {
+		// If this fails, the next Put tries again.
+		_, _ = client().AlarmDisarm(ctx, &clientv3.AlarmMember{})
 	}
 	return err
 }
@@ -118,7 +91,10 @@ func status(ctx context.Context) (service.Status, error) {
 	}
 	state := map[string]string{}
 	for _, pair := range all.Kvs {
-		state[string(pair.Key)] = fmt.Sprintf("%s, version %d, revision %d", pair.Value, pair.Version, pair.ModRevision)
+		state[string(pair.Key)] = fmt.Sprintf("%s, version %d, revision %d", unpadded(pair.Value), pair.Version, pair.ModRevision)
+		if pair.Lease != 0 && workload() != "basic" {
+			state[string(pair.Key)] += fmt.Sprintf(", lease %x", pair.Lease)
+		}
 	}
 	// This is much cheaper than the Status call of etcd's API. It is set once the server answers.
 	var node struct{ RaftState string }
@@ -145,6 +121,11 @@ func (d dice) oneIn(odds int) bool { return d.IntN(odds) == 0 }
 
 // distance returns a number of revisions, and prefers the small ones.
 func (d dice) distance() int64 { return d.Int64N(1 << d.IntN(5)) }
+
+// pause returns up to two seconds, and prefers short times.
+func (d dice) pause() time.Duration { return time.Millisecond << d.IntN(12) }
+
+func errorOf[T any](_ T, err error) error { return err }
 
 func must(err error) {
 	if err != nil {

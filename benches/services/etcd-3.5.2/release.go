@@ -4,7 +4,12 @@ package main
 
 // This file has the names that differ between releases of etcd.
 
-import "go.etcd.io/etcd/server/v3/wal"
+import (
+	"context"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/server/v3/wal"
+)
 
 var segmentBytes = &wal.SegmentSizeBytes
 
@@ -13,3 +18,25 @@ const thresholds = `
 SnapshotCatchUpEntries: %[4]d
 experimental-compaction-batch-limit: %[4]d
 `
+
+const corruptionChecks = `
+experimental-initial-corrupt-check: true
+experimental-corrupt-check-time: 2000000000`
+
+const alternatives = `
+experimental-enable-lease-checkpoint: true
+experimental-txn-mode-write-with-shared-buffer: false
+backend-bbolt-freelist-type: array`
+
+// The client library of 3.5.2 panics after an authentication error if it has no password.
+const canEnableAuth = false
+
+const frequentProgress = "experimental-watch-progress-notify-interval: 1000000000"
+
+// This release does not support downgrades.
+const downgradeTarget = ""
+
+// getStream is a plain read, because this release cannot stream a range.
+func getStream(ctx context.Context, key string, options ...clientv3.OpOption) (*clientv3.GetResponse, error) {
+	return client().Get(ctx, key, options...)
+}

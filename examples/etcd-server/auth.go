@@ -1,0 +1,94 @@
+//go:build wavetank
+
+package main
+
+// A user may write what a role permits, until that is revoked. All members have the same users and roles.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc/metadata"
+)
+
+const root, password = "root", "password"
+
+func enableAuth(ctx context.Context) error {
+	if now, err := client().AuthStatus(ctx); err != nil || now.Enabled {
+		return err
+	}
+	// Another call may have done a part of this. AuthEnable fails if something is missing.
+	_ = addUser(ctx, root)
+	return errorOf(client().AuthEnable(ctx))
+}
+
+// addUser also adds a role with the same name, which may write the key with that name.
+func addUser(ctx context.Context, name string) error {
+	return errors.Join(
+		errorOf(client().UserAdd(ctx, name, password)),
+		errorOf(client().RoleAdd(ctx, name)),
+		errorOf(client().UserGrantRole(ctx, name, name)),
+		errorOf(client().RoleGrantPermission(ctx, name, name, "", clientv3.PermissionType(clientv3.PermReadWrite))),
+	)
+}
+
+// revokeAccess lets a new user write for a while, and then ends that in one of five ways.
+func revokeAccess(ctx context.Context, choice uint64) error {
+	if !canEnableAuth {
+		return addUser(ctx, fmt.Sprint("user", choice))
+	}
+	d, name := newDice(choice), fmt.Sprint("user", choice)
+	if err := errors.Join(enableAuth(ctx), addUser(ctx, name)); err != nil {
+		return err
+	}
+	login, err := client().Authenticate(ctx, name, password)
+	expect(ctx, !errors.Is(err, rpctypes.ErrAuthFailed), "a correct password is rejected: that of %s", name)
+	if err != nil {
+		return err
+	}
+	write := func(key string) error {
+		// A token takes precedence over the certificate of the connection.
+		ctx := metadata.AppendToOutgoingContext(ctx, rpctypes.TokenFieldNameGRPC, login.Token)
+		_, err := pb.NewKVClient(client().ActiveConnection()).Put(ctx, &pb.PutRequest{Key: []byte(key), Value: []byte(name)})
+		return rpctypes.Error(err)
+	}
+	for range 1 + d.IntN(3) {
+		expect(ctx, !errors.Is(write(name), rpctypes.ErrPermissionDenied), "a permitted write is denied: to %s", name)
+		time.Sleep(d.pause())
+	}
+	expect(ctx, write("reserved") != nil, "a write succeeds without permission: by %s", name)
+	switch d.IntN(5) {
+	case 0:
+		_, err = client().RoleRevokePermission(ctx, name, name, "")
+	case 1:
+		_, err = client().UserRevokeRole(ctx, name, name)
+	case 2:
+		_, err = client().RoleDelete(ctx, name)
+	case 3:
+		_, err = client().UserDelete(ctx, name)
+	case 4:
+		_, err = client().UserChangePassword(ctx, name, "another")
+	}
+	expect(ctx, err != nil || write(name) != nil, "a write succeeds after a revocation: by %s", name)
+	return err
+}
+
+// listAccess reads the names of all users and roles.
+func listAccess(ctx context.Context, _ uint64) error {
+	before, statusErr := client().AuthStatus(ctx)
+	users, usersErr := client().UserList(ctx)
+	roles, rolesErr := client().RoleList(ctx)
+	if err := errors.Join(statusErr, usersErr, rolesErr); err != nil {
+		return err
+	}
+	after, err := client().AuthStatus(ctx)
+	if err == nil && after.AuthRevision == before.AuthRevision {
+		observe(ctx, "users and roles", fmt.Sprint("auth revision ", after.AuthRevision), fmt.Sprint(users.Users, roles.Roles))
+	}
+	return err
+}

@@ -1,0 +1,97 @@
+//go:build wavetank
+
+package main
+
+// Clients reach their server directly, with a certificate, or through etcd's gRPC proxy.
+
+import (
+	"context"
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/pem"
+	"net"
+	"os"
+	"sync"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/server/v3/proxy/grpcproxy"
+	"google.golang.org/grpc"
+
+	"wavetank/service"
+)
+
+const serverAddress, proxyAddress = "localhost:2379", "localhost:23790"
+
+var client = sync.OnceValue(func() *clientv3.Client { return connect(serverAddress) })
+
+func connect(address string) *clientv3.Client {
+	config := clientv3.Config{Endpoints: []string{address}}
+	if workload() == "auth" {
+		config.TLS = &tls.Config{Certificates: []tls.Certificate{certificate()}, RootCAs: x509.NewCertPool()}
+		config.TLS.RootCAs.AddCert(certificate().Leaf)
+	}
+	c, err := clientv3.New(config)
+	must(err)
+	return c
+}
+
+// frontend uses the proxy if the workload has one. A server cannot start another program, so this serves
+// the handlers of `etcd grpc-proxy` in the same process.
+var frontend = sync.OnceValue(func() *clientv3.Client {
+	if workload() != "proxy" {
+		return client()
+	}
+	backend, server := connect(serverAddress), grpc.NewServer()
+	keys, _ := grpcproxy.NewKvProxy(backend)
+	watches, _ := grpcproxy.NewWatchProxy(context.Background(), backend.GetLogger(), backend)
+	leases, _ := grpcproxy.NewLeaseProxy(context.Background(), backend)
+	pb.RegisterKVServer(server, keys)
+	pb.RegisterWatchServer(server, watches)
+	pb.RegisterLeaseServer(server, leases)
+	listener, err := net.Listen("tcp", proxyAddress)
+	must(err)
+	go func() { must(server.Serve(listener)) }()
+	return connect(proxyAddress)
+})
+
+// certificate identifies both the server and the user root. Unlike a password, it works without a
+// quorum, which Status needs.
+var certificate = sync.OnceValue(func() tls.Certificate {
+	public, private, err := ed25519.GenerateKey(rand.Reader)
+	must(err)
+	template := &x509.Certificate{
+		Subject: pkix.Name{CommonName: root}, DNSNames: []string{"localhost"}, NotAfter: time.Now().AddDate(1, 0, 0),
+	}
+	encoded, err := x509.CreateCertificate(rand.Reader, template, template, public, private)
+	must(err)
+	leaf, err := x509.ParseCertificate(encoded)
+	must(err)
+	return tls.Certificate{Certificate: [][]byte{encoded}, PrivateKey: private, Leaf: leaf}
+})
+
+const authOptions = `
+listen-client-urls: https://localhost:2379
+advertise-client-urls: https://localhost:2379
+client-transport-security: {cert-file: root.pem, key-file: root.pem, trusted-ca-file: ca.pem, client-cert-auth: true}
+bcrypt-cost: 4
+`
+
+// configureAuth writes the server's keys, and returns the options that name them.
+func configureAuth() string {
+	key, err := x509.MarshalPKCS8PrivateKey(certificate().PrivateKey)
+	must(err)
+	public := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate().Leaf.Raw})
+	private := pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})
+	must(os.WriteFile("ca.pem", public, 0o600))
+	must(os.WriteFile("root.pem", append(public, private...), 0o600))
+	if service.Setting("tokens") == "simple" {
+		return authOptions
+	}
+	must(os.WriteFile("jwt.key", []byte("the same on all servers"), 0o600))
+	return authOptions + "auth-token: jwt,sign-method=HS256,priv-key=jwt.key\n"
+}
