@@ -30,7 +30,7 @@ test_go() {
     need_go "$1"
     step "the command" build_command
     step "Go $1" .ci/test_go "$CARGO_TARGET_DIR/debug/wavetank"
-    vet_services ./relay ./calls ./queue
+    vet_services ./relay ./calls ./queue ./notes
     step "Go services" test_servers go::
 }
 
@@ -56,6 +56,8 @@ part_services() {
         step "vet of $example" env --chdir "examples/$example" ../../adapters/go/wavetank-go vet .
     done
     test_hashes of_large_services
+    need curl iproute2:ip
+    step "the real etcd on a dump" test_servers nightly::the_real_etcd
     step "etcd's applier can be preempted" expect 1 'failed to open snapshot backend' \
         "$wavetank" run docs/found/etcd-server/two_snapshots.ron --implementation ./examples/etcd-server/etcd-server
     step "the benchmark of released bugs" benches/services/run --wavetank "$wavetank" --seeds 4 nats-2.10.22
@@ -76,6 +78,8 @@ part_binaries() {
     step "unchanged binaries" test_servers binary::
     need_go
     step "the diagnosis of a first run" test_servers diagnosis::
+    need gdb tshark
+    step "dumps and debuggers" test_servers dumps:: debugger::
 }
 
 part_binary_examples() {
@@ -98,6 +102,8 @@ part_binary_examples() {
         examples/dqlite/crash_while_truncating.ron --implementation examples/dqlite/service.ron
     step "the report in the README" expect 1 "${bug_of[ovsdb]}.*shrunk to 4 steps" \
         "$wavetank" shrink 52 examples/ovsdb/service.ron --save "$CARGO_TARGET_DIR/ovsdb.ron"
+    need tshark iproute2:ip
+    step "the real ovsdb-server on its dump" test_servers nightly::the_real_ovsdb
     step "compiling hashicorp-service" "$GO" -C examples/hashicorp-service build -trimpath -o target/server .
     test_hashes of_a_binary
     for example in ovsdb restate dqlite hashicorp-service; do

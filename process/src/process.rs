@@ -509,6 +509,12 @@ pub trait Process {
         None
     }
 
+    /// Returns the threads of a service, or those at its end. This may affect how the process would continue.
+    #[doc(hidden)] // Internal.
+    fn threads(&mut self) -> Vec<crate::service::Thread> {
+        Vec::new()
+    }
+
     /// Gives an instruction to the process of a service.
     #[doc(hidden)] // Internal.
     fn instruct(&mut self, _instruction: Instruction) {}

@@ -3,6 +3,7 @@
 mod calls;
 mod declaration;
 mod log_level;
+mod threads;
 
 use std::net::SocketAddrV4;
 
@@ -11,6 +12,11 @@ use raft_core::{LogIndex, MemberChange, NodeId};
 pub use calls::*;
 pub use declaration::*;
 pub use log_level::level_of;
+pub use threads::*;
+
+/// The targets of the log lines that a server, and the client of a binary, have printed.
+pub const SERVER_LOG: &str = "log";
+pub const CLIENT_LOG: &str = "client";
 
 /// What a server of a service has last reported about itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,6 +40,8 @@ pub enum Instruction {
     SetUp,
     /// Sends SIGTERM at the next input. The process halts when it exits after that.
     Terminate,
+    /// Waits for a debugger before the service next runs. The number is that of the present event.
+    AwaitDebugger(u64),
     /// This and the next come before the start. Some TCP segments are to arrive in two parts.
     CutSegments,
     /// Adds to the counter when the process reads these bytes of this file, unless it has replaced them.

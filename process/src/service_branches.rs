@@ -89,6 +89,8 @@ pub const ASSERTIONS_OPENED: &str = "assertions_opened";
 /// The first part of a TCP segment has arrived before the rest.
 pub const SHORT_READ: &str = "short_read";
 
+/// A process has written to one of its `LogFiles`.
+pub const LOG_FILE_WRITTEN: &str = "log_file_written";
 /// All members were restarted before the final reads.
 pub const FINAL_RESTART: &str = "final_restart";
 /// The prefix for a place at which a file is changed. The count is that of the crashes there.

@@ -40,6 +40,7 @@ mod interrupt;
 mod memory;
 mod determinism;
 mod target;
+mod dump;
 mod diagnosis;
 mod shrink;
 mod journal;

@@ -7,9 +7,13 @@
 mod line;
 mod legend;
 mod run;
+#[cfg_attr(not(feature = "cli"), expect(dead_code, reason = "only the command runs services"))]
+pub(crate) mod service;
+mod waits;
 
 pub(crate) use line::{Line, Tone, inert};
 pub(crate) use run::{counted, describe};
+pub(crate) use waits::waits;
 
 use std::mem;
 
@@ -107,10 +111,18 @@ pub(crate) fn steps(account: &Account, settings: Option<String>) -> Vec<Line> {
 
 /// The beginning of a report: what happened, and which invariant forbids it.
 fn cause(violation: &Violation, trace: &[Event]) -> Vec<Line> {
-    let invariant = invariants::broken_by(violation).map(|text| paragraph(&format!("invariant: {text}")));
+    let invariant = service::invariant(violation, trace).or_else(|| invariants::broken_by(violation));
+    let invariant = invariant.map(|text| paragraph(&format!("invariant: {text}")));
     let limit = time_limit(trace).map(paragraph).unwrap_or_default();
-    [message(violation), limit, invariant.unwrap_or_default(), stall(violation, trace), known_bugs(trace)]
-        .concat()
+    [
+        message(violation),
+        limit,
+        invariant.unwrap_or_default(),
+        stall(violation, trace),
+        waits(violation, trace),
+        known_bugs(trace),
+    ]
+    .concat()
 }
 
 /// Returns the sentence on the time limit that a run has missed.
@@ -207,7 +219,15 @@ fn story(violation: &Violation, trace: &[Event]) -> Vec<Line> {
     let outline = story::for_report(violation, trace);
     let lines = outline.iter().flat_map(|(level, line)| story_line(*level, line)).collect();
     let rule = rule(violation, trace).as_deref().map(paragraph).unwrap_or_default();
-    [lines, state(violation), legend(&outline, violation, trace), rule].concat()
+    let omissions = service::omissions(outline.iter().filter_map(|(_, line)| line.event), trace);
+    [
+        lines,
+        omissions.as_deref().map(paragraph).unwrap_or_default(),
+        state(violation),
+        legend(&outline, violation, trace),
+        rule,
+    ]
+    .concat()
 }
 
 /// The state of the servers that a violation is about.

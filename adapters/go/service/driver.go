@@ -55,6 +55,7 @@ type driver struct {
 type details struct {
 	Members  []int
 	Settings map[string]string
+	Traces   int
 	// History is set if the process only has to check it.
 	History []pastCall
 }
@@ -129,6 +130,7 @@ func (d *driver) run() {
 	// An older wavetank sends no details, and learns from the declaration that it is too old.
 	_ = json.Unmarshal(k.Settings.Details, &told)
 	settings = told.Settings
+	k.IsTraced = told.Traces != 0
 	if told.History != nil {
 		d.check(told.History)
 	}

@@ -98,6 +98,9 @@ type Service struct {
 	// ForbiddenLogs lists parts of log lines that fail the run, such as "checksum mismatch". They are
 	// allowed on a server whose disk was damaged or has returned an error.
 	ForbiddenLogs []string
+	// LogFiles lists the files whose lines count as the log, in addition to standard output and
+	// standard error. In a path, * stands for any characters, as in "/data/logs/*.log".
+	LogFiles []string
 
 	// StaleReads declares that Get may return an old value.
 	StaleReads bool

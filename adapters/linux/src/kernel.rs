@@ -1,6 +1,7 @@
 //! The kernel as its caller sees it. The modules below decode the arguments of system calls.
 
 mod remarks;
+mod logs;
 mod control;
 mod paths;
 mod files;
@@ -11,7 +12,7 @@ mod calls;
 mod news;
 mod programs;
 
-use std::{cell::RefCell, mem, rc::Rc};
+use std::{cell::RefCell, rc::Rc};
 
 use linux_raw_sys::general::{O_RDONLY, O_WRONLY};
 use wavetank_fs::simulated::disk::Files;
@@ -65,7 +66,7 @@ pub struct Kernel {
     disk: Disk,
     network: Network,
     /// What the process has written to its standard output and standard error.
-    printed: Vec<u8>,
+    logs: logs::Logs,
     assertions: Vec<u8>,
     news: Vec<News>,
     remarks: Vec<Remark>,
@@ -91,7 +92,7 @@ impl Kernel {
             network: Network::new(settings.server, settings.boots, random.number()),
             random,
 
-            printed: Vec::new(),
+            logs: logs::Logs::default(),
             assertions: Vec::new(),
             news: Vec::new(),
             remarks: Vec::new(),
@@ -200,11 +201,6 @@ impl Kernel {
     /// Returns a digest of all that was written to files.
     pub fn digest(&self) -> u64 {
         self.disk.digest
-    }
-
-    /// Takes what the process has written to its standard output and standard error.
-    pub fn take_printed(&mut self) -> Vec<u8> {
-        mem::take(&mut self.printed)
     }
 
     /// Handles a message from another server.

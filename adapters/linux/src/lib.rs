@@ -32,7 +32,7 @@ pub use {
         Attempt, CALLS, CERTAIN_ROOM, EPOCH, Forecast, Kernel, News, Outlook, Quiet, Remark, SHARED_MEMORY,
         Scope, Settings, Shortcut, Side, Support, TEMPORARY_FOLDERS, UPTIME, name_of_call, support,
     },
-    network::{Message, ip_of, refuse, render},
+    network::{Capture, Message, ip_of, refuse, render},
     random::Random,
     status::{Status, USER, directory_entry, next_entries},
 };

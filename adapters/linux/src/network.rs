@@ -4,6 +4,7 @@
 mod address;
 mod options;
 mod segment;
+mod capture;
 mod connection;
 mod socket;
 mod ports;
@@ -20,6 +21,7 @@ use litemap::LiteMap;
 use crate::call::{Id, Outcome, ensure};
 pub use address::ip_of;
 pub(crate) use address::{Address, MAX_SERVERS, family_of};
+pub use capture::Capture;
 use segment::Segment;
 pub use segment::{Message, refuse, render};
 pub(crate) use socket::Received;

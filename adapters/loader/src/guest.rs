@@ -21,6 +21,7 @@ mod locks;
 mod shortcuts;
 mod code;
 mod holds;
+mod inspection;
 mod forecasts;
 mod forwarding;
 mod polling;
@@ -54,6 +55,7 @@ struct Guest {
     signals: signals::Signals,
     code: code::Code,
     holds: holds::Holds,
+    inspection: inspection::Inspection,
     views: views::Views,
     mounted: mounted::Descriptors,
     space: memory::Space,
@@ -84,6 +86,7 @@ pub(super) fn run() -> ! {
         signals: signals::Signals::default(),
         code: code::Code::default(),
         holds: holds::Holds::default(),
+        inspection: inspection::Inspection::default(),
         views: views::Views::default(),
         mounted: mounted::Descriptors::default(),
         space: memory::Space::default(),

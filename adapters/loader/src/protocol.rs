@@ -48,6 +48,10 @@ pub enum Order {
     Hold(Hold),
     Resume,
     EndHolds,
+    /// Asks for a [`Report::Threads`].
+    Threads,
+    /// Asks for a [`Report::Debuggable`], as soon as the guest has loaded its libraries.
+    Debug,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -151,6 +155,9 @@ pub enum Report {
     Place(String),
     /// The place at which a thread is held, and its description.
     Held(String, String),
+    Threads(Vec<wavetank_process::service::Thread>),
+    /// The loader waits for an answer. It gives its process id, and the path, address and file offset of all code.
+    Debuggable(u32, Vec<(String, u64, u64)>),
     /// The last report, with the functions on the stack of the thread that has caused it.
     Ended(Ending, Vec<Function>),
 }

@@ -40,7 +40,7 @@ pub use piped::Piped;
 #[doc(hidden)] // Internal.
 pub use program::{
     ANSWER_SECONDS, Subprocess, command_line, crash_in, end_programs, hangs, is_any_running, plain_words,
-    start_as, stop_waiting_when,
+    set_debugged, start_as, stop_waiting_when,
 };
 pub use trial::cannot_start;
 #[doc(hidden)] // Internal.

@@ -28,7 +28,7 @@ use group::ProcessGroup;
 pub use group::is_any_running;
 use logs::Printed;
 use pipes::{Broken, MAX_LINE_MIB, Pipes, Wait};
-pub use subprocess::{ANSWER_SECONDS, Subprocess, crash_in, hangs, stop_waiting_when};
+pub use subprocess::{ANSWER_SECONDS, Subprocess, crash_in, hangs, set_debugged, stop_waiting_when};
 use subprocess::{RAISE_TIME, count_hang, crash_of, last_status, wait_for_run};
 pub use words::plain_words;
 

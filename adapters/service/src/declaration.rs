@@ -55,6 +55,13 @@ pub(crate) fn complete(
     }
     check_functions(&service)?;
     check_settings(&service)?;
+    for path in &service.log_files {
+        ensure(
+            !path.contains('{'),
+            path,
+            &service.spell("`LogFiles` takes no placeholders: write * for the part that varies"),
+        )?;
+    }
     let has_blank = service.forbidden_logs.iter().any(|part| part.trim().is_empty());
     ensure(
         !has_blank,

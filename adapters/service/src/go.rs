@@ -32,7 +32,7 @@ use crate::{
 use child::GoChild;
 use pipe::Pipe;
 use protocol_two::{EitherProtocol, ProtocolTwo};
-use record::{VERSION_WITH_OWN_KERNEL, VERSIONS};
+use record::{VERSION_WITH_OWN_KERNEL, VERSION_WITH_QUESTIONS, VERSIONS};
 
 /// The most uses of files and sockets in init functions that are listed.
 const MAX_WARNINGS: usize = 3;
@@ -48,6 +48,7 @@ static KNOWN: Mutex<LiteMap<String, Result<Arc<GoService>, String>>> = Mutex::ne
 pub struct GoService {
     command: String,
     declared: &'static Service,
+    version: u64,
     /// How init functions have used files and sockets.
     uses_in_init: Vec<String>,
     counted: Option<Arc<Build>>,
@@ -58,7 +59,7 @@ fn parse_build(functions: Value) -> Option<Arc<Build>> {
     Some(Arc::new(Build { digest, functions: serde_json::from_value(functions).ok()? }))
 }
 
-fn parse_declaration(json: &[u8]) -> Result<(&'static Service, Option<Arc<Build>>), String> {
+fn parse_declaration(json: &[u8]) -> Result<(&'static Service, u64, Option<Arc<Build>>), String> {
     let mut fields = serde_json::from_slice::<Value>(json).map_err(|error| error.to_string())?;
     let version = fields["Version"].as_u64().filter(|version| VERSIONS.contains(version));
     let version = version.ok_or("it was built with another version of wavetank. Build it again")?;
@@ -78,7 +79,7 @@ fn parse_declaration(json: &[u8]) -> Result<(&'static Service, Option<Arc<Build>
     };
     let election_timeout = Duration::from_nanos(fields["ElectionTimeout"].as_u64().unwrap_or(0));
     let service = complete(service, election_timeout).map_err(|problem| problem.message)?;
-    Ok((service, parse_build(fields["CountedFunctions"].take())))
+    Ok((service, version, parse_build(fields["CountedFunctions"].take())))
 }
 
 impl GoService {
@@ -116,20 +117,22 @@ impl GoService {
             }
             _ => None,
         };
-        let (declared, counted) = standalone::run(
+        let (declared, version, counted) = standalone::run(
             &EitherProtocol::launcher(command.to_owned()),
             Details::default(),
             declaration_in,
         )
         .map_err(|crash| format!("while its init functions ran, {}", crash.report))?
         .ok_or("one of its init functions never returns")??;
-        Ok(Arc::new(Self { command: command.to_owned(), declared, uses_in_init, counted }))
+        Ok(Arc::new(Self { command: command.to_owned(), declared, version, uses_in_init, counted }))
     }
 
     fn launcher(&self, command: String) -> Launcher {
         let counted = self.counted.clone();
+        let takes_questions = VERSION_WITH_QUESTIONS <= self.version;
         Box::new(move |_| {
             let mut pipe = Pipe::spawn(&command, false)?;
+            pipe.takes_questions = takes_questions;
             pipe.count_coverage(counted.as_ref());
             Ok(Box::new(GoChild { pipe }))
         })
@@ -141,7 +144,10 @@ impl GoService {
         }
         let mut uses = self.uses_in_init.clone();
         uses.dedup();
-        uses.truncate(MAX_WARNINGS);
+        if MAX_WARNINGS < uses.len() {
+            let omitted = uses.drain(MAX_WARNINGS..).len();
+            uses.push(format!("and {omitted} more"));
+        }
         (!uses.is_empty()).then(|| {
             format!(
                 "during package initialisation, {}. That happens on the simulated disk and network, before \

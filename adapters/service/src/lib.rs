@@ -12,6 +12,7 @@ mod cores;
 mod costs;
 #[doc(hidden)] // Internal.
 pub mod coverage;
+mod debugger;
 mod assertions;
 mod declaration;
 mod start;
@@ -32,4 +33,5 @@ pub use {
     costs::advice_on_cost,
     declaration::Problem,
     go::GoService,
+    wavetank_linux::{Capture, EPOCH},
 };

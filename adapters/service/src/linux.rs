@@ -110,15 +110,17 @@ impl Linux {
 }
 
 impl System for Linux {
-    fn boot(boot: &Boot, _: &Service, seed: u64) -> Self {
+    fn boot(boot: &Boot, declared: &Service, seed: u64) -> Self {
         let server = boot.id.number();
-        Self::new(Settings {
+        let mut linux = Self::new(Settings {
             server,
             boots: boot.incarnation,
             seed,
             memory: *MAX_MEMORY,
             reports_uses: false,
-        })
+        });
+        linux.kernel.set_log_files(&declared.log_files);
+        linux
     }
 
     fn receive(&mut self, from: NodeId, message: &[u8], _: bool, now: u64) -> bool {
@@ -180,6 +182,7 @@ impl System for Linux {
             Remark::ShortRead => Notice::Counted(service_branches::SHORT_READ),
             Remark::DamageRead(counter) => Notice::Counted(counter),
             Remark::AssertionsOpened => Notice::Counted(service_branches::ASSERTIONS_OPENED),
+            Remark::LogFileWritten => Notice::Counted(service_branches::LOG_FILE_WRITTEN),
             Remark::NoAddressReuse => Notice::Warning(NO_ADDRESS_REUSE.to_owned()),
             Remark::ReliesOnTemporaryFile => Notice::Warning(DATA_IN_TMP.to_owned()),
             Remark::Listens(address) => Notice::Clue(Clue::Listens(address)),
@@ -188,6 +191,10 @@ impl System for Linux {
             }
         };
         self.kernel.take_remarks().into_iter().map(notice).collect()
+    }
+
+    fn take_last_text(&mut self) -> Option<(String, String)> {
+        self.kernel.take_last_text()
     }
 
     fn remains(&self) -> Option<Remains> {

@@ -11,7 +11,10 @@ use wavetank_process::{
     logging::{self, Level, Line},
     preemption::{Hold, Preemption, PreemptionOrder},
     raft_core::{LogIndex, MemberChange, NodeId},
-    service::{Clue, Instruction, Notice, Pending, Remains, Settings, Status},
+    service::{
+        CLIENT_LOG, Clue, Instruction, Notice, Pending, Remains, SERVER_LOG, Settings, Status, Thread,
+        level_of,
+    },
     service_branches::{self, interned},
 };
 use xxhash_rust::xxh3::xxh3_64_with_seed;
@@ -71,6 +74,10 @@ pub(crate) struct Supervisor<S> {
     logged: Vec<Pending<Line>>,
     /// Whether the child has listened on a port or served a request.
     has_started: bool,
+    /// Those of the last child at its end, if a trace is kept.
+    last_threads: Vec<Thread>,
+    /// The event at which a debugger is to attach.
+    breakpoint: Option<u64>,
     _pin: Option<Rc<Pin>>,
 }
 
@@ -106,6 +113,8 @@ impl<S: System> Supervisor<S> {
             notices: Vec::new(),
             logged: Vec::new(),
             has_started: false,
+            last_threads: Vec::new(),
+            breakpoint: None,
             _pin: Pin::of_thread(),
         }
     }
@@ -132,7 +141,12 @@ impl<S: System> Supervisor<S> {
             snapshots: &snapshots,
             delay: seed % (self.declared.election_timeout / DELAY_DIVISOR),
             only_declares: false,
-            details: Details { members: &members, settings: Some(&settings), history: None },
+            details: Details {
+                members: &members,
+                settings: Some(&settings),
+                traces: logging::is_collecting().into(),
+                history: None,
+            },
         };
         self.log = Log::new(&self.declared.expected_exits);
         self.holds_thread = false;
@@ -147,9 +161,18 @@ impl<S: System> Supervisor<S> {
     fn deliver(&mut self, input: ServiceInput<'_>, context: &mut Context<'_>) {
         let Some(mut child) = self.child.take() else { return };
         self.last_log.clear();
+        // No code of the service runs during its first input.
+        if let Some(event) = self.breakpoint.take_if(|_| !matches!(input, ServiceInput::Start(_))) {
+            child.await_debugger(format!("{} at event {event}", self.boot.id));
+        }
         match self.serve(&mut *child, input, context) {
             Ok(()) => self.child = Some(child),
-            Err(end) => self.end(*end, context),
+            Err(end) => {
+                if logging::is_collecting() {
+                    self.last_threads = child.threads();
+                }
+                self.end(*end, context);
+            }
         }
     }
 
@@ -263,7 +286,10 @@ impl<S: System> Supervisor<S> {
     /// Adds a line to the trace, after the file operations so far.
     fn trace(&mut self, target: &str, message: impl Display, context: &mut Context<'_>) {
         if logging::is_collecting() {
-            let line = Line { level: Level::Info, target: target.to_owned(), message: message.to_string() };
+            let message = message.to_string();
+            let level =
+                level_of(&message).filter(|_| target == SERVER_LOG).map_or(Level::Info, |(level, _)| level);
+            let line = Line { level, target: target.to_owned(), message };
             self.logged.push(context.pending(line));
         }
     }
@@ -271,8 +297,8 @@ impl<S: System> Supervisor<S> {
     fn log(&mut self, source: Source, text: String, context: &mut Context<'_>) {
         if logging::is_collecting() {
             let target = match source {
-                Source::Server => "log",
-                Source::Client => "client",
+                Source::Server => SERVER_LOG,
+                Source::Client => CLIENT_LOG,
                 Source::Loader | Source::Request | Source::Status | Source::Shutdown => "wavetank",
             };
             for line in text.lines().filter(|line| !line.trim().is_empty()) {
@@ -295,6 +321,13 @@ impl<S: System> Supervisor<S> {
 
     /// The child has ended. Unless that is expected, so does the run.
     fn end(&mut self, mut end: End, context: &mut Context<'_>) {
+        if let Some((path, text)) = self.system().take_last_text().filter(|_| !end.crash.is_of_client) {
+            let field = self.declared.spell("`LogFiles`");
+            end.notes.push(format!(
+                "the last text that it wrote went to {path}. If that is a log, add it to {field}:"
+            ));
+            end.notes.extend(text.lines().rev().find_map(quoted).map(|line| format!("  {line}")));
+        }
         self.log.explain(&mut end);
         let exit = end.exit.filter(|_| !end.crash.is_of_client);
         let is_excused = exit.is_some_and(|exit| self.log.excuses(exit)) && !self.is_terminating;
@@ -486,10 +519,15 @@ impl<S: System> Process for Supervisor<S> {
         })
     }
 
+    fn threads(&mut self) -> Vec<Thread> {
+        self.child.as_mut().map_or_else(|| self.last_threads.clone(), |child| child.threads())
+    }
+
     fn instruct(&mut self, instruction: Instruction) {
         match instruction {
             Instruction::Members(members) => self.members = members,
             Instruction::Settings(settings) => self.settings = settings,
+            Instruction::AwaitDebugger(event) => self.breakpoint = Some(event),
             Instruction::Serve => self.calls.is_set_up = true,
             Instruction::SetUp | Instruction::Terminate => self.instructions.push(instruction),
             Instruction::CutSegments | Instruction::WatchDamage { .. } => {

@@ -1,7 +1,7 @@
 //! One start of a service, as [its supervisor](crate::process) sees it: a Go service, or a binary with its client.
 
 use wavetank_pipe::Subprocess;
-use wavetank_process::{Context, CrashCause, CrashInfo};
+use wavetank_process::{Context, CrashCause, CrashInfo, service::Thread};
 
 use crate::{
     linux::Linux,
@@ -70,6 +70,16 @@ pub(crate) trait Running<S = Linux> {
 
     /// Whether something may have happened in the kernel that wakes a thread.
     fn needs_input(&self, system: &S) -> bool;
+
+    /// Returns the server's threads between two inputs, or after its end. It is empty if they cannot be read.
+    fn threads(&mut self) -> Vec<Thread> {
+        Vec::new()
+    }
+
+    /// Lets the server wait for a debugger before it next runs. `moment` names the server and the event.
+    fn await_debugger(&mut self, moment: String) {
+        crate::debugger::refuse(&moment);
+    }
 
     /// Lets it stop looking for places at which to hold a thread.
     fn end_preemption(&mut self) -> Result<(), Ended>;

@@ -84,7 +84,7 @@ pub(crate) fn check(
         ServiceEvent::Unsupported(what) => Some(Some(Objection::Broken(format!("it {what}")))),
         _ => None,
     };
-    let details = Details { members: &[], settings: Some(settings), history: Some(history) };
+    let details = Details { members: &[], traces: 0, settings: Some(settings), history: Some(history) };
     match run(launcher, details, verdict_in) {
         Ok(Some(objection)) => objection,
         Ok(None) => Some(Objection::Broken("it never returns".to_owned())),

@@ -38,6 +38,8 @@ pub(crate) struct Details<'s> {
     pub(crate) members: &'s [NodeId],
     /// `None` if the process belongs to no run.
     pub(crate) settings: Option<&'s Settings>,
+    /// 1 if a trace is kept. A boolean would change the length of the JSON, and so perhaps a garbage collection.
+    pub(crate) traces: u8,
     /// With this, the process sends a verdict instead of its declaration.
     pub(crate) history: Option<&'s [Call]>,
 }

@@ -51,6 +51,11 @@ pub(crate) trait System: 'static {
         Vec::new()
     }
 
+    /// Returns the path and the text of the last write of text to a file, unless the process has logged since.
+    fn take_last_text(&mut self) -> Option<(String, String)> {
+        None
+    }
+
     fn remains(&self) -> Option<Remains> {
         None
     }

@@ -53,6 +53,8 @@ named_fields! {
         pub snapshot_logs: Vec<String>,
         pub restore_logs: Vec<String>,
         pub forbidden_logs: Vec<String>,
+        /// Paths, in which `*` stands for any characters.
+        pub log_files: Vec<String>,
         /// Whether a read may return an old value.
         pub stale_reads: bool,
         /// Whether a write may be answered before it is committed.

@@ -27,6 +27,8 @@ pub mod backdrop;
 pub mod event;
 #[doc(hidden)] // Internal.
 pub mod live;
+#[doc(hidden)] // Internal.
+pub mod dump;
 mod causes;
 mod panics;
 mod self_audit;
@@ -125,6 +127,7 @@ impl Cluster {
     /// Runs the next event. Returns `false` if there are no more events or a violation has ended
     /// the run.
     pub fn step(&mut self) -> bool {
+        self.dump_if_due();
         if self.world.violation.is_some() {
             return false;
         }
@@ -449,6 +452,7 @@ impl Cluster {
 
     /// Moves the trace out of the cluster.
     pub(crate) fn take_trace(&mut self) -> Vec<Event> {
+        self.inspect_at_end();
         let mut trace = self.world.trace.as_mut().map(std::mem::take).unwrap_or_default();
         if let Some(Event { what: What::Opened { backdrop }, .. }) = trace.first_mut() {
             // With manual scheduling, something may fail to happen only because no step has allowed it.

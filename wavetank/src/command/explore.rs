@@ -227,6 +227,7 @@ pub(super) fn explore(arguments: &Arguments, output: &mut Output) -> Result<Exit
             "to see the full trace: {command} replay {} {flag} --without all --trace",
             diagnosis.seed
         ));
+        output.hint(super::dump::hint(&diagnosis.seed.to_string(), explored.implementation));
         output.hint(
             "the remaining seeds were skipped. To run them and shrink their failures, add --output FOLDER",
         );

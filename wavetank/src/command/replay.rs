@@ -5,6 +5,7 @@ use std::{path::PathBuf, time::Duration};
 use crate::{
     files::page::{self, Drawing},
     minimize::{Effort, ShrunkFailure},
+    report::{self, service},
     warning::Warning,
 };
 use clap::Args;
@@ -13,13 +14,14 @@ use wavetank_process::service::Settings;
 use wavetank_sim::{
     checking::checks::Violation,
     cluster::{Keep, Tally},
-    limits::debugger::Breakpoint,
+    limits::debugger::{self, Breakpoint},
     random::run::{Report, Verdict},
 };
 
 use super::{
     determinism::{self, Record},
     diagnosis::Diagnosis,
+    dump::{self, DumpOptions},
     duration::parse_limit,
     exit::{Exit, exit_codes},
     files::{self, OutputKind},
@@ -37,7 +39,7 @@ use super::{
 /// Replay a run from a seed or a file
 ///
 /// Prints the verdict. If a check failed, also prints the violated invariant and a shrunk run that
-/// fails the same way. Shrinking can take half a minute, and is skipped with `--trace`.
+/// fails the same way. Shrinking can take half a minute, and is skipped with `--trace` or `--dump`.
 #[derive(Debug, Args)]
 #[command(after_help = concat!(
     "Examples:\n",
@@ -47,6 +49,7 @@ use super::{
     "  wavetank replay 17 --save run.ron        Save the run so you can replay it after code changes\n",
     "  wavetank replay run.ron                  Replay a saved run (exits with 3 if it diverges)\n",
     "  wavetank replay found/bug.ron            Replay a scenario\n",
+    "  wavetank replay 17 ./db --dump dump      Write the disks, logs and traffic of a service\n",
     "  wavetank replay 17 --check-determinism   Check that the run is deterministic\n",
     "\n",
     exit_codes!()
@@ -78,6 +81,8 @@ pub(super) struct Arguments {
     /// Write the client history for `wavetank check`, overwriting any existing .jsonl file
     #[arg(long, value_name = "FILE", value_parser = files::written_file(OutputKind::History))]
     history: Option<PathBuf>,
+    #[command(flatten)]
+    dump: DumpOptions,
 }
 
 /// Repeats a run, and prints the result.
@@ -94,9 +99,11 @@ pub(super) fn replay(arguments: &Arguments, output: &mut Output) -> Result<Exit,
     if arguments.save.is_some() {
         target.assert_listable()?;
     }
+    let stop = dump::input_of(&breakpoint, &target)?;
+    let dumped_at = arguments.dump.write(&target)?;
     let mut printer = TracePrinter::new(arguments.trace, arguments.json);
     let keep = Keep { trace: true, recording: true, ..Keep::default() };
-    let report = printer.stream(output, || target.play(keep))?;
+    let report = printer.stream(output, || debugger::with_stop_of(stop, || target.play(keep)))?;
     printer.finish(&report.trace, output);
     breakpoint.assert_reached(report.events)?;
     let checked = arguments.check_determinism;
@@ -117,7 +124,8 @@ pub(super) fn replay(arguments: &Arguments, output: &mut Output) -> Result<Exit,
         None => (),
     }
     let is_diagnosed = diagnosis.is_some();
-    let prints_shrunk_run = !(arguments.json || arguments.trace || is_diagnosed);
+    let prints_shrunk_run =
+        !(arguments.json || arguments.trace || is_diagnosed || dumped_at.is_some() || stop.is_some());
     let short = match &verdict {
         Verdict::Fail(_) if difference.is_none() && (arguments.html.is_some() || prints_shrunk_run) => {
             let limit = Effort::of(arguments.until).limit(&Interrupt::watch()?.cutoff(None));
@@ -134,6 +142,7 @@ pub(super) fn replay(arguments: &Arguments, output: &mut Output) -> Result<Exit,
         warnings,
         short,
         is_diagnosed,
+        dumped_at,
         is_saved: matches!(saved, Some(Ok(()))),
         is_drawn: matches!(drawn, Some(Ok(()))),
         verdict,
@@ -220,6 +229,8 @@ struct Replayed<'a> {
     is_saved: bool,
     /// Whether the HTML page was written.
     is_drawn: bool,
+    /// The event after which a dump was written.
+    dumped_at: Option<u64>,
 }
 
 impl Replayed<'_> {
@@ -245,6 +256,7 @@ impl Replayed<'_> {
             .with_any("seed", self.target.seed())
             .with_any("deterministic", self.deterministic)
             .with_any("settings", self.settings())
+            .with_any("dumped_at", self.dumped_at)
             .with("warnings", &self.warnings)
             .with("operations", self.report.operations);
         output.json(&line);
@@ -281,6 +293,9 @@ impl Replayed<'_> {
         if let Some(path) = self.arguments.html.as_ref().filter(|_| self.is_drawn) {
             output.line(format_args!("HTML trace    {}", path.display()));
         }
+        if let Some((folder, event)) = self.arguments.dump.folder.as_ref().zip(self.dumped_at) {
+            output.line(format_args!("dump          {}, after event {event}", folder.display()));
+        }
         if self.deterministic == Some(true) {
             let runs = match implementations::known().is_program {
                 true => "three runs, including one in a separate process,",
@@ -294,7 +309,10 @@ impl Replayed<'_> {
 
     fn print_verdict(&self, output: &mut Output) {
         let (style, word) = render::word(&self.verdict);
-        output.styled(style, word, format_args!(": {}", self.target.title()));
+        let headline =
+            self.verdict.violation().and_then(|violation| service::headline(violation, &self.report.trace));
+        let headline = headline.map(|words| format!(": {words}")).unwrap_or_default();
+        output.styled(style, word, format_args!(": {}{headline}", self.target.title()));
         match &self.verdict {
             Verdict::Pass => return,
             Verdict::Fail(violation) => {
@@ -304,6 +322,9 @@ impl Replayed<'_> {
                 }
             }
             Verdict::Inconclusive(reason) => output.styled_lines(OPEN, reason),
+        }
+        if self.dumped_at.is_none() && service::is_of_service(&self.report.trace) {
+            output.hint(dump::hint(&self.arguments.given.target, &self.target.implementation()));
         }
         if !self.arguments.trace {
             let command = self.arguments.given.command("replay");
@@ -333,7 +354,8 @@ impl Replayed<'_> {
             }
             None => {
                 output.lines(violation);
-                output.lines(crate::report::time_limit(&self.report.trace).unwrap_or_default());
+                output.lines(report::time_limit(&self.report.trace).unwrap_or_default());
+                output.report(&report::waits(violation, &self.report.trace));
             }
         }
     }

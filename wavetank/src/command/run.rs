@@ -14,6 +14,7 @@ use crate::{
     },
     known::{Gate, Source},
     play::{self, Outcome},
+    report::service,
     warning::Warning,
 };
 use clap::Args;
@@ -26,6 +27,7 @@ use wavetank_sim::{
 };
 
 use super::{
+    dump,
     exit::{Exit, exit_codes},
     file_kind::FileKind,
     files::{self, OutputKind},
@@ -389,7 +391,10 @@ impl PlayedFile {
                     passed_over.join(", ")
                 )
             }
-            Verdict::Fail(violation) => format!(": {violation}"),
+            Verdict::Fail(violation) => match service::headline(violation, trace) {
+                Some(headline) => format!(": {headline}\n{violation}"),
+                None => format!(": {violation}"),
+            },
             Verdict::Inconclusive(reason) => format!(": {reason}"),
         };
         let mut why = why.lines();
@@ -401,6 +406,13 @@ impl PlayedFile {
             && let Some(translation) = crate::report::in_their_code(violation, trace)
         {
             output.line(translation);
+        }
+        if let (Verdict::Fail(violation), Some(target)) = (verdict, &self.target)
+            && !self.is_known
+            && service::is_of_service(trace)
+        {
+            output.report(&crate::report::waits(violation, trace));
+            output.line(dump::hint(&self.file, &target.implementation()));
         }
         for caveat in self.caveats() {
             output.styled(OPEN, "warning", format_args!(": {caveat}"));

@@ -28,7 +28,7 @@ use wavetank_sim::{
 };
 
 use super::{
-    binaries,
+    binaries, dump,
     duration::parse_duration,
     exit::{Exit, exit_codes},
     files::{self, FOLDER, OutputKind},
@@ -397,7 +397,11 @@ pub(super) fn longer_command(run: &str, implementation: &str, effort: Effort) ->
 
 /// Prints the violation, and how it came about. `longer` is the command that goes on shrinking it.
 pub(super) fn print(shrunk_failure: &ShrunkFailure, longer: &str, output: &mut Output) {
-    output.styled(FAILED, format_args!("{} is violated", shrunk_failure.account.violation.check), "");
+    let violation = &shrunk_failure.account.violation;
+    match report::service::headline(violation, &shrunk_failure.account.trace) {
+        Some(headline) => output.styled(FAILED, headline, format_args!(" ({})", violation.check)),
+        None => output.styled(FAILED, format_args!("{} is violated", violation.check), ""),
+    }
     let before = shrunk_failure.found.notice_if_long(longer);
     let mut after = shrunk_failure.other_failures();
     if shrunk_failure.found.ended_early {
@@ -421,6 +425,9 @@ fn print_file(found: &Found, target: &Target, whole: &Report, path: Option<&Stri
     output.line(format_args!("shrunk to {steps} in {runs}. The original run has {done} inputs"));
     let Some(path) = path else { return };
     let command = |subcommand| implementations::to_play(subcommand, path, &target.implementation());
+    if target.programs[0].declaration().service.is_some() {
+        output.line(dump::hint(path, &target.implementation()));
+    }
     match &found.scenario {
         Some(_) => output.line(format_args!("to reproduce: {}", command("run"))),
         None => output.line(format_args!(

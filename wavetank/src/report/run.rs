@@ -41,6 +41,7 @@ fn cluster(cluster: &ClusterOptions, trace: &[Event]) -> String {
     }
     let timeout = *tick * raft.election_timeout_ticks;
     parts.push(format!("election timeout {timeout} to {}", timeout * 2));
+    parts.extend(cluster.settings.iter().map(|(name, value)| format!("{name}={value}")));
     parts.join(", ")
 }
 

@@ -6,6 +6,7 @@ mod endings;
 mod files;
 mod linux;
 mod warnings;
+mod reach;
 mod signatures;
 mod clients;
 mod threads;

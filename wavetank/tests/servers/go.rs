@@ -3,6 +3,7 @@
 mod store;
 mod queue;
 mod others;
+mod reach;
 
 use std::{collections::BTreeSet, path::Path, process::Command, sync::Mutex};
 

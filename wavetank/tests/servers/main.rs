@@ -14,5 +14,7 @@ mod subject;
 mod go;
 mod binary;
 mod diagnosis;
+mod dumps;
+mod debugger;
 mod hashes;
 mod nightly;

@@ -1,10 +1,12 @@
 //! Long searches, and services on large libraries.
 
+use std::process::Command;
+
 use crate::{
     binary::{single_store, store},
     go::service,
-    report::text,
-    subject::{GET, KILL, POWER_LOSS, PUT, WAIT},
+    report::{assert_contains, text},
+    subject::{GET, KILL, POWER_LOSS, PUT, Subject, WAIT, output_of, repository},
 };
 
 #[test]
@@ -40,4 +42,49 @@ fn random_runs_find_a_race_only_by_holding_a_thread() {
 fn random_runs_of_a_binary_pass_if_they_repeat() {
     store("").explore(30).passes();
     single_store("differs").explore(1).violates("Determinism", &[]);
+}
+
+/// Runs a script in the subject's folder, with no network but its own loopback.
+fn natively(subject: &Subject, script: &str, argument: &str) -> String {
+    let script = format!("exec 2>&1; ip link set lo up; {script}");
+    output_of(
+        Command::new("unshare").args(["-rn", "sh", "-c", &script, argument]).current_dir(subject.path("")),
+    )
+}
+
+#[test]
+fn the_real_ovsdb_fails_on_its_dump_and_wireshark_reads_its_json() {
+    const ERROR: &str = "server does not belong to cluster";
+    let ovsdb = Subject::new(&repository("examples/ovsdb/service.ron"));
+    let readme = std::fs::read_to_string(repository("README.md")).unwrap();
+    let seed = readme
+        .lines()
+        .find_map(|it| it.strip_prefix("$ wavetank shrink ")?.strip_suffix(" examples/ovsdb/service.ron"));
+    let report = ovsdb.wavetank(&["replay", seed.unwrap(), "--dump=dump"]);
+    let server = &report.violates("Panic", &[ERROR]).about()["servers"][0];
+    let start = format!(
+        r#"export LD_LIBRARY_PATH="$0/lib/x86_64-linux-gnu" OVS_RUNDIR=. OVS_SYSLOG_METHOD=null
+        timeout 20 "$0/sbin/ovsdb-server" dump/n{server}/disk/data/kv.db --unixctl=none; echo "code $?""#
+    );
+    assert_contains(
+        &natively(&ovsdb, &start, &repository("examples/ovsdb/target/usr")),
+        &[ERROR, "code 1\n"],
+    );
+    assert_contains(&ovsdb.tshark(&["-qz", "follow,tcp,ascii,0"]), &[r#""method":"hello_request""#]);
+}
+
+#[test]
+fn the_real_etcd_serves_from_its_dump() {
+    let etcd = service("etcd-server", "");
+    etcd.play(&[r#"run_for("5s")"#, PUT]).passes();
+    etcd.dump(&[]).exits(0);
+    let mut go = Command::new(std::env::var("GO").unwrap_or("go".to_owned()));
+    output_of(
+        go.current_dir(repository("examples/etcd-server")).args(["build", "-o"]).arg(etcd.path("real")),
+    );
+    // The gateway encodes the key x and the value 1 in Base64.
+    let read = r#"./real --name n1 --data-dir "$(dirname dump/n1/disk/*/member)" &
+        curl -sf --noproxy '*' --retry 20 --retry-delay 1 --retry-all-errors 127.0.0.1:2379/v3/kv/range -d '{"key":"eA=="}'
+        kill $!"#;
+    assert_contains(&natively(&etcd, read, "sh"), &[r#""value":"MQ==""#]);
 }

@@ -103,6 +103,14 @@ impl Subject {
         )
     }
 
+    /// Returns what a person sees.
+    pub(crate) fn screen(&self, arguments: &[&str]) -> String {
+        String::from_utf8(
+            self.command(arguments).args(["--implementation", &self.implementation]).output().unwrap().stdout,
+        )
+        .unwrap()
+    }
+
     pub(crate) fn explore_with(&self, seeds: usize, options: &[&str]) -> Report {
         self.wavetank(&[&["explore", "--shrink=0", &format!("--seeds={seeds}")], options].concat())
     }

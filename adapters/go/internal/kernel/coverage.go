@@ -13,15 +13,14 @@ import (
 	"syscall"
 )
 
-// sendCoverage sends the blocks that have run, and all records that are still buffered.
+// sendCoverage sends the blocks that have run, if the program counts them.
 func (k *Kernel) sendCoverage() {
-	defer k.flush()
 	if len(runtime.WavetankCounters()) == 0 {
 		return
 	}
 	var data []byte
 	for _, key := range coverage.WavetankReached() {
-		data = binary.LittleEndian.AppendUint64(data, key)
+		data = appendNumber(data, key)
 	}
 	k.pipe.Tell(reachedBlocks, 0, 0, data)
 }

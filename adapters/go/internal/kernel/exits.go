@@ -26,7 +26,7 @@ func (k *Kernel) rememberMessage(data []byte) {
 // beforeExit tells the simulator that the service exits. The runtime then prints the caller's stack.
 func (k *Kernel) beforeExit(code int) {
 	k.Tell(exit, uint64(code), mannerOfExit(), nil)
-	k.sendCoverage()
+	k.sendLastRecords()
 	// The report of a crash is read from the real standard error.
 	if k.lastMessage != "" {
 		first, _, _ := strings.Cut(k.lastMessage, "\n")

@@ -35,6 +35,8 @@ type Kernel struct {
 	SyncsStopProcess bool
 	// IsPreemptionOver is true once the simulator has said that it will hold no more goroutines.
 	IsPreemptionOver bool
+	// IsTraced is true if the simulator wants the stacks at the end of the process.
+	IsTraced bool
 	// BeforeFileOperation may hold a goroutine that is about to change a file or a folder.
 	BeforeFileOperation func(operation string)
 
@@ -71,7 +73,7 @@ func Boot() *Kernel {
 	runtime.WavetankCountLocks(neverPreempted)
 	runtime.WavetankKernel = k.trap
 	runtime.WavetankOnExit = k.beforeExit
-	runtime.WavetankOnPanic = k.sendCoverage
+	runtime.WavetankOnPanic = k.sendLastRecords
 	runtime.WavetankOnFault = k.noteStore
 	return k
 }
@@ -126,7 +128,7 @@ func (k *Kernel) Next() Record {
 
 // End sends a last record, and ends the process.
 func (k *Kernel) End(kind Kind, data []byte) {
-	k.sendCoverage()
+	k.sendLastRecords()
 	k.Tell(kind, 0, 0, data)
 	k.flush()
 	syscall.Exit(0)

@@ -63,6 +63,10 @@ func (k *Kernel) receiveAfterNews() Record {
 			k.viewAt(uintptr(record.First)).fill(uintptr(record.First), record.Data)
 		case askCoverage:
 			k.sendCoverage()
+		case askGoroutines:
+			k.sendGoroutines()
+		case askProcessID:
+			k.pipe.Tell(processID, uint64(callLinux(syscall.SYS_GETPID, [6]uintptr{})), 0, nil)
 		case endPreemption:
 			k.IsPreemptionOver = true
 		default:

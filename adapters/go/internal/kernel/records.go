@@ -50,6 +50,8 @@ const (
 
 	Terminate
 	askCoverage
+	askGoroutines
+	askProcessID
 )
 
 // What a service reports.
@@ -85,10 +87,12 @@ const (
 	Verdict
 )
 
-// The records that show which code has run.
+// The records that describe the process.
 const (
 	callStack Kind = 30 + iota
 	reachedBlocks
+	goroutines
+	processID
 )
 
 // A Record has two numbers and some bytes, whose meaning depends on its kind.

@@ -23,6 +23,8 @@ pub enum Remark {
     NoAddressReuse,
     /// It has read data that an earlier process has left in `/tmp`.
     ReliesOnTemporaryFile,
+    /// It has written to a log file for the first time.
+    LogFileWritten,
     /// It listens for TCP connections.
     Listens(SocketAddrV4),
     /// It has tried to open a TCP connection.

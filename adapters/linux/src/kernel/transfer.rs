@@ -88,9 +88,13 @@ impl Kernel {
         let wanted = buffers.len();
         let written = match &mut open.object {
             Object::File(_) if !buffers.suit(open.flags) => Err(EINVAL.into()),
-            Object::File(file) => file.write(&mut self.disk, open.flags, at, call.gather(&buffers, wanted)?),
+            Object::File(file) => {
+                let bytes = call.gather(&buffers, wanted)?;
+                self.remarks.extend(self.logs.note_write(&self.disk, file.node, &bytes));
+                file.write(&mut self.disk, open.flags, at, bytes)
+            }
             Object::Device(Device::Log) => {
-                self.printed.append(&mut call.gather(&buffers, wanted)?);
+                self.logs.print(&call.gather(&buffers, wanted)?);
                 Ok(wanted as u64)
             }
             Object::Device(Device::Assertions) => {

@@ -40,6 +40,11 @@ pub(super) struct Code {
 }
 
 impl Code {
+    /// Returns the path, the address and the file offset of each part.
+    pub(super) fn files(&self) -> Vec<(String, u64, u64)> {
+        self.parts.iter().map(|part| (part.path_on_host.clone(), part.addresses.start, part.offset)).collect()
+    }
+
     /// Leaves the code at these addresses to the guest.
     pub(super) fn stop_patching(&mut self, address: u64, length: u64) {
         let end = address.saturating_add(length);

@@ -110,6 +110,8 @@ impl Guest {
                 Order::Hold(place) => self.holds.want(place),
                 Order::Resume => self.resume_held(),
                 Order::EndHolds => self.holds.are_over = true,
+                Order::Threads => self.report_threads(),
+                Order::Debug => self.inspection.wants_debugger = true,
                 other => return other,
             }
         }

@@ -199,6 +199,7 @@ impl Guest {
     fn run_thread(&mut self, position: usize) {
         self.threads.current = position;
         loop {
+            self.await_debugger_if_wanted();
             match self.run_to_trap() {
                 Some(trap) => self.handle(trap),
                 None => self.stop_spinning(),
@@ -340,6 +341,7 @@ impl Guest {
                     self.wait(Wait::Held, None)
                 } else {
                     self.report_stack(call);
+                    self.inspection.note(call);
                     self.answer(call)
                 };
                 if self.launch.traces_calls {

@@ -40,6 +40,12 @@ static IS_ABANDONED: OnceLock<fn() -> bool> = OnceLock::new();
 
 thread_local! {
     static HANGS: Cell<u64> = const { Cell::new(0) };
+    static IS_DEBUGGED: Cell<bool> = const { Cell::new(false) };
+}
+
+/// While this is set, the runs on this thread wait for an answer for as long as a person may debug.
+pub fn set_debugged(is_debugged: bool) {
+    IS_DEBUGGED.set(is_debugged);
 }
 
 /// Registers a cancellation check. A run stops waiting for an answer as soon as `is_abandoned`
@@ -59,7 +65,8 @@ pub(super) fn count_hang() {
 
 /// How long a run waits for one answer.
 pub(super) fn wait_for_run() -> Wait {
-    let wait = Wait::at_most(Duration::from_secs(*ANSWER_SECONDS));
+    const WEEK: u64 = 7 * 24 * 3_600;
+    let wait = Wait::at_most(Duration::from_secs(if IS_DEBUGGED.get() { WEEK } else { *ANSWER_SECONDS }));
     match IS_ABANDONED.get() {
         Some(&is_abandoned) => Wait { is_abandoned, ..wait },
         None => wait,

@@ -105,5 +105,8 @@ pub(super) fn describe(program: &str, ending: &Ending, stack: &[Function]) -> En
     };
     end.notes.push("stack, innermost first:".to_owned());
     end.notes.extend(stack.iter().take(SHOWN_FRAMES).map(|function| format!("  {}", function.name)));
+    if let omitted @ 1.. = stack.len().saturating_sub(SHOWN_FRAMES) {
+        end.notes.push(format!("  ({omitted} more are in the dump)"));
+    }
     end
 }

@@ -6,10 +6,11 @@ use std::sync::PoisonError;
 
 use wavetank_linux::{Attempt, EPOCH, Kernel, MapChange, Memory, Outcome, Outlook, Side, Stop};
 use wavetank_loader::protocol::{Answer, Bytes, Call, Launch, Order, Report, ThreadId};
-use wavetank_process::CrashCause;
+use wavetank_process::{CrashCause, service::Thread};
 
 use super::{images, link::Link, recipe::Recipe};
 use crate::{
+    debugger,
     linux::Linux,
     parts::read_region,
     running::{Ended, ended},
@@ -17,6 +18,9 @@ use crate::{
 
 /// The negated `ENOENT`.
 const NOT_FOUND: u64 = 2_u64.wrapping_neg();
+
+/// `PROT_EXEC`.
+const EXECUTABLE: u32 = 4;
 
 pub(super) struct Program {
     side: Side,
@@ -211,6 +215,45 @@ impl Program {
         self.proceed(&mut linux.kernel, &Order::Answer(answer))
     }
 
+    fn send_frame(&mut self, path: &str, offset: u64) -> Result<(), Ended> {
+        self.link.send(&Order::Frame(images::at(path).expect("it was loaded").frame(offset)))
+    }
+
+    /// The loader must be idle, or have reported its guest's end.
+    pub(super) fn threads(&mut self) -> Result<Vec<Thread>, Ended> {
+        self.link.begin_input();
+        self.link.send(&Order::Threads)?;
+        loop {
+            match self.link.receive()? {
+                Report::AskFrame(path, offset) => self.send_frame(&path, offset)?,
+                Report::Threads(threads) => return Ok(threads),
+                _ => return Ok(Vec::new()),
+            }
+        }
+    }
+
+    /// Answers a [`Report::Debuggable`].
+    pub(super) fn await_debugger(
+        &mut self,
+        moment: &str,
+        process: u32,
+        code: &[(String, u64, u64)],
+    ) -> Result<(), Ended> {
+        // The loader's own symbols would hide the guest's, and its search for spin loops would stop gdb at each step.
+        let mut commands = ["set confirm off", "nosharedlibrary", "symbol-file", "handle SIGPROF nopass"]
+            .map(str::to_owned)
+            .to_vec();
+        for (path, address, offset) in code {
+            let image = images::at(path).expect("it was loaded");
+            let segment = image.layout.segments.iter().find(|it| it.protection & EXECUTABLE != 0);
+            let shift = segment.map(|it| (address + it.offset).wrapping_sub(it.address + offset));
+            commands.extend(shift.map(|shift| format!("add-symbol-file {path:?} -o {shift:#x}")));
+        }
+        commands.dedup();
+        debugger::wait(moment, process, &commands);
+        self.link.send(&Order::Answer(Answer::Returned(0)))
+    }
+
     /// Handles the next report, or returns it if it concerns the caller.
     pub(super) fn serve(&mut self, linux: &mut Linux, recipe: &Recipe) -> Result<Option<Report>, Ended> {
         match self.link.receive()? {
@@ -245,9 +288,7 @@ impl Program {
             Report::AskLayout(path) => {
                 self.link.send(&Order::Layout(images::at(&path).map(|image| image.layout.clone())))?;
             }
-            Report::AskFrame(path, offset) => {
-                self.link.send(&Order::Frame(images::at(&path).expect("it was loaded").frame(offset)))?;
-            }
+            Report::AskFrame(path, offset) => self.send_frame(&path, offset)?,
             Report::Used(path) => {
                 // Deeper folders hold a client's dependencies, which have thousands of files.
                 let own = path

@@ -10,7 +10,7 @@ use std::{
 
 use wavetank_linux::{Kernel, Side, Stop};
 use wavetank_loader::protocol::{self as loader, Ending, Launch};
-use wavetank_process::{Context, CrashInfo, preemption::Preempted, service_branches};
+use wavetank_process::{Context, CrashInfo, preemption::Preempted, service::Thread, service_branches};
 
 use super::{
     client::Client,
@@ -60,6 +60,8 @@ pub(super) struct Programs {
     suspect: Option<String>,
     is_preemptible: bool,
     is_terminating: bool,
+    /// The moment at which the server is to wait for a debugger.
+    breakpoint: Option<String>,
 }
 
 fn failure(error: &str, report: String) -> Ended {
@@ -121,6 +123,7 @@ impl Programs {
             suspect: None,
             is_preemptible: true,
             is_terminating: false,
+            breakpoint: None,
             recipe,
         }
     }
@@ -159,8 +162,19 @@ impl Programs {
             program.inform(&loader::Order::EndHolds);
         }
         self.server = Some(program);
-
+        self.ask_for_debugger();
+        // This program has not written it.
+        kernel.take_last_text();
         Ok(())
+    }
+
+    fn ask_for_debugger(&mut self) {
+        if self.breakpoint.is_some()
+            && self.is_set_up()
+            && let Some(server) = &mut self.server
+        {
+            server.inform(&loader::Order::Debug);
+        }
     }
 
     fn start_client(&self, launch: Launch) -> Result<Program, Ended> {
@@ -298,6 +312,10 @@ impl Programs {
             }
             Some(loader::Report::Warning(warning)) => self.events.push_back(ServiceEvent::Warning(warning)),
             Some(loader::Report::Stack(hash)) => self.events.push_back(ServiceEvent::Stack(hash)),
+            Some(loader::Report::Debuggable(process, code)) => {
+                let moment = self.breakpoint.take().unwrap_or_default();
+                self.server.as_mut().expect("it runs").await_debugger(&moment, process, &code)?;
+            }
             Some(loader::Report::Suspect(what)) => self.suspect = Some(format!("just before, {what}")),
             Some(loader::Report::Executed(path)) if side == Side::Server && self.is_set_up() => {
                 self.name = path;
@@ -394,6 +412,16 @@ impl Running for Programs {
 
     fn needs_input(&self, linux: &Linux) -> bool {
         linux.kernel.has_changes()
+    }
+
+    fn threads(&mut self) -> Vec<Thread> {
+        let server = self.server.as_mut().filter(|_| self.running != Some(Side::Server));
+        server.and_then(|server| server.threads().ok()).unwrap_or_default()
+    }
+
+    fn await_debugger(&mut self, moment: String) {
+        self.breakpoint = Some(moment);
+        self.ask_for_debugger();
     }
 
     fn end_preemption(&mut self) -> Result<(), Ended> {

@@ -1,15 +1,16 @@
 //! A Go service that forwards its system calls to the simulated Linux.
 
 use wavetank_linux::{Forecast, MapChange, News, Outcome, Shortcut, Stop};
-use wavetank_process::Context;
+use wavetank_process::{Context, service::Thread};
 
 use super::{
     memory::ChildMemory,
     pipe::Pipe,
     record::{Order, Record, Report},
-    translation::{event_of, record_of},
+    translation::{event_of, record_of, threads_in},
 };
 use crate::{
+    debugger,
     linux::Linux,
     messages::{ServiceEvent, ServiceInput, Source},
     parts::{lossy, take_number},
@@ -173,6 +174,19 @@ impl Running for GoChild {
 
     fn needs_input(&self, linux: &Linux) -> bool {
         linux.kernel.has_urgent_news()
+    }
+
+    fn threads(&mut self) -> Vec<Thread> {
+        // A process that has ended has sent them by itself.
+        self.pipe.ask(Order::Goroutines);
+        threads_in(&self.pipe.goroutines)
+    }
+
+    fn await_debugger(&mut self, moment: String) {
+        match self.pipe.ask(Order::ProcessId) {
+            Some(answer) => debugger::wait(&moment, answer.first as u32, &[]),
+            None => debugger::refuse(&moment),
+        }
     }
 
     fn end_preemption(&mut self) -> Result<(), Ended> {

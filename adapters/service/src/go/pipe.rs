@@ -45,6 +45,9 @@ pub(super) struct Pipe {
     /// Set once the process has said that it exits.
     exit: Option<Exit>,
     is_idle: bool,
+    pub(super) takes_questions: bool,
+    /// The data of the last [`Report::Goroutines`].
+    pub(super) goroutines: Vec<u8>,
     /// Set if its coverage is wanted.
     counted: Option<Arc<Build>>,
 }
@@ -75,6 +78,8 @@ impl Pipe {
             is_preemptible: true,
             exit: None,
             is_idle: false,
+            takes_questions: false,
+            goroutines: Vec::new(),
             counted: None,
         })
     }
@@ -84,8 +89,8 @@ impl Pipe {
     }
 
     /// Asks a question between two inputs. Returns `None` if the process is busy or has ended.
-    fn ask(&mut self, question: Order) -> Option<Record<Report>> {
-        if !self.is_idle {
+    pub(super) fn ask(&mut self, question: Order) -> Option<Record<Report>> {
+        if !(self.is_idle && self.takes_questions) {
             return None;
         }
         self.begin(&Record::new(question, 0, 0, [])).ok()?;
@@ -146,6 +151,9 @@ impl Pipe {
                             build,
                             record.data.as_chunks().0.iter().copied().map(u64::from_le_bytes).collect(),
                         );
+                    }
+                    if record.kind == Report::Goroutines {
+                        self.goroutines.clone_from(&record.data);
                     }
                     return Ok(record);
                 }

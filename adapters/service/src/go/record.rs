@@ -6,7 +6,8 @@
 use crate::parts::{lossy, push_part, take_number, take_part};
 
 /// A version identifies the kinds and their contents. These are served.
-pub(super) const VERSIONS: [u64; 3] = [VERSION_WITH_OWN_KERNEL, 4, 5];
+pub(super) const VERSIONS: [u64; 3] = [VERSION_WITH_OWN_KERNEL, 4, VERSION_WITH_QUESTIONS];
+pub(super) const VERSION_WITH_QUESTIONS: u64 = 5;
 
 /// In this version, the process sends frames and file operations instead of system calls.
 pub(super) const VERSION_WITH_OWN_KERNEL: u64 = 2;
@@ -94,8 +95,10 @@ pub(super) enum Order {
 
     /// An input: the process gets SIGTERM.
     Terminate,
-    /// Asks an idle process for a [`Report::Coverage`].
+    /// This and the next two ask an idle process for the report of the same name. They need version 5.
     Coverage,
+    Goroutines,
+    ProcessId,
 }
 
 /// Makes the enum, whose variants are numbered in order, and the way from a number to a variant.
@@ -180,6 +183,10 @@ reports! {
     Stack,
     /// The data has the key of each block that has run, in 64 bits.
     Coverage,
+    /// The data has the fields of each [`Thread`](wavetank_process::service::Thread), as numbers and parts.
+    Goroutines,
+    /// The first number is the id of the real process, which a wrapper may have started.
+    ProcessId,
 }
 
 impl Report {

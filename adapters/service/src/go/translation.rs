@@ -1,16 +1,19 @@
 //! Translates inputs to records, and records to events.
 
+use std::iter;
+
 use serde::Deserialize;
 use serde_json::{Value, json};
 use wavetank_process::{
     preemption::{Hold, Preempted},
     raft_core::NodeId,
-    service::{Arguments, Ending},
+    service::{Arguments, Ending, StackFrame, Thread},
 };
 
 use super::record::{Order, Record, Report, outcome, source, status};
 use crate::{
     messages::{Change, Sample, ServiceEvent, ServiceInput, Source, State},
+    parts::{lossy, take_number, take_part},
     start::{MAX_MEMORY, Start},
 };
 
@@ -110,4 +113,27 @@ pub(super) fn event_of(record: Record<Report>) -> Option<ServiceEvent> {
         Report::Verdict => ServiceEvent::verdict(record.text()),
         _ => return None,
     })
+}
+
+fn take_frame(data: &mut &[u8]) -> Option<StackFrame> {
+    Some(StackFrame {
+        function: lossy(take_part(data)?),
+        location: lossy(take_part(data)?),
+        is_own: take_number(data)? != 0,
+    })
+}
+
+/// Reads the data of [`Report::Goroutines`].
+pub(super) fn threads_in(mut data: &[u8]) -> Vec<Thread> {
+    let data = &mut data;
+    let take_thread = || {
+        Some(Thread {
+            name: format!("goroutine {}", take_number(data)?),
+            state: lossy(take_part(data)?),
+            waits_for_lock: take_number(data)? != 0,
+            since: take_number(data)?,
+            frames: take_part(data).map(|mut frames| iter::from_fn(|| take_frame(&mut frames)).collect())?,
+        })
+    };
+    iter::from_fn(take_thread).collect()
 }

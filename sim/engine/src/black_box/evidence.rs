@@ -57,6 +57,11 @@ pub(super) fn of(service: &'static Service, members_change: bool, counts: Counts
     if !service.forbidden_logs.is_empty() {
         audit.property("no log line matches `ForbiddenLogs`", "`ForbiddenLogs`", &[]);
     }
+    audit.expect(
+        !service.log_files.is_empty(),
+        seen::LOG_FILE_WRITTEN,
+        "no server wrote to any of the `LogFiles`",
+    );
     audit.status();
     audit.snapshots();
     audit.members(members_change);

@@ -20,6 +20,7 @@ impl Cluster {
     /// Returns an error if the action is not possible in the current state.
     pub fn apply(&mut self, action: Action) -> Applied {
         possible(self.world.violation.is_none(), Impossible::Over)?;
+        self.dump_if_due();
         self.record_choices();
         match action {
             // These actions count as an event only if they reach a process or a client.

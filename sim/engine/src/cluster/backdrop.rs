@@ -9,7 +9,7 @@ use std::{
 use wavetank_process::{
     Bytes, ClientId, Observation, Vocabulary,
     raft_core::{EntryId, LogIndex, NodeId},
-    service::{Clue, Dial, Ending, Notice},
+    service::{Clue, Dial, Ending, Notice, Thread},
 };
 
 use crate::{
@@ -38,6 +38,9 @@ pub struct Backdrop {
     /// What each server of a service has shown of its configuration.
     #[doc(hidden)] // Internal.
     pub clues: BTreeMap<NodeId, Clues>,
+    /// Where the servers of a service wait, if it has stalled.
+    #[doc(hidden)] // Internal.
+    pub stacks: BTreeMap<NodeId, Stacks>,
     /// Names the time limit that the cluster has missed, and how to raise it. It is not part of the violation,
     /// because a recording has the same violation without waiting.
     pub time_limit: Option<String>,
@@ -49,6 +52,10 @@ pub struct Backdrop {
 /// Follows the finding in a service's violation of liveness. The report of a run without faults leaves it out.
 #[doc(hidden)] // Internal.
 pub const DESPITE_HEALING: &str = ", although all faults were healed long ago";
+
+/// The threads of one server, each with the time for which it has waited.
+#[doc(hidden)] // Internal.
+pub type Stacks = Vec<(Thread, Span)>;
 
 /// What may explain why one server of a service does not serve.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -63,6 +70,8 @@ pub struct Clues {
     pub first_error: Option<String>,
     pub has_refused: bool,
     pub has_served: bool,
+    /// Whether its present process has.
+    pub serves: bool,
     /// The index in its last status.
     pub applied: Option<LogIndex>,
 }
@@ -77,7 +86,10 @@ impl Clues {
                 _ = self.first_error.get_or_insert_with(|| error.clone());
             }
             Notice::Finished(_, Ending::Refused) => self.has_refused = true,
-            Notice::Finished(_, Ending::Succeeded(_)) => self.has_served = true,
+            Notice::Finished(_, Ending::Succeeded(_)) => {
+                self.has_served = true;
+                self.serves = true;
+            }
             _ => (),
         }
     }

@@ -2,6 +2,7 @@
 
 mod files;
 mod recovery;
+mod inspection;
 
 use std::collections::BTreeMap;
 

@@ -25,6 +25,7 @@ use super::{
     backdrop::Backdrop,
     campaigns::Campaigns,
     contents::Contents,
+    dump,
     entry::{Entry, FIRST_ADDED},
     exchange::Arrivals,
     implementation::Implementation,
@@ -405,6 +406,11 @@ impl World {
         let [from, to] = ends;
         if let Some(server) = from.server() {
             self.answers.leaving(server, self.events);
+        }
+        if self.keeps_trace()
+            && let (Parcel::Peer(bytes), Some(from), Some(to)) = (&parcel, from.server(), to.server())
+        {
+            dump::update(|dump| dump.messages.push((self.now, [from, to], bytes.clone())));
         }
         let packet = Packet { parcel, description };
         let lost = self.keeps_trace().then(|| packet.clone());

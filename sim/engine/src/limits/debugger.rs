@@ -10,6 +10,8 @@ use std::{
     time::Duration,
 };
 
+use wavetank_process::raft_core::NodeId;
+
 /// The environment variable that specifies the event to break at.
 pub const BREAK: &str = "WAVETANK_BREAK";
 
@@ -24,6 +26,8 @@ pub(crate) fn is_awaited() -> bool {
 thread_local! {
     /// The event before which the run on this thread stops.
     static NEXT: Cell<Option<u64>> = const { Cell::new(None) };
+    /// Instead, the process of this service stops at the input of this event.
+    static OF_SERVER: Cell<Option<(NodeId, u64)>> = const { Cell::new(None) };
 }
 
 /// The reason a run could not stop at the requested event.
@@ -67,6 +71,12 @@ impl Breakpoint {
         Ok(Self(event))
     }
 
+    /// Returns the event, at which this process then no longer stops.
+    #[doc(hidden)] // Internal.
+    pub fn take_event(&self) -> Option<u64> {
+        NEXT.take()
+    }
+
     /// Returns an error if the run ended without reaching the breakpoint. `last` is the run's last
     /// event.
     pub fn assert_reached(self, last: u64) -> Result<(), BreakError> {
@@ -75,6 +85,24 @@ impl Breakpoint {
             _ => Ok(()),
         }
     }
+}
+
+/// Calls `play`, in which the process of a service waits for a debugger at the input of an event.
+#[doc(hidden)] // Internal.
+pub fn with_stop_of<T>(input: Option<(NodeId, u64)>, play: impl FnOnce() -> T) -> T {
+    let set = |input: Option<_>| {
+        OF_SERVER.set(input);
+        WAITS.store(input.is_some(), Ordering::Relaxed);
+        wavetank_pipe::set_debugged(input.is_some());
+    };
+    set(input);
+    let result = play();
+    set(None);
+    result
+}
+
+pub(crate) fn stops(server: NodeId, event: u64) -> bool {
+    OF_SERVER.get() == Some((server, event)) && OF_SERVER.take().is_some()
 }
 
 /// Called before every event.

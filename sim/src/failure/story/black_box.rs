@@ -27,7 +27,7 @@ const RECORDS: usize = 12;
 const RECORDS_PER_CALL: usize = 4;
 
 /// For each crash: how many losses are shown, and how many file operations and log lines before it.
-const LOSSES: usize = 8;
+const LOSSES: usize = 16;
 const LAST_OPERATIONS: usize = 4;
 const LAST_LINES: usize = 3;
 
@@ -153,7 +153,7 @@ fn around_crash(crash: usize, trace: &[Event]) -> Vec<usize> {
     positions
 }
 
-/// Returns what a power loss has undone. Configuration files are shown only if nothing else was lost.
+/// Returns what a power loss has undone. Configuration files come last, since a server usually writes them again.
 fn losses(crash: usize, trace: &[Event]) -> Vec<usize> {
     let settings = settings(trace);
     let mut of_settings = Vec::new();
@@ -166,7 +166,7 @@ fn losses(crash: usize, trace: &[Event]) -> Vec<usize> {
             of_data.push(position);
         }
     }
-    let mut shown = if of_data.is_empty() { of_settings } else { of_data };
+    let mut shown = [of_data, of_settings].concat();
     shown.truncate(LOSSES);
     shown
 }

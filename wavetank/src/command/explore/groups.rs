@@ -23,8 +23,10 @@ use crate::{
 use clap::Args;
 use serde::{Serialize, Serializer};
 use wavetank_sim::{
+    checking::checks::Violation,
     checking::names,
     cluster::Keep,
+    cluster::event::Event,
     limits::{cutoff::Cutoff, stopwatch::Stopwatch},
     random::{
         explore::Outcome,
@@ -253,6 +255,15 @@ impl Group {
         format!("{}{}", if self.ended_early { "shrinking stopped early; " } else { "" }, self.command)
     }
 
+    /// Returns the violation and the trace that the report shows.
+    fn shown(&self) -> Option<(&Violation, &[Event])> {
+        match (&self.shrunk_failure, &self.whole) {
+            (Some(ShrunkFailure { account, .. }), _) => Some((&account.violation, &account.trace)),
+            (None, Some((_, whole))) => Some((whole.verdict.violation()?, &whole.trace)),
+            (None, None) => None,
+        }
+    }
+
     /// Returns the report of this group.
     pub(super) fn report(&self) -> Vec<Line> {
         match (&self.shrunk_failure, &self.whole) {
@@ -354,12 +365,23 @@ pub(super) fn print(implementation: &str, groups: &[Group], output: &mut Output)
         1 => " (1 other seed does too)".to_owned(),
         alike => format!(" ({} other seeds do too)", number(alike)),
     };
+    if let Some(headline) =
+        first.shown().and_then(|(violation, trace)| report::service::headline(violation, trace))
+    {
+        output.styled(FAILED, headline, "");
+    }
     output.styled(FAILED, format_args!("seed {seed} of {implementation} violates {check}"), alike);
     let before = first.notice_if_long();
     let after = first.failures_met(others);
     before.iter().for_each(|line| output.line(line));
     output.report(&first.report());
     after.iter().for_each(|line| output.line(line));
+    if first.shown().is_some_and(|(_, trace)| report::service::is_of_service(trace)) {
+        output.line(crate::command::dump::hint(
+            first.file.as_ref().unwrap_or(&seed.to_string()),
+            implementation,
+        ));
+    }
     output.line(first.next_command());
     output.line("");
 }
@@ -382,7 +404,7 @@ fn print_others(others: &[Group], output: &mut Output) {
 
 #[cfg(test)]
 mod tests {
-    use wavetank_sim::{checking::checks::Violation, cluster::event::Fingerprint};
+    use wavetank_sim::cluster::event::Fingerprint;
 
     use super::*;
 

@@ -4,6 +4,7 @@ mod statuses;
 mod history;
 mod setup;
 mod budget;
+mod inspection;
 
 use wavetank_process::{
     Service, branches,

@@ -1,0 +1,94 @@
+//! Collects what a process prints, and the text that it writes to files. No call's result depends on this.
+
+use std::mem;
+
+use super::{Kernel, Remark};
+use crate::disk::Disk;
+
+/// Only the end of a write is examined, since most are large and binary.
+const TAIL_BYTES: usize = 1_000;
+
+#[derive(Debug, Default)]
+pub(super) struct Logs {
+    patterns: Vec<String>,
+    printed: Vec<u8>,
+    has_used_file: bool,
+    /// A file, and the end of what was written to it.
+    last_text: Option<(u64, Vec<u8>)>,
+}
+
+impl Logs {
+    pub(super) fn print(&mut self, bytes: &[u8]) {
+        self.printed.extend_from_slice(bytes);
+        self.last_text = None;
+    }
+
+    pub(super) fn note_write(&mut self, disk: &Disk, file: u64, bytes: &[u8]) -> Option<Remark> {
+        if self.patterns.iter().any(|pattern| path_of(file, disk).is_some_and(|path| matches(pattern, &path)))
+        {
+            self.print(bytes);
+            return (!mem::replace(&mut self.has_used_file, true)).then_some(Remark::LogFileWritten);
+        }
+        let tail = &bytes[bytes.len().saturating_sub(TAIL_BYTES)..];
+        if is_text(tail) {
+            self.last_text = Some((file, tail.to_vec()));
+        }
+        None
+    }
+}
+
+fn path_of(file: u64, disk: &Disk) -> Option<String> {
+    Some(String::from_utf8_lossy(&disk.path_of(file)?).into_owned())
+}
+
+/// In the pattern, `*` stands for any characters.
+fn matches(pattern: &str, path: &str) -> bool {
+    let Some((start, rest)) = pattern.split_once('*') else { return pattern == path };
+    let (middle, end) = rest.rsplit_once('*').unwrap_or(("", rest));
+    let inner = path.strip_prefix(start).and_then(|rest| rest.strip_suffix(end));
+    inner
+        .and_then(|inner| middle.split('*').try_fold(inner, |rest, part| Some(rest.split_once(part)?.1)))
+        .is_some()
+}
+
+fn is_text(bytes: &[u8]) -> bool {
+    const ESCAPE: u8 = 0x1b;
+    bytes.contains(&b' ')
+        && bytes.iter().all(|byte| !byte.is_ascii_control() || byte.is_ascii_whitespace() || *byte == ESCAPE)
+}
+
+impl Kernel {
+    /// Writes to the files with these patterns also count as printed. A process starts in the root folder.
+    pub fn set_log_files(&mut self, patterns: &[String]) {
+        let absolute = |path: &String| format!("/{}", path.trim_start_matches("./").trim_start_matches('/'));
+        self.logs.patterns = patterns.iter().map(absolute).collect();
+    }
+
+    /// Takes what the process has written to its standard output, its standard error and its log files.
+    pub fn take_printed(&mut self) -> Vec<u8> {
+        mem::take(&mut self.logs.printed)
+    }
+
+    /// Takes the path and the end of the last write of text, unless the process has printed since.
+    pub fn take_last_text(&mut self) -> Option<(String, String)> {
+        let (file, text) = self.logs.last_text.take()?;
+        Some((path_of(file, &self.disk)?, String::from_utf8_lossy(&text).into_owned()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_star_matches_any_characters() {
+        for (pattern, is_match) in [
+            ("/d/a.log", true),
+            ("/d/*", true),
+            ("/*/a*g", true),
+            ("/d/a", false),
+            ("/d/a.l*log", false),
+            ("/*x*", false),
+        ] {
+            assert_eq!(super::matches(pattern, "/d/a.log"), is_match, "{pattern}");
+        }
+    }
+}

@@ -1,0 +1,85 @@
+//! Settings, log files, and crashes at rare places.
+
+use super::{program, single_store, store};
+use crate::{
+    report::assert_contains,
+    subject::{PUT, WAIT},
+};
+
+/// All writes look alike, but the server cannot start after a kill within `migrate`, which runs once.
+const ONE_RARE_WRITE: &str = r#"
+void migrate(int file) { pwrite(file, "bad", 3, 0); pwrite(file, "new", 3, 0); }
+void run(void) {
+    int file = open_file(0);
+    char state[4] = "";
+    pread(file, state, 3, 0);
+    assert(strcmp(state, "bad"));
+    struct timeval now;
+    const long epoch = 1767225600;
+    while (!gettimeofday(&now, 0) && now.tv_sec < epoch + 60) {
+        pwrite(file, "log", 3, PAGE);
+        if (now.tv_sec >= epoch + 35 && !*state) migrate(file), *state = 1;
+        usleep(100000);
+    }
+}"#;
+
+#[test]
+fn crashes_find_one_write_among_hundreds_by_its_stack() {
+    // A crash at a random write would hit about one run in a hundred.
+    let report = program(ONE_RARE_WRITE).explore_with(100, &["--without=power_loss,stop,preemption"]);
+    let hits = report.lines.iter().filter(|line| line["violation"]["check"] == "Panic").count();
+    assert!(4 <= hits, "{hits} hits");
+    let places = report.field("crash_places");
+    assert!(Some(3) <= places["crashed"].as_u64() && places["reached"].as_u64() < Some(20), "{places}");
+}
+
+#[test]
+fn a_setting_reaches_every_server_and_the_client() {
+    let declared = r#"settings: {"cache": [16, "none"]}"#;
+    let server = program(r#"void run(void) { puts(getenv("CACHE")); }"#)
+        .with(declared)
+        .with(r#"env: {"CACHE": "is {cache}"}"#);
+    server.start().shows(&["log: is 16"]);
+    let report = server.on(r#"voters: 2, settings: {"cache": "none"}"#).start();
+    for id in [1, 2] {
+        assert_contains(&report.log_of(id), &["is none"]);
+    }
+    let echo =
+        "import json, sys\nfor line in sys.stdin: print(json.loads(line)['settings'], file=sys.stderr)";
+    let client =
+        single_store("").with(declared).with_prologue(echo).on(r#"voters: 1, settings: {"cache": "none"}"#);
+    client.play(&[WAIT, PUT]).shows(&["client: {'cache': 'none'}"]);
+}
+
+#[test]
+fn invalid_declarations_are_named() {
+    for (field, problem) in [
+        (r#"settings: {"id": [1]}"#, "another placeholder"),
+        (r#"settings: {"a": []}"#, "at least one value"),
+        (r#"settings: {"a b": [1]}"#, "letters, digits"),
+        (r#"settings: {"a": [fast]}"#, "in quotes"),
+        (r#"forbidden_logs: [""]"#, "every line"),
+        (r#"log_files: ["{host}.log"]"#, "write *"),
+    ] {
+        store("").with(field).explore(1).is_rejected(&[problem]);
+    }
+}
+
+#[test]
+fn a_log_file_is_pointed_out_and_can_be_declared() {
+    let server = program(
+        r#"void run(void) { puts("hello"); fputs("fatal: no module\n", fopen("/a.log", "a")); exit(1); }"#,
+    );
+    server.start().violates("Panic", &["went to /a.log", "`log_files`", "fatal: no module"]);
+    let report = server.with(r#"log_files: ["/*.log"]"#).start();
+    assert_eq!(report.shows(&["log: fatal: no module"]).about()["reason"], "fatal: no module");
+}
+
+#[test]
+fn the_summary_says_what_is_unknown() {
+    let screen = single_store("").with(r#"log_files: ["/none"]"#).screen(&["explore", "--seeds=1"]);
+    assert_contains(
+        &screen,
+        &["code coverage: unknown for a binary", "no server wrote to any of the `log_files`"],
+    );
+}

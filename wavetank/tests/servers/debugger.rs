@@ -1,0 +1,45 @@
+//! gdb reaches the server of an event.
+
+use std::{
+    io::{BufRead as _, BufReader},
+    process::{Command, Stdio},
+};
+
+use crate::{
+    binary::program,
+    go::service,
+    report::{Report, assert_contains, text},
+    subject::{PUT, Subject, WAIT, output_of},
+};
+
+/// Breaks at the first event with these words, and stays in the function for longer than a server may take.
+fn debug(subject: &Subject, words: &str, function: &str) -> String {
+    let played = subject.play(&[WAIT, PUT]);
+    let event = &played.lines.iter().find(|line| text(&line["text"]).contains(words)).unwrap()["event"];
+    let mut replay =
+        subject.command(&["replay", "play.ron", "--json", "--implementation", &subject.implementation]);
+    replay.env("WAVETANK_BREAK", event.to_string()).env("WAVETANK_ANSWER_SECONDS", "1");
+    let mut replay = replay.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    let mut lines = BufReader::new(replay.stderr.take().unwrap()).lines().map(Result::unwrap);
+    let gdb = lines.find(|line| line.starts_with("  gdb -p")).unwrap();
+    let session =
+        format!("{gdb} -batch -ex 'break {function}' -ex continue -ex backtrace -ex 'shell sleep 2' 2>&1");
+    let screen = output_of(Command::new("sh").args(["-c", &session]).env_remove("DEBUGINFOD_URLS"));
+    assert_eq!(Report::new(replay.wait_with_output().unwrap()).exits(0).field("hash"), played.field("hash"));
+    screen
+}
+
+#[test]
+fn gdb_stops_in_a_binary_at_its_start_and_later() {
+    let server = program(
+        r#"void later(void) { mkdir("one", 0700); mkdir("two", 0700); }
+        void run(void) { puts("begun"); sleep(1); later(); }"#,
+    );
+    assert_contains(&debug(&server, "log: begun", "run"), &["Breakpoint 1, ", "in run ()", "in main ()"]);
+    assert_contains(&debug(&server, " two", "later"), &["Breakpoint 1, ", "in later ()", "in run ()"]);
+}
+
+#[test]
+fn gdb_stops_in_a_go_service() {
+    assert_contains(&debug(&service("notes", ""), "renames", "main.put"), &["Breakpoint 1, main.put"]);
+}
