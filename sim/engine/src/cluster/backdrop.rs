@@ -6,6 +6,7 @@ use std::{
     net::SocketAddrV4,
 };
 
+use serde::Serialize;
 use wavetank_process::{
     Bytes, ClientId, Observation, Vocabulary,
     raft_core::{EntryId, LogIndex, NodeId},
@@ -41,12 +42,40 @@ pub struct Backdrop {
     /// Where the servers of a service wait, if it has stalled.
     #[doc(hidden)] // Internal.
     pub stacks: BTreeMap<NodeId, Stacks>,
+    /// In the order of their events.
+    #[doc(hidden)] // Internal.
+    pub annotations: Vec<Annotation>,
     /// Names the time limit that the cluster has missed, and how to raise it. It is not part of the violation,
     /// because a recording has the same violation without waiting.
     pub time_limit: Option<String>,
     /// The final state of the run. `None` if the run is still in progress or its last events were
     /// scheduled manually.
     pub end: Option<End>,
+}
+
+/// What the HTML trace needs to know about an event, but other traces show only as text or not at all.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[doc(hidden)] // Internal.
+pub struct Annotation {
+    /// The trace may have no entry with this number.
+    pub(super) event: u64,
+    pub(super) time_ns: u64,
+    #[serde(flatten)]
+    pub(super) detail: Detail,
+}
+
+/// The HTML trace mixes these with events, so no name may be that of a kind of event.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(tag = "kind", rename_all = "snake_case")]
+pub(super) enum Detail {
+    /// A server of a service has reported a new status.
+    Status { server: NodeId, is_leader: bool, applied: LogIndex },
+    /// A process is gone, and that is the run's violation.
+    Ended { server: NodeId },
+    /// A client has got a refusal, or the response that completes its operation.
+    Answered { client: ClientId, refused: bool },
+    /// A client begins an operation while the outcome of its last one is unknown.
+    Superseded { client: ClientId },
 }
 
 /// Follows the finding in a service's violation of liveness. The report of a run without faults leaves it out.

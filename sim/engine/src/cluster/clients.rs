@@ -9,6 +9,7 @@ use super::{Cluster, Parcel, queue::Scheduled, world::World};
 use crate::{
     cluster::{
         action::{Action, Applied, Effect, Impossible, possible},
+        backdrop::Detail,
         event::What,
     },
     environment::{
@@ -57,9 +58,13 @@ impl Cluster {
     pub(super) fn ask(&mut self, client: ClientId, command: &Bytes, to: NodeId) -> Applied {
         let (place, _) = (self.find_client(client)?, self.server(to)?);
         self.world.recorder.request(command).map_err(Impossible::NoCommand)?;
-        let client = &mut self.clients[place].client;
-        let request = client.submit(self.world.now, command.clone(), to, &mut *self.world.recorder);
+        let open = self.open_operation(place);
+        let sender = &mut self.clients[place].client;
+        let request = sender.submit(self.world.now, command.clone(), to, &mut *self.world.recorder);
         self.send_request(true, request);
+        if open.and_then(|open| self.world.recorder.was_refused(open)) == Some(false) {
+            self.world.annotate(Detail::Superseded { client });
+        }
         self.reschedule_client(place);
         Ok(Effect::Done)
     }
@@ -153,10 +158,15 @@ impl Cluster {
             &mut *self.world.recorder,
         );
         self.world.check_history();
-        if let Outcome::Done(response) = outcome
-            && open != self.open_operation(place)
-        {
-            self.world.check_response(id, response);
+        match outcome {
+            Outcome::Done(response) if open != self.open_operation(place) => {
+                self.world.annotate(Detail::Answered { client: id.client, refused: false });
+                self.world.check_response(id, response);
+            }
+            Outcome::Done(_) => (),
+            Outcome::Refused { .. } => {
+                self.world.annotate(Detail::Answered { client: id.client, refused: true })
+            }
         }
         self.note_timeout(place, open);
         self.reschedule_client(place);

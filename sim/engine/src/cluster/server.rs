@@ -57,6 +57,7 @@ use crate::{
     },
     cluster::{
         action::{DiskRequestId, Impossible, possible},
+        backdrop::Detail,
         event::What,
         implementation::Implementation,
     },
@@ -361,6 +362,7 @@ impl SimulatedServer {
     fn violate_by(&self, world: &mut World, panic: &panics::Panic) {
         // The process is gone, so the run has to end even where an operator's error excuses the check.
         let check = if excuses(&world.mistakes, panic.check()) { names::PANIC } else { panic.check() };
+        world.annotate(Detail::Ended { server: self.id });
         world.violate(check, panic.told_of(self.id), panic.about().servers([self.id]));
     }
 

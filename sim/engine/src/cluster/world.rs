@@ -22,7 +22,7 @@ use wavetank_process::{
 use super::{
     ClusterOptions, Keep, Packet, Parcel, Tally,
     answers::Answers,
-    backdrop::Backdrop,
+    backdrop::{Annotation, Backdrop, Detail},
     campaigns::Campaigns,
     contents::Contents,
     dump,
@@ -268,6 +268,14 @@ impl World {
         match &mut self.trace.as_mut()?.first_mut()?.what {
             What::Opened { backdrop } => Some(Arc::make_mut(backdrop)),
             _ => None,
+        }
+    }
+
+    /// Adds a detail to the current event, if a trace is kept.
+    pub(super) fn annotate(&mut self, detail: Detail) {
+        let (event, time_ns) = (self.shown_events, self.now.0);
+        if let Some(backdrop) = self.backdrop() {
+            backdrop.annotations.push(Annotation { event, time_ns, detail });
         }
     }
 

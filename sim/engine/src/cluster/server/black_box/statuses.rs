@@ -16,6 +16,7 @@ use crate::{
         names,
     },
     cluster::{
+        backdrop::Detail,
         server::SimulatedServer,
         service_state::{Past, ReportedState, Statuses},
         world::World,
@@ -41,6 +42,7 @@ pub(super) fn record(status: Status, server: &SimulatedServer, world: &mut World
     if before == Some(now) {
         return;
     }
+    world.annotate(Detail::Status { server: id, is_leader: status.is_leader, applied: status.applied });
     world.count(service_branches::STATUS_REPORTED);
     if before.is_some_and(|before| LogIndex(0) < before.applied && before.applied < now.applied) {
         world.count(service_branches::APPLIED_GREW);
