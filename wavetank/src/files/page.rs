@@ -4,11 +4,14 @@
 //! The file embeds the events as JSON, in the same format as `--json`, and the scripts in `page/`
 //! render them. Read the scripts in this order:
 //!
-//! 1. `history.js` computes the state of every server at each event.
-//! 2. `lanes.js` draws the visible part of the trace.
-//! 3. `servers.js` shows the state of the servers at the selected event.
-//! 4. `table.js` lists multiple runs.
-//! 5. `page.js` implements the controls.
+//! 1. `events.js` selects the events to show, and adds their annotations.
+//! 2. `history.js` computes the state of every server at each event.
+//! 3. `lanes.js` draws the visible part of the trace.
+//! 4. `servers.js` shows the state of the servers at the selected event.
+//! 5. `overview.js` finds the leaders, faults and clients' results of the whole run.
+//! 6. `strip.js` draws those along a time axis.
+//! 7. `table.js` lists multiple runs.
+//! 8. `page.js` implements the controls.
 
 use serde::Serialize;
 use serde_json::Value;
@@ -18,7 +21,10 @@ use wavetank_sim::{
         invariants,
         members::Members,
     },
-    cluster::event::{Event, What},
+    cluster::{
+        backdrop::Annotation,
+        event::{Event, What},
+    },
     failure::story,
     random::run::Verdict,
 };
@@ -92,6 +98,9 @@ struct Facts<'a> {
     path: Vec<usize>,
     scenario: Option<Pieces<'a>>,
     members: String,
+    is_service: bool,
+    /// `None` if only the run's JSON trace is known.
+    annotations: Option<&'a [Annotation]>,
     /// Where the run stands in the table, if the page has one.
     row: Option<Value>,
 }
@@ -123,12 +132,15 @@ impl<'a> From<&'a Drawing<'a>> for DrawnRun<'a, Event> {
     fn from(drawing: &'a Drawing<'a>) -> Self {
         let Drawing { name, verdict, members, trace, scenario, command } = drawing;
         let shown = trace.iter().filter(|event| event.what.is_in_json()).collect::<Vec<_>>();
+        let backdrop = Event::backdrop(trace);
         let mut facts = Facts {
             name,
             command,
             verdict: "pass",
             scenario: scenario.map(Scenario::pieces),
             members: members.to_string(),
+            is_service: backdrop.is_some_and(|backdrop| backdrop.is_black_box),
+            annotations: backdrop.map(|backdrop| &*backdrop.annotations),
             ..Facts::default()
         };
         match verdict {
@@ -147,7 +159,12 @@ impl<'a> From<&'a Drawing<'a>> for DrawnRun<'a, Event> {
                 facts.story = lines
                     .map(|(_, line)| StoryLine { place: line.event.and_then(place), text: line.text })
                     .collect();
-                facts.path = path(violation, trace).into_iter().filter_map(place).collect();
+                facts.path = if facts.is_service {
+                    // A service's causal chain consists of routine writes, which explain nothing.
+                    facts.story.iter().filter_map(|line| line.place).collect()
+                } else {
+                    path(violation, trace).into_iter().filter_map(place).collect()
+                };
             }
         }
         Self { facts, trace: shown }
@@ -198,9 +215,12 @@ fn fill(title: &str, runs: &[impl Serialize]) -> String {
     // HTML ends a script element at `</script`, and treats `<!--` in it specially.
     let data = data.replace('<', "\\u003c");
     let scripts = [
+        include_str!("page/events.js"),
         include_str!("page/history.js"),
         include_str!("page/lanes.js"),
         include_str!("page/servers.js"),
+        include_str!("page/overview.js"),
+        include_str!("page/strip.js"),
         include_str!("page/table.js"),
         include_str!("page/page.js"),
     ];

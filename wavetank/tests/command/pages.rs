@@ -2,6 +2,7 @@
 
 mod browser;
 mod runs;
+mod strip;
 mod table;
 
 use std::{

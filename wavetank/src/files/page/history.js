@@ -1,4 +1,3 @@
-"use strict";
 // Builds the data model of a run: its moments, the messages between them, and the state of every server after each change.
 //
 // A moment is an event together with all of its effects. Server states are immutable, so any moment can be shown without
@@ -10,6 +9,8 @@ const NOTHING = { index: 0, term: 0 };
 function newServer(id, members, showsState) {
   return {
     id, members, showsState, status: "off", role: "", term: 0, vote: null, leader: null, commit: 0,
+    // The index in the last status of a service's process; null until it reports one.
+    applied: null,
     log: { base: NOTHING, entries: [] },
     // What a loss of power would leave; null if nobody can read that disk.
     disk: null,
@@ -17,6 +18,10 @@ function newServer(id, members, showsState) {
     hasOnlyDisk: false,
   };
 }
+
+function isUp(status) { return status === "on" || status === "running" || status === "starting"; }
+
+function hasNeverRun({ status, hasOnlyDisk }) { return status === "off" && !hasOnlyDisk; }
 
 /** A log after a change: what it kept, and what is new behind that. Of entries that were seen before it is known what they say. */
 function changedLog(log, { base, kept, entries }, known) {
@@ -31,6 +36,7 @@ function changedLog(log, { base, kept, entries }, known) {
 
 /** The server that an action is about. */
 function actsOn(action) {
+  if (typeof action === "string") { return { verb: action }; }
   const [verb, what] = Object.entries(action)[0];
   return { verb, server: what.server || what };
 }
@@ -56,15 +62,25 @@ function change(servers, thing, known) {
     // A service reports no state, so only its work shows that it has started.
     case "file": case "logged": case "reached": {
       const before = of(thing.server);
-      const isFirst = !before.showsState && before.status === "off" && !before.hasOnlyDisk;
-      return isFirst ? { ...before, status: "running" } : null;
+      return !before.showsState && hasNeverRun(before) ? { ...before, status: "running" } : null;
+    }
+    case "status": {
+      const before = of(thing.server);
+      const status = hasNeverRun(before) ? "running" : before.status;
+      // A status comes last in its event, even if the process has halted since.
+      if (!isUp(status) && status !== "paused") { return null; }
+      return { ...before, status, role: thing.is_leader ? "leader" : "", applied: thing.applied };
+    }
+    case "ended": {
+      const before = of(thing.server);
+      // A Raft's last term and vote may explain why it has panicked.
+      return { ...before, status: "ended", role: before.showsState ? before.role : "" };
     }
     case "halted": return { ...of(thing.server), status: "halted", role: "" };
     case "done": {
-      if (typeof thing.action === "string") { return null; }
       const { verb, server } = actsOn(thing.action);
       switch (verb) {
-        case "start": return { ...of(server), status: of(server).showsState ? "starting" : "running", role: "" };
+        case "start": return { ...of(server), status: of(server).showsState ? "starting" : "running", role: "", applied: null };
         case "crash": case "stop": return { ...of(server), status: "crashed", role: "" };
         case "lose_power": return { ...of(server), status: "off", role: "", hasOnlyDisk: true };
         case "pause": return { ...of(server), status: "paused" };
@@ -97,13 +113,12 @@ function makeMoments(things, members, size) {
   let headings = [];
   let now = null;
   for (const thing of things) {
-    const isHeading = thing.kind === "step" || thing.kind === "remark";
-    const changed = isHeading ? null : change(servers, thing, known);
+    const changed = change(servers, thing, known);
     if (changed) {
       servers = servers.map(server => server.id === changed.id ? changed : server);
     }
     thing.servers = servers;
-    if (isHeading) {
+    if (isHeading(thing)) {
       headings.push(thing);
       continue;
     }
@@ -158,12 +173,12 @@ function moveHeadings(moments) {
   });
 }
 
-function makeHistory(run) {
-  const things = run.trace;
-  const lit = new Set(run.path);
-  things.forEach((thing, place) => { thing.lit = lit.has(place); });
-  const most = kind => things.reduce((most, { server, to, from }) =>
-    Math.max(most, number(to, kind), number(from, kind), kind === "n" && server || 0), 0);
+function makeHistory(run, showsSegments) {
+  const things = shownEvents(run, showsSegments);
+  // A silent server may appear only in segments, in statuses or in faults.
+  const named = run.trace.concat(run.annotations || [], things.filter(({ action }) => action).map(({ action }) => actsOn(action)));
+  const most = kind => named.reduce((most, { server, to, from }) =>
+    Math.max(most, number(to, kind), number(from, kind), kind === "n" && Number.isInteger(server) ? server : 0), 0);
   const size = most("n");
   const { moments, headings } = makeMoments(things, run.members, size);
   const byEvent = new Map();

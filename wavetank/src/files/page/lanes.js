@@ -46,6 +46,16 @@ function explained(text) {
 /** The colour of a term, as a class. There are six, so neighbours always differ. */
 function termClass(term) { return term ? `term-${term % 6}` : "term-none"; }
 
+function counted(count, noun) { return `${count} ${noun}${count === 1 ? "" : "s"}`; }
+
+function isWarning({ level }) { return level === "warn" || level === "error"; }
+
+/** What has a line of its own. An annotation repeats what the other lines of its event show, if there are any. */
+function withLines({ things }) {
+  const events = things.filter(({ isAnnotation }) => !isAnnotation);
+  return (events.length ? events : things).filter(({ kind }) => kind !== "entries");
+}
+
 /** What an event has sent, where nothing else is told of it. */
 function sends(moment) {
   const to = new Map();
@@ -57,8 +67,11 @@ function sends(moment) {
 }
 
 /** Whether something happened at a moment that a reader looks for. */
-function isTelling({ lit, headings, things, before, servers }, hasPath) {
-  if (hasPath || headings.length) { return lit || 0 < headings.length; }
+function isTelling({ lit, headings, things, before, servers }, run) {
+  if (lit || headings.length) { return true; }
+  if (run.path.length && !run.is_service) { return false; }
+  // A service shows no entries, so only its clients show its progress.
+  if (run.is_service && things.some(({ client, from }) => client || number(from, "c"))) { return true; }
   // Networks are mended link by link, all at once.
   return things.some(({ kind, action }) => ["done", "halted", "preempted", "members", "violation"].includes(kind) && !(action && action.mend))
     || servers.some((server, place) => server.role !== before[place].role || server.term !== before[place].term);
@@ -70,7 +83,6 @@ function makeRows(history, opened) {
   const add = (moment, kind, text, thing) => {
     rows.push({ kind, moment, text, thing, lit: thing ? thing.lit : moment.lit, servers: thing ? thing.servers : moment.servers });
   };
-  const hasPath = 0 < history.run.path.length;
   const folds = SHORT_RUN < history.moments.length;
   let quiet = [];
   const finishQuiet = () => {
@@ -78,7 +90,9 @@ function makeRows(history, opened) {
       const [first, last] = [quiet[0], quiet[quiet.length - 1]];
       const messages = quiet.reduce((sum, { things }) => sum + things.filter(({ from }) => from).length, 0);
       const row = { kind: "fold", moment: last, first, lit: false, servers: last.servers };
-      row.text = `${quiet.length} events, ${messages} messages`;
+      const warnings = quiet.reduce((sum, { things }) => sum + things.filter(isWarning).length, 0);
+      const counts = [[quiet.length, "event"], [messages, "message"], [warnings, "logged problem"]];
+      row.text = counts.filter(([count]) => count).map(([count, noun]) => counted(count, noun)).join(", ");
       quiet.forEach(moment => { moment.row = rows.length; moment.lastRow = rows.length; });
       rows.push(row);
     } else {
@@ -89,17 +103,19 @@ function makeRows(history, opened) {
   const addMoment = moment => {
     moment.headings.forEach(heading => add(moment, heading.kind, heading.text, heading));
     moment.row = rows.length;
-    moment.things.forEach(thing => {
-      if (thing.kind !== "entries" && (thing.kind !== "durable" || thing.lit)) { add(moment, thing.kind, thing.text, thing); }
+    withLines(moment).forEach(thing => {
+      if (thing.kind !== "durable" || thing.lit) { add(moment, thing.kind, thing.text, thing); }
     });
     if (rows.length === moment.row) {
       const durable = moment.things.find(({ kind }) => kind === "durable");
       add(moment, "sends", moment.sent.length ? sends(moment) : durable ? durable.text : "", null);
     }
+    // Annotations change servers without having a row.
+    rows.at(-1).servers = moment.servers;
     moment.lastRow = rows.length - 1;
   };
   for (const moment of history.moments) {
-    if (isTelling(moment, hasPath) || opened.has(moment.place)) {
+    if (isTelling(moment, history.run) || opened.has(moment.place)) {
       finishQuiet();
       addMoment(moment);
     } else {
@@ -151,7 +167,8 @@ function makeLanes(element, history, choose) {
     addClient((x("c1") + x(`c${history.clients}`)) / 2, `c1–${history.clients}`);
   }
 
-  const signs = "★ leader, ? candidate, color: term" + (history.run.path.length ? ", red edge: contributed to the violation" : "");
+  const signs = (history.run.is_service ? "★ leader" : "★ leader, ? candidate, color: term")
+    + (history.run.path.length ? `, red edge: ${history.run.is_service ? "listed above" : "contributed to the violation"}` : "");
   heads.append(make("div", { class: "signs", title: signs }, signs));
 
   /** The lane of a server between two rows, and where it becomes something else, badges that say what. */
@@ -184,12 +201,12 @@ function makeLanes(element, history, choose) {
   /** What a server has become, on its lane: its term, with a star if it leads and a question mark if it campaigns. */
   function badge({ status, role, term }, middle, height) {
     const marks = { leader: " ★", candidate: " ?", "pre-candidate": " ??" };
-    const words = { off: "off", crashed: "off", starting: "on", running: "on", halted: "halted", paused: "paused" };
+    const words = { off: "off", crashed: "off", starting: "on", running: role ? "★" : "on", halted: "halted", ended: "ended", paused: "paused" };
     const text = words[status] || `t${term}${marks[role] || ""}`;
     const half = text.length * 3.6 + 5;
     const box = { x: middle - half, y: height - 8, width: 2 * half, height: 16, rx: 8 };
     return [
-      make("svg:rect", { class: `badge ${status} ${termClass(term)}`, ...box }),
+      make("svg:rect", { class: `badge ${status} ${role} ${termClass(term)}`, ...box }),
       make("svg:text", { class: `badge-text ${status}`, x: middle, y: height + 4 }, text),
     ];
   }
@@ -225,10 +242,9 @@ function makeLanes(element, history, choose) {
   function drawRow(row, place) {
     const { kind, moment, text, lit } = row;
     const isFold = kind === "fold";
-    const isHeading = kind === "step" || kind === "remark";
     const holds = other => (isFold ? row.first.place : moment.place) <= other.place && other.place <= moment.place;
     const isFound = isFold ? found.some(holds) : found.includes(moment);
-    const classes = ["row", kind, lit && "lit", !isHeading && holds(current) && "current", isFound && "found"];
+    const classes = ["row", kind, row.thing?.level, lit && "lit", !isHeading(row) && holds(current) && "current", isFound && "found"];
     return make("div", {
       class: classes.filter(Boolean).join(" "),
       style: `top: ${place * ROW_HEIGHT}px`,

@@ -6,7 +6,7 @@ const given = JSON.parse(get("data").textContent);
 const side = new URLSearchParams(location.search).get("side");
 const runs = side ? [given[side - 1]] : given;
 const hasTable = Boolean(runs[0]?.row);
-let drawn, lanes, moment, hits;
+let drawn, lanes, strip, milestones, moment, hits;
 
 /** A length of time from the beginning of a run. */
 function clock(nanoseconds) { return `${(nanoseconds / 1e9).toFixed(3)} s`; }
@@ -38,9 +38,9 @@ function address({ event }) {
 }
 
 function describe(of) {
-  const lines = of.headings.concat(of.things).filter(({ kind }) => kind !== "entries");
+  const lines = of.headings.concat(withLines(of));
   // What a violation says further stands above.
-  const texts = lines.map(({ kind, text }) => make("li", { class: kind }, text.split("\n")[0]));
+  const texts = lines.map(({ kind, level, text }) => make("li", { class: level || kind }, text.split("\n")[0]));
   if (of.sent.length) { texts.push(make("li", { class: "sends" }, sends(of))); }
   const before = cause(of);
   const links = make("p", { class: "links" });
@@ -58,6 +58,7 @@ function go(to, opens) {
   get("slider").value = to.place;
   get("slider").setAttribute("aria-valuetext", `event ${to.event}, ${clock(to.time)}`);
   lanes.show(to, opens);
+  strip.show(to);
   describe(to);
   showServers(get("servers"), to);
   for (const line of get("story").querySelectorAll("li")) {
@@ -75,7 +76,12 @@ function end() {
 }
 
 function showRun(run) {
-  drawn = makeHistory(run);
+  // Something must remain to be shown.
+  const segments = run.is_service && run.trace.some(thing => !isSegment(thing) && !isHeading(thing)) ? run.trace.filter(isSegment).length : 0;
+  get("segments").parentElement.hidden = !segments;
+  get("segment-count").textContent = counted(segments, "TCP segment");
+  get("search").placeholder = run.is_service ? "Search: error, c1 #2" : "Search: 2@5, t4, c1 #2";
+  drawn = makeHistory(run, !segments || get("segments").checked);
   get("run").value = runs.indexOf(run);
   const verdict = { pass: "passed", fail: run.check, inconclusive: "inconclusive", differs: "differs" }[run.verdict];
   get("verdict").className = run.verdict;
@@ -97,6 +103,9 @@ function showRun(run) {
   get("wrong").textContent = { fail: "Go to violation", differs: "Go to difference" }[run.verdict] || "Go to end";
   get("copy").hidden = !run.scenario && !run.command;
   get("copy").textContent = run.scenario ? "Copy scenario up to this point" : "Copy command to reproduce";
+  const overview = makeOverview(drawn);
+  milestones = overview.milestones;
+  strip = makeStrip(get("strip"), drawn, overview.tracks, chosen => go(chosen, true));
   lanes = makeLanes(get("lanes"), drawn, chosen => go(chosen, true));
   hits = [];
   look();
@@ -109,7 +118,7 @@ function scenarioUpTo({ place }) {
   const next = drawn.moments.find(({ place: later, headings }) => place < later && count(headings));
   const moments = next ? drawn.moments.slice(0, next.place) : drawn.moments;
   const steps = moments.reduce((sum, { headings }) => sum + count(headings), next ? 0 : count(drawn.headings));
-  const up = moments[moments.length - 1].servers.find(({ role }) => role);
+  const up = moments[moments.length - 1].servers.find(({ role, showsState }) => role && showsState);
   const claim = up ? `,\n        expect(term(n${up.id}, ${up.term}))` : "";
   return script.concat(then).slice(0, Math.max(1, steps)).join("") + claim + end;
 }
@@ -183,12 +192,14 @@ const keys = {
   End: () => go(end()),
   Enter: () => go(moment, true),
   c: () => { const before = cause(moment); if (before) { go(before.to, true); } },
+  n: () => go(milestones.find(({ place }) => moment.place < place) || moment, true),
+  p: () => go(milestones.findLast(({ place }) => place < moment.place) || moment, true),
   "/": () => get("search").focus(),
 };
 
 document.addEventListener("keydown", event => {
   // What has the focus may want the key itself.
-  const isTaken = event.target.matches("input:not([type=range]), select, textarea")
+  const isTaken = event.target.matches("input[type=search], select, textarea")
     || (event.key === "Enter" && event.target.matches("button, a, summary"));
   if (!drawn || event.ctrlKey || event.altKey || event.metaKey || isTaken) { return; }
   if (keys[event.key]) {
@@ -201,6 +212,10 @@ get("back").onclick = keys.ArrowLeft;
 get("on").onclick = keys.ArrowRight;
 get("wrong").onclick = () => go(end(), true);
 get("copy").onclick = copy;
+get("segments").onchange = () => {
+  showRun(drawn.run);
+  go(drawn.moments.findLast(({ event }) => event <= moment.event) || drawn.moments[0], true);
+};
 get("search").oninput = look;
 get("search").onkeydown = event => {
   if (event.key === "Enter") { nextHit(event.shiftKey ? -1 : 1); }
@@ -216,6 +231,8 @@ if (side || runs[0].opens_at === null) {
   if (side) { document.querySelector("h1").textContent = runs[0].name; }
   window.onhashchange = follow;
   window.onresize = () => drawn && lanes.draw();
+  // The strip's width also changes when it is expanded, and when a scroll bar appears.
+  new ResizeObserver(() => drawn && strip.draw()).observe(get("strip"));
   follow();
 } else {
   const frames = runs.map(({ name }, place) => make("iframe", { src: `?side=${place + 1}`, title: name }));

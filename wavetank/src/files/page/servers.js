@@ -4,7 +4,7 @@
 const ENTRIES_SHOWN = 36;
 
 const STATUS_WORDS = {
-  off: "off", crashed: "crashed", starting: "starting", running: "running", halted: "halted", paused: "paused",
+  off: "off", crashed: "crashed", starting: "starting", running: "running", halted: "halted", ended: "ended", paused: "paused",
 };
 
 /** A thing that is known of a server, and whether it has just changed. */
@@ -65,14 +65,15 @@ function facts({ role, vote, leader, commit }, before) {
 }
 
 function drawServer(server, before, most) {
-  const { id, status, role, term } = server;
+  const { id, status, role, term, applied, showsState } = server;
   const isNew = status !== before.status || role !== before.role;
   const head = make("h3", {}, `n${id} `);
-  if (role) { head.append(make("span", { class: `pill ${termClass(term)}${term !== before.term ? " new" : ""}` }, `term ${term}`), " "); }
-  head.append(make("span", { class: isNew ? "role new" : "role" }, STATUS_WORDS[status] || role));
+  if (role && showsState) { head.append(make("span", { class: `pill ${termClass(term)}${term !== before.term ? " new" : ""}` }, `term ${term}`), " "); }
+  head.append(make("span", { class: isNew ? "role new" : "role" }, (status === "running" && role) || STATUS_WORDS[status] || role));
   const card = make("section", { class: `server ${status}`, "data-server": id }, head);
-  if (role) { card.append(make("p", {}, ...facts(server, before).flatMap(known => [known, " "]))); }
-  if (server.showsState) { card.append(entries(server, before, most)); }
+  if (role && showsState) { card.append(make("p", {}, ...facts(server, before).flatMap(known => [known, " "]))); }
+  if (applied !== null) { card.append(make("p", {}, fact(isUp(status) ? "applied" : "had applied", applied, before.applied))); }
+  if (showsState) { card.append(entries(server, before, most)); }
   return card;
 }
 
@@ -83,7 +84,7 @@ function showServers(element, { servers, before }) {
     // Usually all agree on who is a member.
     const agree = servers.every(({ members }) => members === servers[0].members);
     servers.forEach(({ members }, place) => {
-      const known = fact("members", members, before[place].members);
+      const known = fact(servers[0].showsState ? "members" : "initial members", members, before[place].members);
       if (!agree) { cards[place].querySelector("h3").after(make("p", {}, known)); }
       if (agree && place === 0 && members) { cards.unshift(make("p", { class: "members" }, known)); }
     });

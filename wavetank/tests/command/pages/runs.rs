@@ -11,6 +11,7 @@ use wavetank::{
     scenario,
     swarm::RunOptions,
 };
+use wavetank_sim::cluster::event::Event;
 
 use super::browser::{SIGHTS, browser, path, probe};
 
@@ -31,9 +32,19 @@ const DOUBLE_VOTE: &str = r#"Scenario(
 "#;
 
 /// The page of a scenario, as this program plays it.
-fn drawn(source: &str, program: Arc<dyn Implementation>) -> String {
+pub(super) fn drawn(source: &str, program: Arc<dyn Implementation>) -> String {
+    drawn_with(source, program, |_| ())
+}
+
+/// The same, after a change to the trace.
+pub(super) fn drawn_with(
+    source: &str,
+    program: Arc<dyn Implementation>,
+    change: fn(&mut Vec<Event>),
+) -> String {
     let scenario = scenario::parse("drawn.ron", source).unwrap_or_else(|mistake| panic!("{mistake}"));
-    let outcome = scenario::play(&scenario, Subject::new(&[program]));
+    let mut outcome = scenario::play(&scenario, Subject::new(&[program]));
+    change(&mut outcome.trace);
     let drawing = Drawing {
         name: "drawn".to_owned(),
         verdict: outcome.verdict.unwrap_or_else(|mistake| panic!("{mistake}")),
@@ -188,6 +199,7 @@ search.dispatchEvent(new KeyboardEvent("keydown", { key: "Enter", bubbles: true 
 found.push(`shows ${document.querySelector(".row.current.found").textContent.includes("#9 ") ? "it" : "something else"}`);
 lanes.scrollTop = lanes.scrollHeight;
 found.push(`${rows() < 100 ? "few" : "too many"} rows`);
+found.push(`${document.querySelectorAll("#strip *").length < 200 ? "few" : "too many"} shapes`);
 tell(found);
 "##;
 
@@ -213,5 +225,5 @@ fn a_long_run_is_a_small_page_on_which_only_what_is_in_sight_is_drawn() {
     let page = page::page("A long run", &[drawing]);
     assert!(page.len() < 5 << 20, "{} bytes", page.len());
     let found = probe(browser, "long-run", &page, "", LONG_RUN, SIGHTS[0]);
-    assert_eq!(found, ["few rows, folded: true", "shows it", "few rows"]);
+    assert_eq!(found, ["few rows, folded: true", "shows it", "few rows", "few shapes"]);
 }

@@ -30,6 +30,8 @@ one("#slider").value = 3;
 one("#slider").dispatchEvent(new Event("input"));
 found.push(`slider: ${here()}`);
 const row = all(".row.message").find(({ innerText }) => innerText.includes("RequestVote"));
+// In a narrow window, the lanes end below the first screen.
+one("#lanes").scrollIntoView({ block: "nearest" });
 const box = row.querySelector(".text").getBoundingClientRect();
 document.elementFromPoint(box.left + 20, box.top + box.height / 2).click();
 found.push(`click: ${here()}, at ${location.hash}`);
