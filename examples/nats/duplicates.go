@@ -70,6 +70,7 @@ func checkIDs(history []service.Call) error {
 		if final.Name != "Final" || final.Err != nil {
 			continue
 		}
+		final.Records = final.Records[:1] // The others are about the work stream.
 		stored := service.Values[map[string][]uint64](final)[0]
 		for _, call := range history {
 			if call.Name != "publish-with-id" || call.End >= final.Start {

@@ -12,11 +12,15 @@ import (
 
 var running atomic.Pointer[server.Server]
 
+// adjustOptions lets the added files vary the options between runs.
+var adjustOptions = func(*server.Options) {}
+
 func main() {
 	options, err := server.ConfigureOptions(flag.CommandLine, os.Args[1:], nil, nil, nil)
 	if err != nil {
 		log.Fatal(err)
 	}
+	adjustOptions(options)
 	s, err := server.NewServer(options)
 	if err != nil {
 		log.Fatal(err)

@@ -37,7 +37,10 @@ var (
 
 // connectAndTakeSnapshots is needed because NATS's own thresholds are constants, which no run would reach.
 func connectAndTakeSnapshots(entries uint64) {
-	var snapshot uint64
+	names, snapshots := []string{stream}, map[string]uint64{}
+	if service.Setting("snapshots") == "requested" {
+		names = append(names, workStream, copyStream)
+	}
 	for range time.Tick(time.Second) {
 		s := running.Load()
 		if s == nil || !s.Running() {
@@ -45,10 +48,14 @@ func connectAndTakeSnapshots(entries uint64) {
 		}
 		connect(&client, nats.InProcessServer(s))
 		connect(&operator, nats.InProcessServer(s), nats.UserInfo("operator", "operator"))
-		if store := replica(); store != nil && snapshot+entries <= lastSequence(store) {
-			snapshot = lastSequence(store)
-			if s.JetStreamSnapshotStream(account, stream) == nil {
-				fmt.Println(snapshotTaken, snapshot)
+		for _, name := range names {
+			if store := replica(name); store != nil && snapshots[name]+entries <= lastSequence(store) {
+				snapshots[name] = lastSequence(store)
+				if err := s.JetStreamSnapshotStream(account, name); err == nil && name == stream {
+					fmt.Println(snapshotTaken, snapshots[name])
+				} else if err == nil {
+					fmt.Println("operator: snapshot of", name, "at", snapshots[name])
+				}
 			}
 		}
 	}

@@ -27,9 +27,9 @@ const missing = "(missing)"
 var errNoReplica = errors.New("this server has no replica of the stream")
 
 // replica returns nil if this server has none.
-func replica() server.StreamStore {
+func replica(name string) server.StreamStore {
 	if s := running.Load(); s != nil {
-		if found, err := lookupStream(s.GlobalAccount(), stream); err == nil {
+		if found, err := lookupStream(s.GlobalAccount(), name); err == nil {
 			return storeOf(found)
 		}
 	}
@@ -44,7 +44,7 @@ func lastSequence(store server.StreamStore) uint64 {
 
 // localMessages returns all messages of the replica, from sequence number 1 on.
 func localMessages() ([]string, error) {
-	store := replica()
+	store := replica(stream)
 	if store == nil {
 		return nil, errNoReplica
 	}

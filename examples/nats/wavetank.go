@@ -28,6 +28,7 @@ import (
 var (
 	flags         = flag.NewFlagSet("nats", flag.ExitOnError)
 	syncInterval  = flags.String("sync", "always", "the sync_interval of JetStream, whose default is 2m")
+	isNarrow      = flags.Bool("narrow", false, "use only the log, as each of the other flags also does")
 	membersChange = flags.Bool("members", false, "add and remove peers")
 	damagesFiles  = flags.Bool("damaged-files", false, "flip bits and truncate files on a minority")
 	losesDisks    = flags.Bool("lost-disks", false, "replace the disks of a minority with empty ones")
@@ -38,6 +39,7 @@ func init() {
 	_ = flags.Parse(os.Args[1:]) // It exits after an error.
 	s := service.Service{
 		Args: args, Get: get, Put: writer("put"), Append: writer("append"), Status: status,
+		Settings:        settings,
 		Setup:           createStream,
 		Operations:      map[string]service.Operation{"publish-with-id": publishWithID},
 		Maintenance:     map[string]service.Operation{"step-down": stepDown, "snapshot-metadata": snapshotMetadata},
@@ -56,6 +58,14 @@ func init() {
 		s.AddMember, s.RemoveMember, s.RepeatedChanges = addPeer, removePeer, true
 		// A stream has at most five replicas.
 		s.ClusterSizes = []int{3}
+	}
+	// The checks of the other workloads rely on synced, intact disks and on fixed members.
+	if *isNarrow || *syncInterval != "always" || *membersChange || mayBeDamaged() {
+		for name, values := range settings {
+			settings[name] = values[:1]
+		}
+	} else {
+		widen(&s)
 	}
 	service.Register(s)
 }
@@ -129,9 +139,10 @@ func readLog(ctx context.Context, purpose string) ([]string, error) {
 
 // mayRead keeps clients away from the replica of a follower that may be damaged.
 func mayRead() bool {
-	mayBeDamaged := *damagesFiles || *losesDisks || *fillsDisks
-	return !mayBeDamaged || running.Load() != nil && leads()
+	return !mayBeDamaged() || running.Load() != nil && leads()
 }
+
+func mayBeDamaged() bool { return *damagesFiles || *losesDisks || *fillsDisks }
 
 func leads() bool { return running.Load().JetStreamIsStreamLeader(account, stream) }
 
