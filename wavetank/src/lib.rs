@@ -49,6 +49,7 @@
 //! `..Default::default()`. Build a `raft_core::Config` with `..Config::new(id)`.
 
 mod precondition;
+mod service_report;
 mod files;
 mod play;
 mod search;

@@ -7,8 +7,6 @@
 mod line;
 mod legend;
 mod run;
-#[cfg_attr(not(feature = "cli"), expect(dead_code, reason = "only the command runs services"))]
-pub(crate) mod service;
 mod waits;
 
 pub(crate) use line::{Line, Tone, inert};
@@ -36,6 +34,7 @@ use wavetank_sim::{
 use crate::{
     files::page::Drawing,
     minimize::{Account, Found, ShrunkFailure},
+    service_report,
 };
 
 /// The most characters of a line of a report.
@@ -111,7 +110,7 @@ pub(crate) fn steps(account: &Account, settings: Option<String>) -> Vec<Line> {
 
 /// The beginning of a report: what happened, and which invariant forbids it.
 fn cause(violation: &Violation, trace: &[Event]) -> Vec<Line> {
-    let invariant = service::invariant(violation, trace).or_else(|| invariants::broken_by(violation));
+    let invariant = service_report::invariant(violation, trace).or_else(|| invariants::broken_by(violation));
     let invariant = invariant.map(|text| paragraph(&format!("invariant: {text}")));
     let limit = time_limit(trace).map(paragraph).unwrap_or_default();
     [
@@ -219,7 +218,7 @@ fn story(violation: &Violation, trace: &[Event]) -> Vec<Line> {
     let outline = story::for_report(violation, trace);
     let lines = outline.iter().flat_map(|(level, line)| story_line(*level, line)).collect();
     let rule = rule(violation, trace).as_deref().map(paragraph).unwrap_or_default();
-    let omissions = service::omissions(outline.iter().filter_map(|(_, line)| line.event), trace);
+    let omissions = service_report::omissions(outline.iter().filter_map(|(_, line)| line.event), trace);
     [
         lines,
         omissions.as_deref().map(paragraph).unwrap_or_default(),

@@ -5,7 +5,7 @@ use std::{path::PathBuf, time::Duration};
 use crate::{
     files::page::{self, Drawing},
     minimize::{Effort, ShrunkFailure},
-    report::{self, service},
+    report, service_report,
     warning::Warning,
 };
 use clap::Args;
@@ -309,8 +309,10 @@ impl Replayed<'_> {
 
     fn print_verdict(&self, output: &mut Output) {
         let (style, word) = render::word(&self.verdict);
-        let headline =
-            self.verdict.violation().and_then(|violation| service::headline(violation, &self.report.trace));
+        let headline = self
+            .verdict
+            .violation()
+            .and_then(|violation| service_report::headline(violation, &self.report.trace));
         let headline = headline.map(|words| format!(": {words}")).unwrap_or_default();
         output.styled(style, word, format_args!(": {}{headline}", self.target.title()));
         match &self.verdict {
@@ -323,7 +325,7 @@ impl Replayed<'_> {
             }
             Verdict::Inconclusive(reason) => output.styled_lines(OPEN, reason),
         }
-        if self.dumped_at.is_none() && service::is_of_service(&self.report.trace) {
+        if self.dumped_at.is_none() && service_report::is_of_service(&self.report.trace) {
             output.hint(dump::hint(&self.arguments.given.target, &self.target.implementation()));
         }
         if !self.arguments.trace {

@@ -14,7 +14,7 @@ use crate::{
     },
     known::{Gate, Source},
     play::{self, Outcome},
-    report::service,
+    service_report,
     warning::Warning,
 };
 use clap::Args;
@@ -391,7 +391,7 @@ impl PlayedFile {
                     passed_over.join(", ")
                 )
             }
-            Verdict::Fail(violation) => match service::headline(violation, trace) {
+            Verdict::Fail(violation) => match service_report::headline(violation, trace) {
                 Some(headline) => format!(": {headline}\n{violation}"),
                 None => format!(": {violation}"),
             },
@@ -409,7 +409,7 @@ impl PlayedFile {
         }
         if let (Verdict::Fail(violation), Some(target)) = (verdict, &self.target)
             && !self.is_known
-            && service::is_of_service(trace)
+            && service_report::is_of_service(trace)
         {
             output.report(&crate::report::waits(violation, trace));
             output.line(dump::hint(&self.file, &target.implementation()));

@@ -14,7 +14,7 @@ use crate::{
         scenario::{self, Scenario},
     },
     minimize::{Effort, FailingRun, Found, Limit, ShrunkFailure, minimize},
-    play, report,
+    play, report, service_report,
 };
 use clap::Args;
 use wavetank_process::Declaration;
@@ -398,7 +398,7 @@ pub(super) fn longer_command(run: &str, implementation: &str, effort: Effort) ->
 /// Prints the violation, and how it came about. `longer` is the command that goes on shrinking it.
 pub(super) fn print(shrunk_failure: &ShrunkFailure, longer: &str, output: &mut Output) {
     let violation = &shrunk_failure.account.violation;
-    match report::service::headline(violation, &shrunk_failure.account.trace) {
+    match service_report::headline(violation, &shrunk_failure.account.trace) {
         Some(headline) => output.styled(FAILED, headline, format_args!(" ({})", violation.check)),
         None => output.styled(FAILED, format_args!("{} is violated", violation.check), ""),
     }

@@ -30,6 +30,7 @@ use wavetank_sim::{
 };
 
 use super::scenario::{Pieces, Scenario};
+use crate::service_report;
 
 /// A run to render in an HTML trace.
 #[derive(Clone, Debug)]
@@ -91,7 +92,9 @@ struct Facts<'a> {
     check: Option<&'a str>,
     /// The violation's message, or why the run was inconclusive.
     message: Option<&'a str>,
-    promise: Option<&'static str>,
+    /// What happened to a service, in plain words.
+    headline: Option<String>,
+    promise: Option<String>,
     /// The explanation of the violation.
     story: Vec<StoryLine>,
     /// The events that led to the violation, as positions in the trace.
@@ -155,7 +158,9 @@ impl<'a> From<&'a Drawing<'a>> for DrawnRun<'a, Event> {
                 facts.verdict = "fail";
                 facts.check = Some(&violation.check);
                 facts.message = Some(violation.message.trim_end());
-                facts.promise = invariants::of(&violation.check);
+                facts.headline = service_report::headline(violation, trace);
+                facts.promise = service_report::invariant(violation, trace)
+                    .or_else(|| invariants::of(&violation.check).map(str::to_owned));
                 facts.story = lines
                     .map(|(_, line)| StoryLine { place: line.event.and_then(place), text: line.text })
                     .collect();

@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use crate::{
-    binary::{single_store, store},
+    binary::{program, single_store, store},
     go::service,
     report::{assert_contains, text},
     subject::{GET, KILL, POWER_LOSS, PUT, Subject, WAIT, output_of, repository},
@@ -87,4 +87,31 @@ fn the_real_etcd_serves_from_its_dump() {
         curl -sf --noproxy '*' --retry 20 --retry-delay 1 --retry-all-errors 127.0.0.1:2379/v3/kv/range -d '{"key":"eA=="}'
         kill $!"#;
     assert_contains(&natively(&etcd, read, "sh"), &[r#""value":"MQ==""#]);
+}
+
+/// All writes look alike, but the server cannot start after a kill within `migrate`, which runs once.
+const ONE_RARE_WRITE: &str = r#"
+void migrate(int file) { pwrite(file, "bad", 3, 0); pwrite(file, "new", 3, 0); }
+void run(void) {
+    int file = open_file(0);
+    char state[4] = "";
+    pread(file, state, 3, 0);
+    assert(strcmp(state, "bad"));
+    struct timeval now;
+    const long epoch = 1767225600;
+    while (!gettimeofday(&now, 0) && now.tv_sec < epoch + 60) {
+        pwrite(file, "log", 3, PAGE);
+        if (now.tv_sec >= epoch + 35 && !*state) migrate(file), *state = 1;
+        usleep(100000);
+    }
+}"#;
+
+#[test]
+fn random_runs_find_one_write_among_hundreds_by_its_stack() {
+    // A crash at a random write would hit about one run in a hundred.
+    let report = program(ONE_RARE_WRITE).explore_with(100, &["--without=power_loss,stop,preemption"]);
+    let hits = report.lines.iter().filter(|line| line["violation"]["check"] == "Panic").count();
+    assert!(4 <= hits, "{hits} hits");
+    let places = report.field("crash_places");
+    assert!(Some(3) <= places["crashed"].as_u64() && places["reached"].as_u64() < Some(40), "{places}");
 }

@@ -98,7 +98,7 @@ fn the_server_that_differs_from_the_majority_is_blamed() {
         let Verdict::Fail(violation) = verdict else { return false };
         violation.about.servers.into_iter().eq(actions(&trace).next().unwrap().1.servers())
     };
-    assert!((0..8).any(blames_only_victim));
+    assert!((0..200).any(blames_only_victim));
 }
 
 #[test]

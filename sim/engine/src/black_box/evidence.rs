@@ -47,13 +47,13 @@ pub(super) fn of(service: &'static Service, members_change: bool, counts: Counts
     let is_cut = (audit.has(seen::SHORT_READ), "no TCP message between servers was cut in two");
     if service.runs_on_linux {
         audit.property("short reads", "short reads", &[is_cut]);
+        let restarts = (audit.has(seen::FINAL_RESTART), "no run ended with one");
+        audit.property(
+            "reads after a restart of all servers",
+            "reads after a restart of all servers",
+            &[restarts],
+        );
     }
-    let restarts = (audit.has(seen::FINAL_RESTART), "no run ended with one");
-    audit.property(
-        "reads after a restart of all servers",
-        "reads after a restart of all servers",
-        &[restarts],
-    );
     if !service.forbidden_logs.is_empty() {
         audit.property("no log line matches `ForbiddenLogs`", "`ForbiddenLogs`", &[]);
     }

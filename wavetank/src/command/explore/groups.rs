@@ -19,6 +19,7 @@ use crate::{
     exam::{Directness, grouped_by},
     minimize::{Effort, Limit, ShrunkFailure},
     report::{self, Line},
+    service_report,
 };
 use clap::Args;
 use serde::{Serialize, Serializer};
@@ -366,7 +367,7 @@ pub(super) fn print(implementation: &str, groups: &[Group], output: &mut Output)
         alike => format!(" ({} other seeds do too)", number(alike)),
     };
     if let Some(headline) =
-        first.shown().and_then(|(violation, trace)| report::service::headline(violation, trace))
+        first.shown().and_then(|(violation, trace)| service_report::headline(violation, trace))
     {
         output.styled(FAILED, headline, "");
     }
@@ -376,7 +377,7 @@ pub(super) fn print(implementation: &str, groups: &[Group], output: &mut Output)
     before.iter().for_each(|line| output.line(line));
     output.report(&first.report());
     after.iter().for_each(|line| output.line(line));
-    if first.shown().is_some_and(|(_, trace)| report::service::is_of_service(trace)) {
+    if first.shown().is_some_and(|(_, trace)| service_report::is_of_service(trace)) {
         output.line(crate::command::dump::hint(
             first.file.as_ref().unwrap_or(&seed.to_string()),
             implementation,

@@ -86,7 +86,8 @@ function showRun(run) {
   const verdict = { pass: "passed", fail: run.check, inconclusive: "inconclusive", differs: "differs" }[run.verdict];
   get("verdict").className = run.verdict;
   get("verdict").textContent = verdict;
-  const [first, ...rest] = (run.message || "No violations found.").split("\n");
+  const message = (run.message || "No violations found.").split("\n");
+  const [first, ...rest] = run.headline ? [run.headline, ...message] : message;
   get("message").textContent = first;
   get("more").textContent = rest.join("\n");
   get("promise").textContent = run.promise ? `Invariant: ${run.promise}` : "";

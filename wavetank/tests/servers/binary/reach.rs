@@ -1,37 +1,10 @@
-//! Settings, log files, and crashes at rare places.
+//! Settings and log files.
 
 use super::{program, single_store, store};
 use crate::{
     report::assert_contains,
     subject::{PUT, WAIT},
 };
-
-/// All writes look alike, but the server cannot start after a kill within `migrate`, which runs once.
-const ONE_RARE_WRITE: &str = r#"
-void migrate(int file) { pwrite(file, "bad", 3, 0); pwrite(file, "new", 3, 0); }
-void run(void) {
-    int file = open_file(0);
-    char state[4] = "";
-    pread(file, state, 3, 0);
-    assert(strcmp(state, "bad"));
-    struct timeval now;
-    const long epoch = 1767225600;
-    while (!gettimeofday(&now, 0) && now.tv_sec < epoch + 60) {
-        pwrite(file, "log", 3, PAGE);
-        if (now.tv_sec >= epoch + 35 && !*state) migrate(file), *state = 1;
-        usleep(100000);
-    }
-}"#;
-
-#[test]
-fn crashes_find_one_write_among_hundreds_by_its_stack() {
-    // A crash at a random write would hit about one run in a hundred.
-    let report = program(ONE_RARE_WRITE).explore_with(100, &["--without=power_loss,stop,preemption"]);
-    let hits = report.lines.iter().filter(|line| line["violation"]["check"] == "Panic").count();
-    assert!(4 <= hits, "{hits} hits");
-    let places = report.field("crash_places");
-    assert!(Some(3) <= places["crashed"].as_u64() && places["reached"].as_u64() < Some(20), "{places}");
-}
 
 #[test]
 fn a_setting_reaches_every_server_and_the_client() {

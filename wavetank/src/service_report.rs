@@ -19,6 +19,7 @@ fn backdrop(trace: &[Event]) -> Option<&Backdrop> {
     Event::backdrop(trace).filter(|it| it.is_black_box)
 }
 
+#[cfg(feature = "cli")]
 pub(crate) fn is_of_service(trace: &[Event]) -> bool {
     backdrop(trace).is_some()
 }
@@ -89,7 +90,7 @@ fn how_it_ends(server: NodeId, kind: Option<&str>, backdrop: &Backdrop, trace: &
 }
 
 /// Returns the invariant, if the usual one is worded for libraries.
-pub(super) fn invariant(violation: &Violation, trace: &[Event]) -> Option<String> {
+pub(crate) fn invariant(violation: &Violation, trace: &[Event]) -> Option<String> {
     backdrop(trace)?;
     match &*violation.check {
         names::PANIC => Some("a server never crashes, hangs or exits unexpectedly.".to_owned()),
@@ -99,7 +100,7 @@ pub(super) fn invariant(violation: &Violation, trace: &[Event]) -> Option<String
 }
 
 /// Counts the events of each kind that are not shown, so that no list looks complete when it is not.
-pub(super) fn omissions<'t>(shown: impl Iterator<Item = &'t Event>, trace: &'t [Event]) -> Option<String> {
+pub(crate) fn omissions<'t>(shown: impl Iterator<Item = &'t Event>, trace: &'t [Event]) -> Option<String> {
     backdrop(trace)?;
     let kind_of = |event: &Event| match &event.what {
         What::File { operation: UNDONE, .. } => Some("changes undone by power losses"),
