@@ -21,6 +21,23 @@ part_examples() {
     test_examples_twice "${examples_of_guides[@]/#/--package=}"
 }
 
+part_coverage() {
+    if ! has_micromamba; then
+        not_tested "the recipe for code coverage. This needs micromamba"
+        return
+    fi
+    local llvm recipe
+    # The format of a profile depends on the compiler's version of LLVM.
+    llvm=$(rustc -vV | sed -n 's/^LLVM version: \([0-9]*\).*/\1/p')
+    need_from_conda cargo-llvm-cov cargo-llvm-cov
+    need_from_conda "llvm-$llvm" "llvm-tools=$llvm"
+    read -ra recipe < <(grep '^cargo llvm-cov' docs/cargo-test.md)
+    step "random runs cover at least 80 % of tiny-raft" env --chdir examples/tiny-raft \
+        PATH="$PATH:$tools/cargo-llvm-cov/bin" \
+        LLVM_COV="$tools/llvm-$llvm/bin/llvm-cov" LLVM_PROFDATA="$tools/llvm-$llvm/bin/llvm-profdata" \
+        "${recipe[@]}" --locked --features fixed --fail-under-lines 80 -- random_clusters
+}
+
 part_workspace() {
     need python3 nodejs:node curl gcc openssl
     local programs ignored=()

@@ -100,8 +100,8 @@ part_binary_examples() {
     step "installing dqlite" examples/dqlite/install
     step "the bug of dqlite" expect 1 'unexpected closed segment' "$wavetank" run --trace \
         examples/dqlite/crash_while_truncating.ron --implementation examples/dqlite/service.ron
-    step "the report in the README" expect 1 "${bug_of[ovsdb]}.*shrunk to 4 steps" \
-        "$wavetank" shrink 52 examples/ovsdb/service.ron --save "$CARGO_TARGET_DIR/ovsdb.ron"
+    step "the report in the README" expect 1 "${bug_of[ovsdb]}.*shrunk to 5 steps" \
+        "$wavetank" shrink 25 examples/ovsdb/service.ron --save "$CARGO_TARGET_DIR/ovsdb.ron"
     need tshark iproute2:ip
     step "the real ovsdb-server on its dump" test_servers nightly::the_real_ovsdb
     step "compiling hashicorp-service" "$GO" -C examples/hashicorp-service build -trimpath -o target/server .

@@ -13,6 +13,12 @@ part_more_tests() {
     step "cargo test-more" cargo test-more --locked --no-fail-fast
 }
 
+part_tutorial() {
+    need python3
+    step "the command" build_command
+    step "the tutorial" .ci/test_tutorial "$CARGO_TARGET_DIR/debug/wavetank"
+}
+
 part_known_histories() {
     if [[ -z ${LINEARIZABILITY_DIR:-} ]]; then
         not_tested "histories with known verdicts. This needs LINEARIZABILITY_DIR"

@@ -7,7 +7,7 @@
 //! which is visible to every check. Other fields reach a check through `ObservedServer::declare`.
 //!
 //! For other languages, also add the property to `Program` in `adapters/go` and to
-//! `docs/any-language.md`. During a rolling upgrade, the cluster uses the old version's value
+//! `docs/protocol.md`. During a rolling upgrade, the cluster uses the old version's value
 //! unless `Derived::declaration` combines the two.
 
 use std::collections::{BTreeMap, BTreeSet};

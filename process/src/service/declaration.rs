@@ -37,7 +37,7 @@ macro_rules! named_fields {
 
 named_fields! {
     /// A service file has these fields as they are written here, and Go has them in Pascal case.
-    /// `docs/services.md` describes them.
+    /// `docs/service-reference.md` describes them.
     #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Deserialize)]
     #[serde(default, rename_all = "PascalCase")]
     pub struct Service {

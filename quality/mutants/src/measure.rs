@@ -92,7 +92,7 @@ pub(crate) fn measure(mutants: &[&Mutant], page: Option<&str>, scratch: &Scratch
     Ok(as_expected)
 }
 
-/// A section for each origin that has rows.
+/// A section for each origin that has rows. It lists the mutants that no question finds, and counts the others.
 fn tables(rows: &[Row<'_>]) -> String {
     let heading = |(mutant, _): &Row<'_>| match mutant.origin {
         Origin::SetAside => "Set aside",
@@ -109,7 +109,7 @@ fn tables(rows: &[Row<'_>]) -> String {
             heading(&section[0]),
             sum(section)
         );
-        for (mutant, found) in section {
+        for (mutant, found) in section.iter().filter(|row| matches!(row.1, Found::ByRun(_) | Found::Missed)) {
             _ = writeln!(page, "| {} | {} |", title(mutant), found.words(&mutant.origin));
         }
     }

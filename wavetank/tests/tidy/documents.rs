@@ -13,6 +13,34 @@ pub(crate) fn dead_links(files: &[File]) -> Vec<String> {
     })
 }
 
+pub(crate) fn dead_anchors(files: &[File]) -> Vec<String> {
+    let documents = || files.iter().filter(|file| file.has_extension("md"));
+    let mut complaints = Vec::new();
+    for document in documents() {
+        let links = document.text.split("](").skip(1);
+        for (path, anchor) in links.filter_map(|rest| rest.split(')').next()?.split_once('#')) {
+            let own = &document.path;
+            let wanted = if path.is_empty() { normal(own) } else { normal(&format!("{own}/../{path}")) };
+            let target = documents().find(|file| Some(&file.path) == wanted.as_ref());
+            if target.is_some_and(|file| !file.text.lines().filter_map(anchor_of).any(|it| it == anchor)) {
+                complaints.push(format!("{own}: links to {path}#{anchor}, which is not a heading"));
+            }
+        }
+    }
+    complaints
+}
+
+/// The anchor that GitHub gives this line, if it is a heading.
+fn anchor_of(line: &str) -> Option<String> {
+    let (_, heading) = line.strip_prefix('#')?.split_once(' ')?;
+    Some(
+        heading
+            .to_lowercase()
+            .replace(' ', "-")
+            .replace(|c: char| !c.is_alphanumeric() && !"-_".contains(c), ""),
+    )
+}
+
 /// Whether a link leads to a file here. What was cut off at `#` leads into the same document.
 fn is_relative(target: &str) -> bool {
     !target.is_empty() && !target.contains("://") && !target.starts_with("mailto:")
@@ -176,6 +204,12 @@ mod tests {
             dead_links(&tree("x\n[a](nowhere.md)")),
             ["README.md:2: links to nowhere.md, which is not there"]
         );
+    }
+
+    #[test]
+    fn dead_anchors_are_found() {
+        assert_eq!(dead_anchors(&tree("## 1. A `b`\n[a](#1-a-b) [b](raft/src/log.rs#L3)")), [""; 0]);
+        assert_eq!(dead_anchors(&tree("# A\n[a](#b) [b](doc/more.md#a)")).len(), 2);
     }
 
     #[test]

@@ -9,6 +9,7 @@ mod imports;
 mod scenarios;
 mod documents;
 mod reference;
+mod manual;
 
 use tree::File;
 
@@ -103,4 +104,14 @@ fn documents_list_every_check() {
 #[test]
 fn the_reference_says_what_the_code_says() {
     assert_tidy(reference::outdated_tables);
+}
+
+#[test]
+fn the_manual_stays_within_its_sizes() {
+    assert_tidy(manual::oversized_parts);
+}
+
+#[test]
+fn documents_point_to_headings_that_exist() {
+    assert_tidy(documents::dead_anchors);
 }

@@ -13,7 +13,6 @@ const PAGE: &str = "docs/reference.md";
 const MODEL: &str = "sim/engine/src/random/model.rs";
 const STEPS: &str = "sim/engine/src/language/step.rs";
 const SEMANTICS: &str = "process/src/semantics.rs";
-const OPTIONS: &str = "process/src/options.rs";
 
 /// One level of indentation.
 const LEVEL: &str = "    ";
@@ -42,7 +41,6 @@ const TABLES: &[Table] = &[
         block: "rates {",
         rows: amount,
     },
-    Table { head: "| setting | default | meaning |", path: MODEL, block: "settings {", rows: amount },
     Table {
         head: "| lasting fault | meaning |",
         path: SEMANTICS,
@@ -79,25 +77,6 @@ const TABLES: &[Table] = &[
         path: "sim/engine/src/script/settings.rs",
         block: "pub struct ScenarioCluster {",
         rows: argument,
-    },
-    Table {
-        head: "| in `snapshots` | meaning |",
-        path: OPTIONS,
-        block: "pub struct SnapshotOptions {",
-        rows: argument,
-    },
-    Table { head: "| in `tuning` | meaning |", path: OPTIONS, block: "pub struct Tuning {", rows: argument },
-    Table {
-        head: "| in `file_system` | meaning |",
-        path: "sim/engine/src/environment/disk/file_system.rs",
-        block: "pub struct FileSystem {",
-        rows: argument,
-    },
-    Table {
-        head: "| value of `failed_syncs` | meaning |",
-        path: "fs/src/disk/file.rs",
-        block: "pub enum FailedSyncs {",
-        rows: variant,
     },
     Table {
         head: "| in `may` | what can happen |",

@@ -22,13 +22,8 @@ const MAX_LINES: usize = 720;
 const MACHINE_DIRECTORIES: [&str; 6] = ["/work", "/tmp", "/home", "/root", "/Users", "/mnt"];
 
 /// In these files, `/tmp` is a folder of a simulated server.
-const WITH_SIMULATED_TMP: [&str; 5] = [
-    "adapters/linux/",
-    "adapters/service/",
-    "docs/services.md",
-    "docs/binaries.md",
-    "wavetank/tests/servers/binary/",
-];
+const WITH_SIMULATED_TMP: [&str; 3] =
+    ["adapters/linux/", "adapters/service/", "wavetank/tests/servers/binary/"];
 
 pub(crate) fn leftovers(files: &[File]) -> Vec<String> {
     let is_finished = |file: &&File| !file.path.starts_with(THESE_RULES) && file.path != TEMPLATE;

@@ -1,4 +1,4 @@
-//! The service file as a user writes it. `docs/binaries.md` describes each field.
+//! The service file as a user writes it. `docs/service-reference.md` describes each field.
 
 use std::{collections::BTreeSet, fmt, sync::LazyLock, time::Duration};
 

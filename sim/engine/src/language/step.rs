@@ -184,7 +184,7 @@ pub enum Step {
     Correct(Server),
     /// Pauses a process: `pause(n1)`.
     Pause(Server),
-    /// For a Raft in Go, holds the next goroutine that reaches a preemption point until `resume`:
+    /// For a Raft in Go, suspends the next goroutine that reaches a preemption point until `resume`:
     /// `preempt(n1, "Start+7")`. The server's other goroutines keep running.
     Preempt(Server, String),
     /// Resumes a paused process, and ends its preemptions: `resume(n1)`.

@@ -529,7 +529,7 @@ table! {
         short_terms[64] = OneOf(vec![0, 0, 0, 4, 0, 0, 0, 8, 0, 0, 0, 16]), ShortTerm "short_term", needs [VisibleLeader];
         /// Each server repeatedly suspends the next goroutine that reaches one of this many lock or
         /// send operations, while its other goroutines keep running. This only applies to Rafts
-        /// written in Go. For a service, this is the number of goroutines that are held in a run.
+        /// written in Go. For a service, this is the number of threads that are preempted in a run.
         preemptions[65] = Sometimes(1..=6), Preemption "preemption", needs [Preemption];
         /// An operator sends a request to a server in any role, preferably to a candidate. It asks
         /// for a leadership transfer, a membership change or a snapshot only in runs that have
