@@ -65,6 +65,9 @@ fn how_it_ends(server: NodeId, kind: Option<&str>, backdrop: &Backdrop, trace: &
     let mut present_end = None;
     let mut started = trace[0].time;
     for event in trace {
+        if matches!(event.what, What::Halted { server: halted, .. } if halted == server) {
+            present_end = present_end.or(Some("it has exited"));
+        }
         let What::Done { action, .. } = &event.what else { continue };
         match action {
             _ if action.servers() != [server] => (),

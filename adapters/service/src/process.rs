@@ -321,7 +321,9 @@ impl<S: System> Supervisor<S> {
 
     /// The child has ended. Unless that is expected, so does the run.
     fn end(&mut self, mut end: End, context: &mut Context<'_>) {
-        if let Some((path, text)) = self.system().take_last_text().filter(|_| !end.crash.is_of_client) {
+        // Go prints a panic to the real standard error, which the kernel does not see.
+        let is_explained = end.crash.is_of_client || end.exit.is_none() && !self.declared.uses_snake_case;
+        if let Some((path, text)) = self.system().take_last_text().filter(|_| !is_explained) {
             let field = self.declared.spell("`LogFiles`");
             end.notes.push(format!(
                 "the last text that it wrote went to {path}. If that is a log, add it to {field}:"

@@ -131,10 +131,13 @@ impl Service {
         !self.stale_reads && !self.early_writes
     }
 
-    /// Returns the value of every setting, given some of them.
+    /// Returns the value of every setting, given some of them. After an upgrade, a given value may no longer exist.
     pub fn settings_with(&self, given: &Settings) -> Settings {
         let value = |(name, values): (&String, &Vec<String>)| {
-            (name.clone(), given.get(name).unwrap_or(&values[0]).clone())
+            (
+                name.clone(),
+                given.get(name).filter(|value| values.contains(value)).unwrap_or(&values[0]).clone(),
+            )
         };
         self.settings.iter().map(value).collect()
     }

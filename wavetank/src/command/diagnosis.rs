@@ -12,7 +12,7 @@ use std::{io::Write as _, slice, sync::Arc};
 use linearizability::printable::printable;
 use wavetank_sim::{
     checking::{checks::Violation, names},
-    cluster::{Keep, backdrop::DESPITE_HEALING, implementation::Implementation},
+    cluster::{Keep, backdrop::DESPITE_HEALING, event::Event, implementation::Implementation},
     environment::client::Unsettled,
     random::run::{self, Report},
 };
@@ -23,7 +23,7 @@ use super::{
     render::count,
     style::FAILED,
 };
-use crate::report::inert;
+use crate::report::{inert, waits};
 
 /// Why a service fails without faults.
 pub(super) struct Diagnosis {
@@ -81,10 +81,17 @@ impl Diagnosis {
             // Wrong values are bugs, which a shrunk run explains better.
             _ => return None,
         };
-        let size = count(options.tank.voters, "server");
+        let mut size = count(options.tank.voters, "server");
+        size.extend(options.tank.settings.iter().map(|(name, value)| format!(", {name}={value}")));
         let heading = format!("{} {problem}, even without faults ({size})", program.name());
         let message = format!("{}: {}", violation.check, violation.message.replacen(DESPITE_HEALING, "", 1));
-        let lines = message.lines().map(str::to_owned).chain(clues::lines(&trial, violation)).collect();
+        let mut lines =
+            Vec::from_iter(message.lines().map(str::to_owned).chain(clues::lines(&trial, violation)));
+        // A server with a wrong address is just idle, and its stacks would push the clues off the screen.
+        let mut threads = Event::backdrop(&trial.trace)?.stacks.values().flatten();
+        if threads.any(|(thread, _)| thread.waits_for_lock) {
+            lines.extend(waits(violation, &trial.trace).iter().map(ToString::to_string));
+        }
         Some(Self { seed, violation: violation.clone(), heading, lines })
     }
 

@@ -83,7 +83,7 @@ impl DumpOptions {
         }
         let unusable = |error: io::Error| {
             let problem = format!("cannot dump to {}: {}", folder.display(), plainly(&error));
-            Mistake::with_advice(problem, "pass a new or empty folder to --dump")
+            Mistake::with_advice(problem, "pass a new or empty folder to --dump, on a disk with free space")
         };
         folder::check(folder).map_err(unusable)?;
         let (report, dump) = take(target, self.at)?;
@@ -94,7 +94,7 @@ impl DumpOptions {
                 format!("pass at most {event} to --at"),
             ));
         }
-        folder::replace(folder, || write_all(&dump, &report, folder)).map_err(unusable)?;
+        folder::replace(folder, |folder| write_all(&dump, &report, folder)).map_err(unusable)?;
         Ok(Some(event))
     }
 }

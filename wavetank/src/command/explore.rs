@@ -227,11 +227,12 @@ pub(super) fn explore(arguments: &Arguments, output: &mut Output) -> Result<Exit
             "to see the full trace: {command} replay {} {flag} --without all --trace",
             diagnosis.seed
         ));
-        output.hint(super::dump::hint(&diagnosis.seed.to_string(), explored.implementation));
+        output
+            .hint(super::dump::hint(&diagnosis.seed.to_string(), explored.implementation) + " --without all");
         output.hint(
             "the remaining seeds were skipped. To run them and shrink their failures, add --output FOLDER",
         );
-        return Ok(Exit::Violation);
+        return Ok(output.written(Exit::Violation, [arguments.coverage.write(&explored.code)]));
     }
     explored.print(arguments, None, interrupt, output)
 }

@@ -49,7 +49,9 @@ fn a_folder_with_anything_of_the_user_is_refused() {
     notes.dump(&[]).exits(0);
     notes.write("dump/n1/disk/mine", "kept");
     notes.dump(&[]).is_rejected(&["was changed"]);
-    notes.wavetank(&["replay", "play.ron", "--dump=."]).is_rejected(&["other contents"]);
+    for folder in [".", "missing/../dump/n1"] {
+        notes.wavetank(&["replay", "play.ron", "--dump", folder]).is_rejected(&["other contents"]);
+    }
     assert_eq!(notes.read("dump/n1/disk/mine"), "kept");
 }
 
@@ -116,6 +118,14 @@ fn a_stall_shows_the_waits_for_a_lock_first() {
             "{screen}"
         );
     }
+}
+
+#[test]
+fn the_diagnosis_of_a_deadlock_has_its_stacks_and_settings() {
+    let screen = service("notes", "deadlocks")
+        .search_for(&[], |report| report.stderr.contains("even without faults"))
+        .stderr;
+    assert_contains(&screen, &["style=risky", "waiting for a lock"]);
 }
 
 #[test]

@@ -4,7 +4,7 @@ use std::process::Command;
 
 use crate::{
     binary::{program, single_store, store},
-    go::service,
+    go::{service, wavetank_go},
     report::{assert_contains, text},
     subject::{GET, KILL, POWER_LOSS, PUT, Subject, WAIT, output_of, repository},
 };
@@ -114,4 +114,13 @@ fn random_runs_find_one_write_among_hundreds_by_its_stack() {
     assert!(4 <= hits, "{hits} hits");
     let places = report.field("crash_places");
     assert!(Some(3) <= places["crashed"].as_u64() && places["reached"].as_u64() < Some(40), "{places}");
+}
+
+/// Only a large service collects garbage, whose timing depends on how it was compiled.
+#[test]
+fn counters_change_no_hash_of_nats() {
+    let [plain, counted] = [service("nats", ""), Subject::new("./nats")];
+    let build = ["build", "-cover", "-coverpkg=github.com/nats-io/nats-server/v2/server", "-o"];
+    output_of(wavetank_go(repository("examples/nats")).args(build).arg(counted.path("nats")));
+    assert_eq!(plain.explore(4).summary()["hash"], counted.explore(4).summary()["hash"]);
 }

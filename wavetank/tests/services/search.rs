@@ -93,12 +93,15 @@ fn a_report_names_the_file_that_a_power_loss_has_damaged() {
 #[test]
 fn the_server_that_differs_from_the_majority_is_blamed() {
     let model = FaultModel { crashes: Amount::exactly(1), ..FaultModel::without_faults() };
-    let blames_only_victim = |seed| {
+    let blamed_victim = |seed| {
         let Report { verdict, trace, .. } = traced(&[Bug::StateHasRestarts], &model, seed);
-        let Verdict::Fail(violation) = verdict else { return false };
-        violation.about.servers.into_iter().eq(actions(&trace).next().unwrap().1.servers())
+        let victims = actions(&trace).next()?.1.servers();
+        verdict.violation()?.about.servers.iter().eq(&victims).then_some(victims)
     };
-    assert!((0..200).any(blames_only_victim));
+    // Blaming a fixed server would be right for only one victim.
+    let mut victims = (0..200).filter_map(blamed_victim);
+    let first = victims.next().unwrap();
+    assert!(victims.any(|victim| victim != first));
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Collects what a process prints, and the text that it writes to files. No call's result depends on this.
 
-use std::mem;
+use std::{collections::BTreeMap, mem};
 
 use super::{Kernel, Remark};
 use crate::disk::Disk;
@@ -12,7 +12,8 @@ const TAIL_BYTES: usize = 1_000;
 pub(super) struct Logs {
     patterns: Vec<String>,
     printed: Vec<u8>,
-    has_used_file: bool,
+    /// The unfinished line of each log file. A buffer may be flushed in the middle of a line.
+    unfinished: BTreeMap<u64, Vec<u8>>,
     /// A file, and the end of what was written to it.
     last_text: Option<(u64, Vec<u8>)>,
 }
@@ -24,12 +25,19 @@ impl Logs {
     }
 
     pub(super) fn note_write(&mut self, disk: &Disk, file: u64, bytes: &[u8]) -> Option<Remark> {
+        let tail = &bytes[bytes.len().saturating_sub(TAIL_BYTES)..];
         if self.patterns.iter().any(|pattern| path_of(file, disk).is_some_and(|path| matches(pattern, &path)))
         {
-            self.print(bytes);
-            return (!mem::replace(&mut self.has_used_file, true)).then_some(Remark::LogFileWritten);
+            let is_first = self.unfinished.is_empty();
+            let mut text = self.unfinished.remove(&file).unwrap_or_default();
+            text.extend_from_slice(bytes);
+            let rest = bytes.iter().rev().position(|byte| *byte == b'\n').unwrap_or(text.len());
+            self.print(text.drain(..text.len() - rest).as_slice());
+            self.unfinished.insert(file, text);
+            // If the process dies now, its last words are still shown.
+            self.last_text = (0 < rest).then(|| (file, tail.to_vec()));
+            return is_first.then_some(Remark::LogFileWritten);
         }
-        let tail = &bytes[bytes.len().saturating_sub(TAIL_BYTES)..];
         if is_text(tail) {
             self.last_text = Some((file, tail.to_vec()));
         }

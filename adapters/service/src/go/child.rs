@@ -183,7 +183,7 @@ impl Running for GoChild {
     }
 
     fn await_debugger(&mut self, moment: String) {
-        match self.pipe.ask(Order::ProcessId) {
+        match self.pipe.ask(Order::ProcessId).filter(|answer| answer.kind == Report::ProcessId) {
             Some(answer) => debugger::wait(&moment, answer.first as u32, &[]),
             None => debugger::refuse(&moment),
         }

@@ -134,6 +134,8 @@ pub(super) struct SimulatedServer {
     /// The notices that wait for a file operation, and the number of operations that their input has begun.
     notices: VecDeque<Pending<Notice>>,
     passed_operations: usize,
+    /// Whether an earlier process has got a disk error, whose damage a later one may report.
+    had_disk_error: bool,
     /// The files of the process. The process may read these files whenever it is called.
     files: Rc<RefCell<Files>>,
     /// An input that the process has not finished.
@@ -266,6 +268,7 @@ impl SimulatedServer {
             stack: None,
             place: 0,
             passed_operations: 0,
+            had_disk_error: false,
             notices: VecDeque::new(),
             files: Rc::default(),
             unfinished: None,

@@ -44,9 +44,11 @@ pub(super) fn check(folder: &Path) -> io::Result<()> {
 }
 
 /// Empties or creates the folder, and calls `fill`.
-pub(super) fn replace(folder: &Path, fill: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
-    check(folder)?;
+pub(super) fn replace(folder: &Path, fill: impl FnOnce(&Path) -> io::Result<()>) -> io::Result<()> {
+    // A path such as `new/../old` leads to an existing folder only after this.
     fs::create_dir_all(folder)?;
+    let folder = &folder.canonicalize()?;
+    check(folder)?;
     for path in entries(folder)? {
         if path.is_dir() {
             fs::remove_dir_all(path)?;
@@ -54,6 +56,7 @@ pub(super) fn replace(folder: &Path, fill: impl FnOnce() -> io::Result<()>) -> i
             fs::remove_file(path)?;
         }
     }
-    fill()?;
-    fs::write(folder.join(SEAL), fingerprint(folder)?)
+    // An incomplete dump may be replaced too.
+    let filled = fill(folder);
+    filled.and(fingerprint(folder).and_then(|seal| fs::write(folder.join(SEAL), seal)))
 }

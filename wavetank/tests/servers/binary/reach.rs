@@ -49,6 +49,17 @@ fn a_log_file_is_pointed_out_and_can_be_declared() {
 }
 
 #[test]
+fn the_lines_of_two_logs_are_not_mixed() {
+    let server = program(
+        r#"void run(void) { int log = open_file(0); write(log, "bad ", 4); puts("other"); write(log, "sum\n", 4); }"#,
+    );
+    server
+        .with(r#"log_files: ["file"], forbidden_logs: ["bad sum"]"#)
+        .start()
+        .violates("Assertion", &["bad sum"]);
+}
+
+#[test]
 fn the_summary_says_what_is_unknown() {
     let screen = single_store("").with(r#"log_files: ["/none"]"#).screen(&["explore", "--seeds=1"]);
     assert_contains(

@@ -139,6 +139,7 @@ impl SimulatedServer {
     pub(in crate::cluster) fn boot(&mut self, world: &mut World) {
         self.set_status(world, Status::Up);
         self.remains = None;
+        self.had_disk_error |= self.has_seen_disk_error();
         self.disk.begin_process();
         self.files = Rc::new(RefCell::new(self.disk.process_files()));
         let process = self.with_files(|| self.program.boot(self.boot.clone(), self.tick));

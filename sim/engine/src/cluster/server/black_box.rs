@@ -96,7 +96,11 @@ fn take_notice(notice: &Notice, service: &Service, server: &mut SimulatedServer,
     match notice {
         Notice::Clue(_) => (),
         Notice::Stack(hash) => server.stack = Some(*hash),
-        Notice::ForbiddenLine { .. } if world.is_damaged(id) || server.has_seen_disk_error() => (),
+        Notice::ForbiddenLine { .. }
+            if world.is_damaged(id) || server.has_seen_disk_error() || server.had_disk_error =>
+        {
+            ()
+        }
         Notice::ForbiddenLine { part, line } => {
             let about = About {
                 kind: Some("forbidden-log".into()),
