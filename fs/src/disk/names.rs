@@ -154,19 +154,18 @@ impl Change {
     /// Returns the dependencies of this change. It can survive only if all earlier changes that
     /// [provide](Self::provides) one of them survive.
     fn needs(&self, guarantees: Option<Guarantees>) -> Vec<Basis<'_>> {
+        // Otherwise a file that was durable would vanish with the new folder into which it is moved.
+        let targets = self.names.iter().filter(|(_, node)| self.is_rename() && node.is_some());
+        let creations = targets.map(|((folder, _), _)| Basis::Creation(*folder));
         match guarantees {
             // The changes of a folder reach the disk in order.
-            None => self.folders().map(Basis::Folder).collect(),
+            None => {
+                let ((source, _), _) = self.names[0];
+                let changes_folder = self.names.iter().any(|((folder, _), _)| *folder != source);
+                self.folders().map(Basis::Folder).chain(creations.filter(|_| changes_folder)).collect()
+            }
             Some(Guarantees::AsDocumented) => {
-                let mut needs = Vec::new();
-                for (entry, node) in &self.names {
-                    needs.push(Basis::Name(entry));
-                    // Otherwise a file that was durable would vanish with the new folder.
-                    if self.is_rename() && node.is_some() {
-                        needs.push(Basis::Creation(entry.0));
-                    }
-                }
-                needs
+                self.names.iter().map(|(entry, _)| Basis::Name(entry)).chain(creations).collect()
             }
             // A journal keeps all changes in order.
             Some(Guarantees::Ext4) => vec![Basis::Journal],

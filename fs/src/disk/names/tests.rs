@@ -8,11 +8,11 @@ fn create(tree: &mut Tree, folder: u64, name: &str, is_folder: bool) -> u64 {
 }
 
 /// The paths that power losses leave.
-fn outcomes(tree: &Tree, guarantees: Guarantees) -> BTreeSet<String> {
+fn outcomes(tree: &Tree, guarantees: impl Into<Option<Guarantees>> + Copy) -> BTreeSet<String> {
     let outcome = |decisions: u32| {
         let mut tree = tree.clone();
         let mut changes = 0..;
-        tree.lose_power(Some(guarantees), || {
+        tree.lose_power(guarantees.into(), || {
             changes.next().is_some_and(|change| decisions >> change & 1 == 1)
         });
         let paths = (TOP + 1..=tree.last).filter_map(|node| tree.path(node)?.into_string().ok());
@@ -115,4 +115,21 @@ fn the_index_agrees_with_the_tree_and_only_unreachable_nodes_are_freed() {
         }
     }
     assert!(100 < freed, "{freed}");
+}
+
+#[test]
+fn a_durable_file_does_not_vanish_with_the_new_folder_that_it_was_moved_to() {
+    let mut tree = Tree::default();
+    let old = create(&mut tree, TOP, "old", true);
+    create(&mut tree, old, "file", false);
+    tree.sync(old, None, false, false);
+    let new = create(&mut tree, TOP, "new", true);
+    tree.apply(&Naming::Rename((old, "file".into()), (new, "file".into()), Rename::Replace))
+        .expect("it is there");
+    for guarantees in [None, Some(Guarantees::AsDocumented), Some(Guarantees::Ext4)] {
+        assert_eq!(
+            Vec::from_iter(outcomes(&tree, guarantees)),
+            ["new new/file old", "new old old/file", "old old/file"]
+        );
+    }
 }
