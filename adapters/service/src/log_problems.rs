@@ -47,6 +47,7 @@ mod tests {
             ("2026-01-01T00:00:01Z|00012|raft|WARN|lost ü", Some("warning: lost ü")),
             ("E0101 00:00:01.5 a.cc:3] torn", Some("error: * torn")),
             ("level=info msg=\"no error\"", None),
+            ("purge on W: done", None),
             ("", None),
         ] {
             assert_eq!(super::problem_in(line).as_deref(), problem);

@@ -29,6 +29,9 @@ pub fn level_of(line: &str) -> Option<(Level, &str)> {
     let words = line.split(|letter: char| !letter.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
     words.take(SEARCHED_WORDS).find_map(|word| {
         let end = word.as_ptr().addr() - line.as_ptr().addr() + word.len();
-        Some((named(word)?, &line[end..]))
+        let rest = &line[end..];
+        // A single letter is often a name, unless it is a field such as "s":"W" or [W].
+        let is_clear = 1 < word.len() || rest.starts_with(['"', ']', '>']);
+        Some((named(word).filter(|_| is_clear)?, rest))
     })
 }

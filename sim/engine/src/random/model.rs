@@ -338,7 +338,7 @@ pub(crate) const READERS: u64 = 52;
 
 // Each line has a name in the `FaultModel`, the address at which the amount is chosen (the first
 // part of its site's subject), and the usual amount. Which run a seed gives depends on the
-// addresses, so an address is never used for something else. The next free address is 70. The run
+// addresses, so an address is never used for something else. The next free address is 71. The run
 // also depends on the order of the faults, so add a new fault at the end.
 table! {
     settings {
@@ -561,6 +561,6 @@ mod tests {
             assert!(addresses.insert(address), "address {address} is taken");
             0
         });
-        assert_eq!(addresses.last(), Some(&69), "a new address: say above which one is free next");
+        assert_eq!(addresses.last(), Some(&70), "a new address: say above which one is free next");
     }
 }
