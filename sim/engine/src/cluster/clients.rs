@@ -165,7 +165,7 @@ impl Cluster {
             }
             Outcome::Done(_) => (),
             Outcome::Refused { .. } => {
-                self.world.annotate(Detail::Answered { client: id.client, refused: true })
+                self.world.annotate(Detail::Answered { client: id.client, refused: true });
             }
         }
         self.note_timeout(place, open);

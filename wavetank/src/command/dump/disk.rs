@@ -42,7 +42,7 @@ pub(super) fn write(files: &Files, root: &Path) -> io::Result<()> {
             .unwrap_or(Attributes { mode: REGULAR, ..Attributes::default() });
         if let Ok(names) = files.names().names(node) {
             DirBuilder::new().mode(attributes.mode & PERMISSIONS | LEAST_OF_FOLDER).create(&path)?;
-            for (name, child) in names.iter() {
+            for (name, child) in names {
                 assert_eq!(Path::new(name).file_name(), Some(&**name), "a kernel creates only plain names");
                 left.push((*child, inner.join(name)));
             }

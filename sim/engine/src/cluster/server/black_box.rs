@@ -93,14 +93,11 @@ fn take_notice(notice: &Notice, service: &Service, server: &mut SimulatedServer,
     if let Some(backdrop) = world.backdrop() {
         backdrop.clues.entry(id).or_default().add(notice);
     }
+    let has_disk_fault = world.is_damaged(id) || server.has_seen_disk_error();
     match notice {
         Notice::Clue(_) => (),
         Notice::Stack(hash) => server.stack = Some(*hash),
-        Notice::ForbiddenLine { .. }
-            if world.is_damaged(id) || server.has_seen_disk_error() || server.had_disk_error =>
-        {
-            ()
-        }
+        Notice::ForbiddenLine { .. } if has_disk_fault || server.had_disk_error => (),
         Notice::ForbiddenLine { part, line } => {
             let about = About {
                 kind: Some("forbidden-log".into()),
@@ -130,7 +127,7 @@ fn take_notice(notice: &Notice, service: &Service, server: &mut SimulatedServer,
         }
         Notice::Counted(name) => world.count(name),
         // Some services assert that their disks work.
-        Notice::FailedAssertion { .. } if world.is_damaged(id) || server.has_seen_disk_error() => {
+        Notice::FailedAssertion { .. } if has_disk_fault => {
             world.count(service_branches::ASSERTION_EXCUSED);
         }
         Notice::FailedAssertion { name, details } => {
