@@ -113,6 +113,11 @@ pub fn interned(name: &str) -> &'static str {
     names.get(name).expect("it was inserted")
 }
 
+/// Names the counter of the servers that had this value of a setting.
+pub fn setting(name: &str, value: &str) -> &'static str {
+    interned(&format!("setting: {name}={value}"))
+}
+
 pub fn served_without(server: u64, founders: u64) -> &'static str {
     interned(&format!("{SERVED_WITHOUT}n{server} of {founders}"))
 }

@@ -41,6 +41,7 @@ pub(super) fn of(service: &'static Service, members_change: bool, counts: Counts
     } else {
         audit.keys();
     }
+    audit.settings();
     audit.own_operations();
     audit.assertions();
     audit.damage();
@@ -181,6 +182,20 @@ impl Audit<'_> {
         if has_minority.0 && !lost_leader {
             let whom = if lost_any { "its first leader" } else { "a server" };
             self.evidence.warnings.push(format!("the cluster was never seen to accept a write while {whom} was down, so nothing shows that it can fail over"));
+        }
+    }
+
+    fn settings(&mut self) {
+        let mut untried = Vec::new();
+        for (name, values) in &self.service.settings {
+            let missing = values.iter().filter(|value| !self.has(seen::setting(name, value)));
+            untried.extend(missing.map(|value| format!("{name}={value}")));
+        }
+        // A value may be listed several times, to make it more likely.
+        untried.sort();
+        untried.dedup();
+        if !untried.is_empty() {
+            self.evidence.warnings.push(format!("no run has chosen these settings: {}", untried.join(", ")));
         }
     }
 

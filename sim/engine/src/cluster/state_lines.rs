@@ -20,7 +20,7 @@ pub(super) fn statuses(servers: &[ObservedServer]) -> Vec<String> {
     let line = |server: &ObservedServer| match server.observation {
         Some(now) if now.role == Role::Leader => format!("{}: leader, applied {}", server.id, now.applied),
         Some(now) => format!("{}: applied {}", server.id, now.applied),
-        None if server.hears => format!("{}: has reported no status", server.id),
+        None if server.hears => format!("{}: has reported no status since it started", server.id),
         None => format!("{}: not running", server.id),
     };
     servers.iter().map(line).collect()

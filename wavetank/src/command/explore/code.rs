@@ -6,12 +6,7 @@ use clap::Args;
 use serde::Serialize;
 use wavetank_service::coverage::{Coverage, Profile};
 
-use crate::command::{
-    files,
-    mistake::Mistake,
-    output::Output,
-    render::{count, number},
-};
+use crate::command::{files, mistake::Mistake, output::Output, render::count};
 
 /// A profile of `go tool cover` begins with this.
 const MODE: &str = "mode: ";
@@ -150,24 +145,24 @@ impl<'p> CodeReport<'p> {
         output.line(format_args!("code coverage: {}", self.total.text()));
         if 1 < runs {
             let advice = if self.reached_late * NEGLIGIBLE <= self.total.reached {
-                "more seeds add little, but new operations and settings may"
+                "more seeds add little code, but new operations and settings may"
             } else {
                 "more seeds still add coverage"
             };
             output.line(format_args!(
                 "  the second half of the seeds added {}: {advice}",
-                number(self.reached_late)
+                count(self.reached_late, "statement")
             ));
         }
         let mut files = Vec::from_iter(&self.files);
         files.sort_by_key(|(_, share)| Reverse(share.statements));
-        output.line(format_args!("  the largest of {}:", count(files.len() as u64, "file")));
+        output.line(format_args!("  {}, largest first:", count(files.len() as u64, "file")));
         for (file, share) in files.iter().take(rows) {
             output.line(format_args!("    {}: {}", short(file), share.text()));
         }
         if !self.never_ran.is_empty() {
             output.line(format_args!(
-                "  the largest of {} that never ran:",
+                "  {} never ran, largest first:",
                 count(self.never_ran.len() as u64, "function")
             ));
         }

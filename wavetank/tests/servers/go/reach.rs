@@ -116,3 +116,9 @@ fn only_a_final_restart_shows_what_was_never_stored() {
     notes.search_for(&[SAFE], restarts).passes();
     assert!(!restarts(&notes.explore_with(12, &["--without=crash,power_loss"])));
 }
+
+#[test]
+fn only_the_values_that_no_run_has_chosen_get_a_warning() {
+    let report = service("notes", "").explore_with(1, &[SAFE]);
+    assert_ne!(report.has_warning("style=safe"), report.has_warning("style=risky"), "{report}");
+}

@@ -35,6 +35,9 @@ pub(super) fn observe(
             // etcd and HashiCorp's Raft rely on this.
             server.disk.keeps_new_names = true;
             server.exits_when_retired = true;
+            for (name, value) in service.settings_with(&world.options.settings) {
+                world.count(service_branches::setting(&name, &value));
+            }
             if world.service.roster.may_damage(server.id()) && world.founding.contains(server.id()) {
                 world.count(service_branches::HAS_MINORITY);
             }
