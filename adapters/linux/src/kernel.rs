@@ -65,7 +65,7 @@ pub struct Kernel {
     descriptors: Descriptors,
     disk: Disk,
     network: Network,
-    /// What the process has written to its standard output and standard error.
+    /// What the process has written to its standard output, standard error and log files.
     logs: logs::Logs,
     assertions: Vec<u8>,
     news: Vec<News>,

@@ -18,7 +18,7 @@ pub struct Function {
     pub blocks: Vec<Block>,
 }
 
-/// Statements that run together: the first line and column, the last line and column, and their number.
+/// A basic block: its first line and column, its last line and column, and its number of statements.
 pub type Block = [u32; 5];
 
 /// An executable that was built with `-cover`.
@@ -49,7 +49,7 @@ thread_local! {
     static REACHED: RefCell<Option<Reached>> = const { RefCell::new(None) };
 }
 
-/// Returns what the processes reach that end during `run`.
+/// Calls `run`, and collects the coverage of each process that ends during the call.
 pub fn collect<T>(run: impl FnOnce() -> T) -> (T, Reached) {
     let outer = REACHED.replace(Some(Reached::default()));
     (run(), REACHED.replace(outer).unwrap_or_default())
@@ -80,7 +80,9 @@ impl Coverage {
         for (build, keys) in reached.0 {
             let empty = || Profile { functions: build.functions.clone(), ..Profile::default() };
             let profile = self.0.entry(build.digest).or_insert_with(empty);
-            keys.into_iter().for_each(|key| _ = profile.reach(key, seed));
+            for key in keys {
+                profile.reach(key, seed);
+            }
         }
     }
 

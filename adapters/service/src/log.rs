@@ -125,7 +125,10 @@ impl Log {
 
     /// Returns a counter if this line is a warning or an error of a new kind.
     pub(crate) fn new_problem(&mut self, line: &str) -> Option<Notice> {
-        let problem = example(&problem_in(line).filter(|_| self.problems.len() < MAX_PROBLEMS)?);
+        if MAX_PROBLEMS <= self.problems.len() {
+            return None;
+        }
+        let problem = example(&problem_in(line)?);
         self.problems
             .insert(problem.clone())
             .then(|| Notice::Counted(interned(&format!("{LOGGED_PROBLEM}{problem}"))))

@@ -74,7 +74,7 @@ pub(crate) struct Supervisor<S> {
     logged: Vec<Pending<Line>>,
     /// Whether the child has listened on a port or served a request.
     has_started: bool,
-    /// Those of the last child at its end, if a trace is kept.
+    /// The stacks of the last child when it ended, if a trace is kept.
     last_threads: Vec<Thread>,
     /// The event at which a debugger is to attach.
     breakpoint: Option<u64>,
@@ -287,8 +287,8 @@ impl<S: System> Supervisor<S> {
     fn trace(&mut self, target: &str, message: impl Display, context: &mut Context<'_>) {
         if logging::is_collecting() {
             let message = message.to_string();
-            let level =
-                level_of(&message).filter(|_| target == SERVER_LOG).map_or(Level::Info, |(level, _)| level);
+            let found = if target == SERVER_LOG { level_of(&message) } else { None };
+            let level = found.map_or(Level::Info, |(level, _)| level);
             let line = Line { level, target: target.to_owned(), message };
             self.logged.push(context.pending(line));
         }

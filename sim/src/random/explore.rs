@@ -394,7 +394,10 @@ impl Summary {
             if let Some(place) = branch.strip_prefix(service_branches::CRASH_PLACE) {
                 summary.crash_places.insert(place.to_owned(), 0 < count);
             } else if let Some(line) = branch.strip_prefix(service_branches::LOGGED_PROBLEM) {
-                summary.logged_problems.extend((verdict == Verdict::Pass).then(|| warning(line)));
+                if verdict == Verdict::Pass {
+                    let (line, warned) = warning(line);
+                    summary.logged_problems.insert(line, warned);
+                }
             } else {
                 summary.branches.insert(branch.to_owned(), count);
             }

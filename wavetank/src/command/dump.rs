@@ -41,7 +41,7 @@ pub(super) struct DumpOptions {
     at: Option<u64>,
 }
 
-/// Returns the last line of a service's report. `run` is a seed or a file.
+/// Returns a hint with the command that dumps a run. `run` is a seed or a file.
 pub(super) fn hint(run: &str, implementation: &str) -> String {
     let command = implementations::command();
     let flag = implementations::flag(implementation);

@@ -76,9 +76,7 @@ impl OutputKind {
         if self.endings().iter().any(|usual| ending.eq_ignore_ascii_case(usual)) {
             return true;
         }
-        let mut beginning = Vec::new();
-        let read = File::open(&path).and_then(|file| file.take(RECOGNISED_BYTES).read_to_end(&mut beginning));
-        read.is_ok() && (beginning.is_empty() || self.begins_with(&String::from_utf8_lossy(&beginning)))
+        is_empty_or_recognised(&path, |text| self.begins_with(text))
     }
 
     /// Finds out whether this output can go to a path, and changes nothing.
@@ -95,6 +93,13 @@ impl OutputKind {
         let tried = if awaits_folder(path) { Ok(()) } else { io::try_out(path) };
         tried.map_err(|source| Mistake::unwritable(path, &source).to_string())
     }
+}
+
+/// Whether a file is empty, or `recognises` accepts its beginning.
+pub(super) fn is_empty_or_recognised(path: &Path, recognises: impl FnOnce(&str) -> bool) -> bool {
+    let mut beginning = Vec::new();
+    let read = File::open(path).and_then(|file| file.take(RECOGNISED_BYTES).read_to_end(&mut beginning));
+    read.is_ok() && (beginning.is_empty() || recognises(&String::from_utf8_lossy(&beginning)))
 }
 
 /// Parses the name of a file that the command will write. Whether it may and can be written is found

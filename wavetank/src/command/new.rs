@@ -91,7 +91,8 @@ fn new_service(folder: &Path, output: &mut Output) -> Result<(), Mistake> {
     let path = write(folder, &SERVICE_FILES)?;
     output.line(format_args!("wrote {path}, client.py and its module wavetank_client.py"));
     output.line(format_args!("Adapt the first two to your server, and then run:"));
-    let (command, path) = (implementations::command(), quoted(&path));
+    let command = implementations::command();
+    let path = quoted(&path);
     output.line(format_args!("  {command} replay 0 {path} --without all --trace"));
     output.line(format_args!("  {command} explore {path} --seeds 100"));
     output.line(format_args!("For a guide to these steps, see {}", manual::page("binaries.md")));

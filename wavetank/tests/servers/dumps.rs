@@ -4,12 +4,10 @@ use std::{fs, os::unix::fs::MetadataExt as _, process::Command};
 
 use crate::{
     binary::{program, store},
-    go::service,
+    go::{RISKY, service},
     report::{Report, assert_contains, text},
     subject::{KILL, PUT, Subject, WAIT, output_of},
 };
-
-const RISKY: &str = r#"voters: 1, settings: {"style": "risky"}"#;
 
 impl Subject {
     /// Dumps the scenario that was played last.

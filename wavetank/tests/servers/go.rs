@@ -9,6 +9,9 @@ use std::{collections::BTreeSet, path::Path, process::Command, sync::Mutex};
 
 use crate::subject::{Subject, built, output_of, repository};
 
+/// One server of `notes`, with the setting that enables its planted bugs.
+pub(crate) const RISKY: &str = r#"voters: 1, settings: {"style": "risky"}"#;
+
 pub(crate) fn wavetank_go(folder: impl AsRef<Path>) -> Command {
     let mut command = Command::new(repository("adapters/go/wavetank-go"));
     command.current_dir(folder).envs([("GOTOOLCHAIN", "local"), ("CGO_ENABLED", "0")]);

@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// The functions of these packages only pass a wait on.
+// Frames in these packages are skipped when looking for the service's own code.
 var plumbing = []string{"runtime.", "sync.", "internal/", "syscall.", "os.", "net.", "net/", "io.", "bufio.",
 	"time.", "context.", "crypto/", "wavetank/"}
 

@@ -24,10 +24,15 @@ impl Logs {
         self.last_text = None;
     }
 
+    fn is_log_file(&self, disk: &Disk, file: u64) -> bool {
+        let is_listed = |path: String| self.patterns.iter().any(|pattern| matches(pattern, &path));
+        // Most services list no log files, and their writes skip the path lookup.
+        !self.patterns.is_empty() && path_of(file, disk).is_some_and(is_listed)
+    }
+
     pub(super) fn note_write(&mut self, disk: &Disk, file: u64, bytes: &[u8]) -> Option<Remark> {
         let tail = &bytes[bytes.len().saturating_sub(TAIL_BYTES)..];
-        if self.patterns.iter().any(|pattern| path_of(file, disk).is_some_and(|path| matches(pattern, &path)))
-        {
+        if self.is_log_file(disk, file) {
             let is_first = self.unfinished.is_empty();
             let mut text = self.unfinished.remove(&file).unwrap_or_default();
             text.extend_from_slice(bytes);

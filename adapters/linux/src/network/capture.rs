@@ -19,7 +19,7 @@ const FIN: u8 = 0x01;
 const SYN: u8 = 0x02;
 const RST: u8 = 0x04;
 const ACK: u8 = 0x10;
-/// Windows count in units of two to this power, which an option of the handshake announces.
+/// The shift count of TCP's window scale option (RFC 7323).
 const WINDOW_SCALE: u8 = 8;
 const SCALE_OPTION: [u8; 4] = [1, 3, 3, WINDOW_SCALE];
 
@@ -27,9 +27,9 @@ type Ends = [SocketAddrV4; 2];
 
 #[derive(Clone, Copy, Debug)]
 struct Connection {
-    /// The end that has connected comes first.
+    /// The client, then the server.
     ends: Ends,
-    /// It differs between connections, so that Wireshark notices when a port is used again.
+    /// The initial sequence number. It differs between connections, so that Wireshark detects port reuse.
     first_sequence: u32,
 }
 
@@ -38,7 +38,7 @@ struct Connection {
 pub struct Capture {
     /// The content of the file.
     pub bytes: Vec<u8>,
-    /// By the server and the socket that have connected.
+    /// Keyed by the server and the socket that opened the connection.
     connections: BTreeMap<(u64, Id), Connection>,
 }
 
@@ -63,7 +63,7 @@ fn ports(ends: Ends) -> Vec<u8> {
 }
 
 impl Capture {
-    /// Adds a message that one server has sent to another, at this time after 1970.
+    /// Adds a message that one server has sent to another. `time` counts from the Unix epoch.
     pub fn add(&mut self, time: Duration, [sender, receiver]: [u64; 2], message: &[u8]) {
         for segment in Segment::decode_all(message) {
             match (segment.kind, segment.addresses()) {
@@ -150,9 +150,9 @@ impl Capture {
         const DO_NOT_FRAGMENT: u8 = 0x40;
         const TIME_TO_LIVE: u8 = 64;
         let addresses = ends.map(|end| end.ip().octets()).concat();
-        let covered =
+        let with_pseudo_header =
             [&addresses[..], &[0, protocol], &(content.len() as u16).to_be_bytes(), &content].concat();
-        content[checksum_at..][..2].copy_from_slice(&checksum(&covered));
+        content[checksum_at..][..2].copy_from_slice(&checksum(&with_pseudo_header));
 
         let length = (IP_HEADER_BYTES + content.len()) as u16;
         let [high, low] = length.to_be_bytes();

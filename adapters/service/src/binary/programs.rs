@@ -163,7 +163,7 @@ impl Programs {
         }
         self.server = Some(program);
         self.ask_for_debugger();
-        // This program has not written it.
+        // Discard the previous program's text, so that it is not reported as this one's last words.
         kernel.take_last_text();
         Ok(())
     }

@@ -99,7 +99,7 @@ pub struct Clues {
     pub first_error: Option<String>,
     pub has_refused: bool,
     pub has_served: bool,
-    /// Whether its present process has.
+    /// Whether the server has served a request since it last started.
     pub serves: bool,
     /// The index in its last status.
     pub applied: Option<LogIndex>,

@@ -196,8 +196,10 @@ impl Cluster {
 
     pub(crate) fn restart_members(&mut self) {
         for action in [Action::Crash, Action::Start] {
-            // A violation may have ended the run in the meantime.
-            self.roster().members().into_iter().for_each(|member| _ = self.apply(action(member)));
+            for member in self.roster().members() {
+                // A violation may have ended the run in the meantime.
+                _ = self.apply(action(member));
+            }
         }
         self.world.count(service_branches::FINAL_RESTART);
     }

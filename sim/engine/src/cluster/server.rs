@@ -4,6 +4,7 @@ mod audit;
 mod failures;
 mod logs;
 mod log_limit;
+mod pending;
 mod preemption;
 mod observe;
 mod black_box;
@@ -33,13 +34,15 @@ use wavetank_process::{
         disk::Operation,
         simulated::{self, disk::Files},
     },
+    logging::Line,
     raft_core::NodeId,
-    service::{Instruction, Notice, Pending, Remains},
+    service::{Instruction, Notice, Remains},
 };
 
 pub(super) use black_box::without_numbers;
 use logs::TracedLogs;
 use mistakes::BeforeMistake;
+use pending::PendingReports;
 use preemption::Preemptions;
 pub use state::Unrecognised;
 use syncs::Syncs;
@@ -131,9 +134,8 @@ pub(super) struct SimulatedServer {
     /// The hash of the call stack that a service has last reported, and that of the place of its last file operation.
     stack: Option<u64>,
     pub(super) place: u64,
-    /// The notices that wait for a file operation, and the number of operations that their input has begun.
-    notices: VecDeque<Pending<Notice>>,
-    passed_operations: usize,
+    notices: PendingReports<Notice>,
+    log_lines: PendingReports<Line>,
     /// Whether an earlier process has got a disk error, whose damage a later one may report.
     had_disk_error: bool,
     /// The files of the process. The process may read these files whenever it is called.
@@ -267,9 +269,9 @@ impl SimulatedServer {
 
             stack: None,
             place: 0,
-            passed_operations: 0,
             had_disk_error: false,
-            notices: VecDeque::new(),
+            notices: PendingReports::new(Vec::new()),
+            log_lines: PendingReports::new(Vec::new()),
             files: Rc::default(),
             unfinished: None,
             syncs: Syncs::default(),

@@ -273,9 +273,9 @@ impl World {
 
     /// Adds a detail to the current event, if a trace is kept.
     pub(super) fn annotate(&mut self, detail: Detail) {
-        let (event, time_ns) = (self.shown_events, self.now.0);
+        let annotation = Annotation { event: self.shown_events, time_ns: self.now.0, detail };
         if let Some(backdrop) = self.backdrop() {
-            backdrop.annotations.push(Annotation { event, time_ns, detail });
+            backdrop.annotations.push(annotation);
         }
     }
 

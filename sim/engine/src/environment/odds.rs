@@ -1,7 +1,7 @@
 //! The odds and sizes that shape the random run of a service.
 //!
-//! A fixed value suits the bugs on which it was tuned. So each run draws its own values from wide ranges, and
-//! some runs do often what others hardly ever do.
+//! Each run draws its own values from wide ranges (swarm testing), because a fixed value only suits the bugs on
+//! which it was tuned.
 
 /// A probability.
 #[derive(Clone, Copy, Debug)]

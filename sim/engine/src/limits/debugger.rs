@@ -26,7 +26,7 @@ pub(crate) fn is_awaited() -> bool {
 thread_local! {
     /// The event before which the run on this thread stops.
     static NEXT: Cell<Option<u64>> = const { Cell::new(None) };
-    /// Instead, the process of this service stops at the input of this event.
+    /// A breakpoint in a service's process: the server, and the event at whose input it stops.
     static OF_SERVER: Cell<Option<(NodeId, u64)>> = const { Cell::new(None) };
 }
 
@@ -71,7 +71,7 @@ impl Breakpoint {
         Ok(Self(event))
     }
 
-    /// Returns the event, at which this process then no longer stops.
+    /// Clears the simulator's own breakpoint, and returns its event.
     #[doc(hidden)] // Internal.
     pub fn take_event(&self) -> Option<u64> {
         NEXT.take()

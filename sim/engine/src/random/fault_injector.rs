@@ -238,11 +238,15 @@ impl FaultInjector {
         self.episodes.iter_mut().for_each(|episode| episode.watch(cluster));
         let faults_wait = self.quiet_period.is_some() || self.is_in_episode();
         self.tactics.watch(cluster, faults_wait);
-        if !faults_wait && !self.stall_transfer(cluster) && !self.strike_at_snapshot(cluster) {
+        if self.quiet_period.is_some() {
+            return true;
+        }
+        if faults_wait {
+            // The tactics may let a planned fault interrupt an episode.
+            self.strike_due(cluster);
+        } else if !self.stall_transfer(cluster) && !self.strike_at_snapshot(cluster) {
             self.watch_held_replies(cluster);
             self.preempt(cluster);
-            self.strike_due(cluster);
-        } else if faults_wait && self.quiet_period.is_none() {
             self.strike_due(cluster);
         }
         true

@@ -24,10 +24,10 @@ use wavetank_process::fs::{
 /// The bits of a mode that are kept. They exclude setuid.
 const PERMISSIONS: u32 = 0o777;
 /// The owner can always read and delete a dump.
-const LEAST_OF_FOLDER: u32 = 0o700;
-const LEAST_OF_FILE: u32 = 0o600;
-const KIND: u32 = 0o170_000;
-const REGULAR: u32 = 0o100_000;
+const MIN_FOLDER_MODE: u32 = 0o700;
+const MIN_FILE_MODE: u32 = 0o600;
+const S_IFMT: u32 = 0o170_000;
+const S_IFREG: u32 = 0o100_000;
 const BLOCK_BYTES: u64 = 4_096;
 
 pub(super) fn write(files: &Files, root: &Path) -> io::Result<()> {
@@ -39,9 +39,9 @@ pub(super) fn write(files: &Files, root: &Path) -> io::Result<()> {
             .attributes
             .get(&node)
             .cloned()
-            .unwrap_or(Attributes { mode: REGULAR, ..Attributes::default() });
+            .unwrap_or(Attributes { mode: S_IFREG, ..Attributes::default() });
         if let Ok(names) = files.names().names(node) {
-            DirBuilder::new().mode(attributes.mode & PERMISSIONS | LEAST_OF_FOLDER).create(&path)?;
+            DirBuilder::new().mode(attributes.mode & PERMISSIONS | MIN_FOLDER_MODE).create(&path)?;
             for (name, child) in names {
                 assert_eq!(Path::new(name).file_name(), Some(&**name), "a kernel creates only plain names");
                 left.push((*child, inner.join(name)));
@@ -50,7 +50,7 @@ pub(super) fn write(files: &Files, root: &Path) -> io::Result<()> {
             symlink(confined(&inner, Path::new(OsStr::from_bytes(target))), path)?;
         } else if let Some(first) = first_paths.get(&node) {
             fs::hard_link(first, path)?;
-        } else if attributes.mode & KIND == REGULAR {
+        } else if attributes.mode & S_IFMT == S_IFREG {
             write_file(files, node, &attributes, &path)?;
             first_paths.insert(node, path);
         }
@@ -59,7 +59,7 @@ pub(super) fn write(files: &Files, root: &Path) -> io::Result<()> {
 }
 
 fn write_file(files: &Files, node: u64, attributes: &Attributes, path: &Path) -> io::Result<()> {
-    let mode = attributes.mode & PERMISSIONS | LEAST_OF_FILE;
+    let mode = attributes.mode & PERMISSIONS | MIN_FILE_MODE;
     let file = File::options().write(true).create_new(true).mode(mode).open(path)?;
     file.set_len(files.size(node))?;
     for range in files.written_ranges(node) {

@@ -24,19 +24,11 @@ pub(in crate::command) struct CoverageFile {
 /// Profiles have no usual extension, so the content decides whether a file may be replaced.
 fn profile_path(path: &str) -> Result<PathBuf, String> {
     let path = PathBuf::from(path);
-    let is_profile = || {
-        let mut start = [0; MODE.len()];
-        std::fs::File::open(&path)
-            .and_then(|mut file| std::io::Read::read_exact(&mut file, &mut start))
-            .is_ok()
-            && start == MODE.as_bytes()
-    };
-    match path.metadata() {
-        Ok(file) if !file.is_file() || 0 < file.len() && !is_profile() => {
-            Err("this exists, and is not a coverage profile: choose another name".to_owned())
-        }
-        _ => Ok(path),
+    let is_profile = path.is_file() && files::is_empty_or_recognised(&path, |text| text.starts_with(MODE));
+    if path.exists() && !is_profile {
+        return Err("this exists, and is not a coverage profile: choose another name".to_owned());
     }
+    Ok(path)
 }
 
 impl CoverageFile {

@@ -4,14 +4,13 @@ use std::sync::Once;
 
 use serde_json::json;
 
-use super::{service, wavetank_go};
+use super::{RISKY, service, wavetank_go};
 use crate::{
     report::{Report, assert_contains, text},
     subject::{PUT, Subject, WAIT, built, output_of, repository},
 };
 
 const SAFE: &str = "--without=power_loss";
-const RISKY: &str = r#"voters: 1, settings: {"style": "risky"}"#;
 
 fn counted(words: &str) -> Subject {
     static BUILT: Once = Once::new();

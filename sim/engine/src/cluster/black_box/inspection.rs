@@ -6,7 +6,7 @@ use crate::{
 };
 
 impl Cluster {
-    /// Comes between two events.
+    /// Takes the dump once its event has passed. Call this only between events.
     pub(in crate::cluster) fn dump_if_due(&mut self) {
         if self.world.keeps_trace() && dump::update(|dump| dump.wanted <= self.shown_events()) == Some(true) {
             self.finish_dump();

@@ -37,6 +37,7 @@ impl Fork for SimulatedServer {
             log_limit: self.log_limit.clone(),
             file_operations: self.file_operations.clone(),
             notices: self.notices.clone(),
+            log_lines: self.log_lines.clone(),
             ..*self
         }))
     }

@@ -3,12 +3,9 @@
 //! A library that logs at the level `TRACE` writes hundreds of megabytes in one run. The limits never
 //! affect the run itself.
 
-use std::{collections::VecDeque, env, sync::LazyLock};
+use std::{env, sync::LazyLock};
 
-use wavetank_process::{
-    logging::{Level, Line},
-    service::Pending,
-};
+use wavetank_process::logging::{Level, Line};
 
 /// The environment variable that removes the limits if it is `all`.
 const VARIABLE: &str = "WAVETANK_LOGS";
@@ -30,26 +27,9 @@ static IS_UNLIMITED: LazyLock<bool> =
 #[derive(Clone, Debug, Default)]
 pub(super) struct LogLimit {
     logged_bytes: usize,
-    /// The lines that wait for file operations, and how many of those have passed.
-    waiting: VecDeque<Pending<Line>>,
-    file_operations: usize,
 }
 
 impl LogLimit {
-    /// Queues an input's log lines until the file operations before them are done. If the process
-    /// has failed, all lines are due immediately, because the run ends.
-    pub(super) fn queue(&mut self, lines: Vec<Pending<Line>>, has_failed: bool) {
-        self.waiting = lines.into();
-        self.file_operations = if has_failed { usize::MAX } else { 0 };
-    }
-
-    /// Returns the lines before the next file operation.
-    pub(super) fn take_due(&mut self) -> Vec<Line> {
-        let due = self.waiting.partition_point(|logged| logged.file_operations <= self.file_operations);
-        self.file_operations = self.file_operations.saturating_add(1);
-        self.waiting.drain(..due).map(|logged| logged.report).collect()
-    }
-
     /// Returns the part of one input's log lines that the trace keeps, and a note if any are omitted.
     pub(super) fn apply(&mut self, mut lines: Vec<Line>, most_characters: usize) -> Vec<Line> {
         if lines.is_empty() || *IS_UNLIMITED {

@@ -28,8 +28,10 @@ use super::{
 };
 use crate::{
     cluster::{Cluster, Status, action::Action, position},
-    environment::choices::{Choices, Site, labels},
-    environment::odds::{FaultOdds, Percent},
+    environment::{
+        choices::{Choices, Site, labels},
+        odds::{FaultOdds, Percent},
+    },
     random::model::LEAST_WITH_MINORITY,
 };
 use progress::Progress;

@@ -19,10 +19,10 @@ use crate::{
         action::{Action, Effect},
         position,
     },
-    environment::odds::{FaultOdds, Percent},
     environment::{
         choices::{Choices, Site, labels},
         client,
+        odds::{FaultOdds, Percent},
         time::{Span, Time},
     },
 };

@@ -64,7 +64,7 @@ impl Run {
         Some(Stage::Demand { demand: Demand::Settlement, until: self.service_deadline() })
     }
 
-    /// Lets the members catch up first, so that the restart also tests what they have stored of that.
+    /// Lets the members catch up first, so that the restart also tests the state that they have just received.
     fn await_repairs(&mut self) -> Option<Stage> {
         let until = self.cluster.now() + self.cluster.options().longest_election_timeout() * 2;
         self.cluster.wants_final_restart().then_some(Stage::Rest { demand: None, until })
