@@ -90,9 +90,14 @@ impl OutputKind {
                  file, or one that ends in .{ending}"
             ));
         }
-        let tried = if awaits_folder(path) { Ok(()) } else { io::try_out(path) };
-        tried.map_err(|source| Mistake::unwritable(path, &source).to_string())
+        try_writing(path)
     }
+}
+
+/// Checks that [`write_text`] would succeed, and changes nothing.
+pub(super) fn try_writing(path: &Path) -> Result<(), String> {
+    let tried = if awaits_folder(path) { Ok(()) } else { io::try_out(path) };
+    tried.map_err(|source| Mistake::unwritable(path, &source).to_string())
 }
 
 /// Whether a file is empty, or `recognises` accepts its beginning.

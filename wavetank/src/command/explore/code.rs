@@ -28,6 +28,7 @@ fn profile_path(path: &str) -> Result<PathBuf, String> {
     if path.exists() && !is_profile {
         return Err("this exists, and is not a coverage profile: choose another name".to_owned());
     }
+    files::try_writing(&path)?;
     Ok(path)
 }
 

@@ -77,6 +77,15 @@ fn a_profile_needs_counters_and_replaces_no_other_file() {
 }
 
 #[test]
+fn a_profile_that_cannot_be_written_is_refused_before_any_run() {
+    let notes = counted("");
+    notes.explore_with(1, &[SAFE, "--output=runs", "--coverage=missing/new.out"]).is_rejected(&["missing"]);
+    assert!(!notes.path("runs").exists());
+    notes.explore_with(1, &[SAFE, "--output=runs", "--coverage=found/new.out"]).passes();
+    assert!(notes.path("runs").exists() && notes.path("found/new.out").exists());
+}
+
+#[test]
 fn a_rare_error_is_listed_with_a_seed_that_logs_it() {
     let notes = service("notes", "");
     let report = notes.search_for(&[SAFE], |report| report.field("logged_problems")[0]["runs"] == 1);
