@@ -44,18 +44,18 @@ pub struct Semantics {
     /// simulator verifies them:
     ///
     /// - Once per election timeout, a leader checks whether a quorum has replied since the previous
-    ///   check, and steps down if not. The only other reason for it to step down within its own
-    ///   term is that its disk lags behind the disks of a quorum.
+    ///   check, and steps down if not. It may also step down if its disk lags behind the disks of a
+    ///   quorum, but for no other reason within its term.
     /// - A follower starts an election only if it has not heard from its leader for an election
     ///   timeout.
     /// - A leader ignores replies to messages that it sent in earlier terms.
     /// - A new leader starts its term by appending an entry.
     pub steps_down_as_etcd: bool,
-    /// Whether a server replies to a client only after it has applied every entry committed before
-    /// the request, and has heard from a majority since the request arrived. With
+    /// Whether a server does two things before it replies to a client: it applies every entry
+    /// committed before the request, and it hears from a majority. With
     /// [`lease_margin_ticks`](crate::Tuning::lease_margin_ticks), a lease of at most one election
-    /// timeout is sufficient. If declared, the simulator verifies this, so it can detect a read
-    /// that relies on stale replies even when the client received the correct value.
+    /// timeout can replace the majority. Declaring this reveals unsafe reads even if they return
+    /// the correct value.
     pub confirms_answers: bool,
     /// Whether the server answers or refuses every request when there are no faults. Some servers
     /// instead drop requests and rely on the client to retry. If declared, random runs end with a
@@ -68,8 +68,8 @@ pub struct Semantics {
     /// is safe. The rules are listed in `docs/checks.md`.
     pub deviations: BTreeMap<String, String>,
     /// The operator errors that a server detects at startup, causing it to refuse to serve. Random
-    /// runs inject these errors. Raft makes no guarantees after an undetected operator error, so
-    /// those are only injected by scenarios.
+    /// runs inject these errors. They inject no others, because Raft guarantees nothing after an
+    /// undetected error.
     pub notices: BTreeSet<OperatorMistake>,
 }
 
@@ -110,9 +110,8 @@ pub enum OperatorMistake {
 #[non_exhaustive]
 pub enum LastingFault {
     /// The disk stops responding to requests, while the process and its network links keep working.
-    /// A follower with such a disk does not delay other servers (paper, §2). Declare this only if a
-    /// leader with a hanging disk either continues without it or is replaced, since Raft itself
-    /// does not guarantee that.
+    /// Declare this only if a leader with such a disk keeps serving or is replaced, which Raft
+    /// itself does not guarantee.
     HangingDisk,
     /// Every disk request takes longer than an election timeout.
     SlowDisk,

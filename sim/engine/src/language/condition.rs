@@ -37,7 +37,7 @@ pub enum Condition {
     Joint(Server),
     /// The server's applied configuration is joint, and ends without a request: `auto_leave(n1)`.
     AutoLeave(Server),
-    /// The server refused its last request for a change, for this reason:
+    /// The server refused the latest membership change for this reason:
     /// `refuses(n1, "another change of members may be under way")`.
     Refuses(Server, String),
     /// The server has this commit index: `commit(n1, 2)`.
@@ -67,8 +67,8 @@ pub enum Condition {
     /// There is a leader, every member is up and has applied the leader's whole log, and no joint
     /// configuration is about to end automatically: `converged`.
     Converged,
-    /// The last `run_for` step had at most twice as many messages per second as the first one:
-    /// `usual_traffic`.
+    /// The last `run_for` step had at most twice as many messages per second as the first
+    /// `run_for`: `usual_traffic`.
     UsualTraffic,
     /// The server is down: `down(n1)`.
     Down(Server),
@@ -80,11 +80,11 @@ pub enum Condition {
     /// The server has been a pre-candidate, candidate or leader since it last started, even if it
     /// is a follower again: `campaigned(n2)`. A service only reports whether a server is the leader.
     Campaigned(Server),
-    /// The server stopped being a follower during the latest step other than `expect` and `expect_rule`,
-    /// even if it is a follower again: `began_campaign(n2)`.
+    /// The server began to campaign during the previous step, even if it is now a follower:
+    /// `began_campaign(n2)`. Expectations do not count as steps.
     BeganCampaign(Server),
-    /// The server stopped being a candidate without having won, during the latest step other than
-    /// `expect` and `expect_rule`: `lost_election(n2)`.
+    /// The server's candidacy ended without a win during the previous step: `lost_election(n2)`.
+    /// Expectations do not count as steps.
     LostElection(Server),
 }
 

@@ -24,9 +24,8 @@ pub enum Step {
     /// Starts an election: `campaign(n1)`.
     Campaign(Server),
     /// Makes a server campaign until it becomes leader: `elect(server: n2, by: [n3])`. Only its
-    /// requests to these voters and their replies are delivered. If the voters still follow a
-    /// different leader, their clocks advance. Messages that the new leader sends stay in the
-    /// mailboxes.
+    /// vote requests and their replies are delivered. If the voters still follow a different
+    /// leader, their clocks advance. Messages that the new leader sends stay queued.
     Elect {
         /// The candidate.
         server: Server,
@@ -77,13 +76,13 @@ pub enum Step {
         remove: Vec<Server>,
     },
 
-    /// Requests a membership change: `change(add: [n4])`. A refusal is an error in the script
-    /// unless the step sets `even_if_refused`.
+    /// Requests a membership change: `change(add: [n4])`.
     Change(Change),
     /// Asks a leader to leave a joint configuration: `leave(leader)`.
     Leave(Server),
     /// Takes a snapshot of a server's applied state: `snapshot(n1)`. Once the snapshot is durable,
-    /// the log is compacted up to it, except for the last `keep_entries_behind_snapshot` entries.
+    /// the entries that it covers are removed, except for the last `keep_entries_behind_snapshot`
+    /// entries.
     Snapshot(Server),
     /// Removes all entries that a server's latest snapshot covers from its log: `compact(n1)`.
     Compact(Server),
@@ -128,16 +127,16 @@ pub enum Step {
     Partition(Vec<Vec<Server>>),
     /// Cuts one direction of one link: `cut(from: n1, to: n2)`.
     Cut {
-        /// The sender whose messages no longer arrive.
+        /// The sender.
         from: Server,
-        /// The receiver that no longer gets them.
+        /// The receiver.
         to: Server,
     },
     /// Restores one direction of one link: `mend(from: n1, to: n2)`.
     Mend {
-        /// The sender whose messages arrive again.
+        /// The sender.
         from: Server,
-        /// The receiver that gets them again.
+        /// The receiver.
         to: Server,
     },
     /// Restores every link: `heal`.
@@ -152,15 +151,15 @@ pub enum Step {
     /// and may exit with any code. `crash` kills it if it has not exited.
     Terminate(Server),
     /// Cuts a server's power. The second argument decides what happens to unsynced data:
-    /// `lose_power(n2, lost)` loses all of it, and `lose_power(n2, [kept, lost])` decides piece by
-    /// piece. Changed file names come first, in the order of the changes, followed by lengths and
-    /// sectors, sorted by file name and position. The last value applies to all remaining pieces.
-    /// With `lose_power(n2, chosen)`, the `choose` step decides.
+    /// `lose_power(n2, lost)` loses all of it, and `lose_power(n2, [kept, lost])` gives one value
+    /// per unsynced change. Changes to file names come first, oldest first. File lengths and
+    /// sectors follow, sorted by file name and position. The last value applies to all remaining
+    /// changes. With `lose_power(n2, chosen)`, the `choose` step decides.
     LosePower(Server, Fates),
     /// Starts a server again after a crash or a power loss: `restart(n1)`.
     Restart(Server),
     /// Installs another version of the implementation on a server that is down:
-    /// `change_version(n1, 2)`. Versions count from 1. This needs an
+    /// `change_version(n1, 2)`. Versions count from 1. The run must test a rolling
     /// [upgrade](crate::implementation::upgrade).
     ChangeVersion(Server, u64),
     /// Marks a server that is down or has halted as permanently lost: `abandon(n2)`. It is never
@@ -176,16 +175,15 @@ pub enum Step {
     /// - `mistake(n2, disk_of(n3))`: its disk is a copy of a different server's disk.
     /// - `mistake(n2, founders([n2, n4]))`: it is configured with these initial members.
     ///
-    /// Raft guarantees nothing after such an error, so the server may refuse to serve. If it does
-    /// take part, only data loss, such as a lost write, counts as a violation.
+    /// Raft guarantees nothing after such an error, so the server may refuse to serve. If it serves
+    /// anyway, only data loss counts as a violation.
     Mistake(Server, WrongStart<Server>),
-    /// Corrects these operator errors, if the server is down or has refused to serve:
-    /// `correct(n2)`. The server gets its own disk and founding members back.
+    /// Undoes `mistake` on a server that is down or has refused to serve: `correct(n2)`.
     Correct(Server),
     /// Pauses a process: `pause(n1)`.
     Pause(Server),
-    /// For a Raft in Go, suspends the next goroutine that reaches a preemption point until `resume`:
-    /// `preempt(n1, "Start+7")`. The server's other goroutines keep running.
+    /// For a Raft in Go, preempts the next goroutine that reaches the given location:
+    /// `preempt(n1, "Start+7")`. That goroutine waits until `resume`.
     Preempt(Server, String),
     /// Resumes a paused process, and ends its preemptions: `resume(n1)`.
     Resume(Server),
@@ -196,7 +194,7 @@ pub enum Step {
     /// sync.
     Stall(Server, u64),
     /// Completes one pending request on a stalled disk while the earlier ones keep waiting:
-    /// `complete(n3, 2)` completes the second. Real disks also reorder requests.
+    /// `complete(n3, 2)` completes the second.
     Complete(Server, NonZeroUsize),
     /// Blocks a server's state machine for this many ticks, starting when it next has entries to
     /// apply: `busy(n2, 10)`. The rest of the server keeps running. This requires a tick limit:
@@ -222,36 +220,37 @@ pub enum Step {
     /// Makes the next read, write or sync on a server's disk fail: `fail(n1, sync)`. The cluster's
     /// [`file_system`](crate::disk::FileSystem) determines which data survives a failed sync. With
     /// `fail(n1, write_back)`, the background write-back of unsynced data fails, and only the next
-    /// sync by the same process reports the error. This fault and the next three must take effect
-    /// before the script ends.
+    /// sync by the same process reports the error. The faults `fail`, `fill`, `tear` and `rot` must
+    /// take effect before the script ends.
     Fail(Server, DiskOperation),
     /// Fills a server's disk, so that its files cannot grow until `mend_disk`: `fill(n1)`.
     Fill(Server),
-    /// Tears the last write to each file at the next power loss, if that write is not durable by
-    /// then: `tear(n3, 40)`. Only 40 bytes reach the disk, counted from the start of the first
+    /// At the next power loss, tears the last write to each file, unless that write is already
+    /// durable: `tear(n3, 40)`. Only 40 bytes reach the disk, counted from the start of the first
     /// sector that the write touches. Sectors have 512 bytes.
     Tear(Server, u64),
     /// Corrupts what a process reads from a server's disk: `rot(n1, bit(40))` flips a bit of byte
     /// 40 in every file, and `rot(n1, sector(0))` makes the first sector of every file read as
-    /// zeros. `bit_in(2, 40)` and `sector_in(2, 0)` corrupt one file only, here the third by name,
-    /// as files count from 0. Checks still use the uncorrupted content.
+    /// zeros. `bit_in(2, 40)` and `sector_in(2, 0)` corrupt only file 2, counted from 0 in order of
+    /// name. Checks still use the uncorrupted content.
     ///
-    /// The step is refused at offsets that hold a log's latest writes, because the log would treat
-    /// corruption there as a torn write.
+    /// The step is refused at offsets that contain a log's latest writes, because the log would
+    /// treat corruption there as a torn write.
     Rot(Server, Damage),
-    /// Damages the disk of a service's server that is down: `damage(n2, flipped_bit("data/log", 83))`,
-    /// `damage(n2, truncated_file("data/log", 10))` or `damage(n2, lost_disk)`. If no file has that path,
-    /// the most similar one is taken whose name differs at most in numbers. Offsets wrap around at its end.
-    /// Only a minority can be damaged.
+    /// For a service, damages the disk of a server that is down:
+    /// `damage(n2, flipped_bit("data/log", 83))`, `damage(n2, truncated_file("data/log", 10))` or
+    /// `damage(n2, lost_disk)`. If the file is missing, the step uses a file whose name differs
+    /// only in its numbers. Offsets wrap around at the end of the file. Only a minority of the
+    /// servers can be damaged.
     Damage(Server, FileDamage),
     /// Frees space on a server's disk and cancels its pending failures: `mend_disk(n1)`. Corrupted
     /// data stays corrupted.
     #[serde(alias = "make_room")]
     MendDisk(Server),
 
-    /// A client writes: `put(key: "x", value: "1")`. The request waits in the mailboxes like any
-    /// other message. A client has at most one open request, so an earlier unanswered request times
-    /// out, and its outcome stays unknown.
+    /// A client writes: `put(key: "x", value: "1")`. The request is queued like any other message.
+    /// If the client still has an unanswered request, that request times out with an unknown
+    /// outcome.
     Put(ClientOperation),
     /// A client reads: `get(key: "x")`.
     Get(ClientOperation),
@@ -285,8 +284,8 @@ pub enum Step {
     },
 
     /// Sets the random choices of the next step, such as election timeouts: `choose([3, 0])`. Each
-    /// number selects one option, with 0 as the mildest and the default. Before `recover`, the
-    /// first number is the seed for all of its choices.
+    /// number selects one option, and the default, 0, is the least disruptive. If the next step is
+    /// `recover`, the first number is its seed.
     Choose(Vec<u64>),
     /// Takes several steps before processing any of their consequences:
     /// `together([deliver(nth: 1), deliver(nth: 1)])`. It cannot contain expectations or steps in
@@ -307,20 +306,21 @@ pub enum Step {
     RunUntilDisk {
         /// The server.
         server: Server,
-        /// `create`, `write`, `set_len`, `sync`, `sync_folder`, `rename` or `remove`, and the path with `*`
-        /// for each number.
+        /// `create`, `write`, `set_len`, `sync`, `sync_folder`, `rename` or `remove`, followed by
+        /// the path. Write `*` for each number in the path.
         begins: String,
         /// Waits for the nth such operation. One that is in progress counts as the first.
         #[serde(default, deserialize_with = "from_one", skip_serializing_if = "Option::is_none")]
         nth: Option<NonZeroUsize>,
-        /// The timeout. The script then continues, since a fix may have removed the operation.
+        /// The timeout. Reaching it is not an error, because a fixed service may no longer perform
+        /// the operation.
         within: Span,
     },
-    /// Delivers all messages, and those that they cause, until only held ones are left. No time
+    /// Keeps delivering messages, including new ones, until only held messages are left. No time
     /// passes. Messages that cannot arrive are lost.
     Settle,
     /// Like `settle`, but only for messages among these servers and clients:
-    /// `settle_among([n1, n2])`. Messages from or to other servers stay in the mailboxes.
+    /// `settle_among([n1, n2])`. Messages from or to other servers stay queued.
     SettleAmong(Vec<Server>),
     /// Runs only some servers: `run_among(servers: [n1, n2], until: holds_log_of(n2, n1))`.
     /// Messages among these servers and the clients are delivered one at a time. When none are
@@ -329,9 +329,9 @@ pub enum Step {
         /// The servers; by default all.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         servers: Vec<Server>,
-        /// The step ends as soon as this condition holds, and fails after five election timeouts.
-        /// Without a condition, the step lasts three quarters of an election timeout, which is
-        /// enough for heartbeats but not for an election.
+        /// The step ends as soon as this condition holds. It fails if that takes over five election
+        /// timeouts. Without a condition, the step lasts three quarters of an election timeout,
+        /// which is enough for heartbeats but not for an election.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         until: Option<Condition>,
     },
@@ -342,9 +342,9 @@ pub enum Step {
 
     /// Fails the scenario unless a condition holds now: `expect(leader(n1))`.
     Expect(Condition),
-    /// Counts a [rule](crate::invariants::RULES) as broken unless a condition holds now:
-    /// `expect_rule("catch-up-prompt", converged)`. Depending on the rule and on what the
-    /// implementation declares, this is a failure, a warning or allowed.
+    /// Reports a [rule](crate::invariants::RULES) as broken if a condition is false:
+    /// `expect_rule("catch-up-prompt", converged)`. The implementation's declarations decide
+    /// whether the scenario then fails, warns or passes.
     ExpectRule(String, Condition),
 }
 
@@ -368,11 +368,11 @@ pub struct Change {
     /// Servers that leave the cluster.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub remove: Vec<Server>,
-    /// How the change takes effect; `automatic` by default.
+    /// With `implicit`, a joint configuration ends by itself, and with `explicit` at the step
+    /// `leave`. The default, `automatic`, is like `implicit` but applies a single change directly.
     #[serde(default, skip_serializing_if = "is_default")]
     pub transition: TransitionName,
-    /// Whether the script continues after a refusal, so that it can [expect](Condition::Refuses)
-    /// the refusal.
+    /// Whether the script continues after a refusal. By default, a refusal is an error.
     #[serde(default, skip_serializing_if = "is_default")]
     pub even_if_refused: bool,
 }

@@ -423,15 +423,14 @@ table! {
         loss_permille[12] = Sometimes(1..=100), "loss", needs [];
         /// The number of messages per thousand that are delivered twice.
         duplicate_permille[13] = Sometimes(1..=200), "duplicate", needs [Datagrams, UnorderedLinks];
-        /// The number of messages that can be in flight on a link, in addition to a minimum of
-        /// four. A value of 0 means no limit.
+        /// A link can carry this many messages at a time, plus four. 0 means no limit.
         link_capacity[14] = Sometimes(1..=30), "full_queue", needs [Datagrams];
         /// Whether a power loss may tear a sector.
         torn_sectors[16] = OneOf(vec![0, 1]), "torn_sector", needs [AnyFileSystem];
         /// Whether a disk may reorder requests to the same file.
         reordered_requests[47] = OneOf(vec![0, 1]), "reordered_request", needs [DiskErrors, ConcurrentWrites];
-        /// What happens to data after a failed sync: 0 means that the next sync writes it, 1 that
-        /// it is marked as written, and 2 that it reverts to the old contents.
+        /// What happens to data after a failed sync: it is `retried` (0), `forgotten` (1) or
+        /// `reverted` (2), as in a scenario's `file_system`.
         failed_syncs[55] = OneOf(vec![0, 1, 2]), "forgotten_write", needs [];
         /// Whether a power loss keeps or loses unsynced data in blocks of 4 KiB.
         large_blocks[56] = OneOf(vec![0, 1]), "large_block", needs [];
@@ -440,25 +439,25 @@ table! {
         copied_writes[57] = OneOf(vec![0, 1]), "copied_write", needs [AnyFileSystem];
         /// Whether in-flight messages are still delivered after their link is cut.
         spared_messages[48] = OneOf(vec![0, 0, 0, 1]), "spared_message", needs [Datagrams];
-        /// Whether messages have [priorities](crate::network::Priorities): 0 for none, 1 for a
-        /// priority per link, and 2 for a priority per message.
+        /// Whether random [priorities](crate::network::Priorities) multiply latencies by up to 64:
+        /// never (0), per link (1) or per message (2).
         priorities[63] = OneOf(vec![0, 0, 0, 1, 0, 0, 0, 0, 0, 2, 0, 0]), "priority", needs [Datagrams];
-        /// Whether some TCP segments of a service arrive in two parts, so that a read returns a part of a write.
+        /// Whether some TCP segments of a service arrive in two parts, so that a read returns
+        /// partial data.
         short_reads[69] = OneOf(vec![0, 1]), "short_read", needs [Signals];
-        /// Whether all members of a service are killed and restarted before the final reads, which then come from
-        /// their disks. This needs `crashes`.
+        /// Whether all members of a service are killed and restarted before the final reads, so
+        /// that the data comes from disk. This needs `crashes`.
         final_restart[70] = OneOf(vec![0, 1, 0]), "final_restart", needs [Signals];
-        /// The fault that persists on a minority of servers at the end of a run, given as its
-        /// 1-based position in [`LastingFault::ALL`], or 0 for none. Only applies to
-        /// implementations that [tolerate](wavetank_process::Adapter::endures) the fault.
+        /// Selects a lasting fault by its position in [`LastingFault::ALL`], counted from 1. 0
+        /// selects none. The implementation must declare that it
+        /// [tolerates](wavetank_process::Adapter::endures) the fault.
         lasting_fault[62] = Sometimes(1..=LastingFault::ALL.len() as u64), "lasting_fault", needs [VisibleState];
     }
     faults {
         /// A process is killed. Any data it has written remains in the page cache.
         crashes[22] = Sometimes(1..=4), Crash "crash", needs [Restarts];
-        /// A server loses power, along with its unsynced data. In some runs, one of these faults
-        /// hits a follower that has received a snapshot but not yet made it durable. Reports also
-        /// count that case as `lost_snapshot`.
+        /// A server loses power, along with its unsynced data. If a follower loses a snapshot that
+        /// it has just received, reports also count a `lost_snapshot`.
         power_losses[23] = Within(2..=6), PowerLoss "power_loss", needs [Restarts];
         /// The network is partitioned.
         partitions[24] = Within(0..=5), Partition "partition", needs [];
@@ -470,20 +469,19 @@ table! {
         /// A leader is asked to transfer its leadership. In a Raft with threads, the first transfer is
         /// stalled until the leader is deposed. Reports count that as `stalled_transfer`.
         transfers[27] = Sometimes(1..=3), Transfer "transfer", needs [Transfers];
-        /// Messages of one kind are held back until a new leader is elected. For a service, these
-        /// are all that the leader sends to a minority, unless `partitions` is `NONE`.
+        /// Messages of one kind are held back until a new leader is elected. For a service, this
+        /// fault requires `partitions`.
         holds[29] = Sometimes(1..=6), Hold "hold", needs [LateMessages];
-        /// An operator requests a membership change that adds, removes, promotes or demotes
-        /// servers, either one at a time or through joint consensus. Unless removed servers are
-        /// shut down, this requires PreVote or CheckQuorum to keep them from disrupting the cluster
-        /// indefinitely. It is skipped for implementations that do not support membership changes.
+        /// An operator adds, removes, promotes or demotes servers, either one at a time or through
+        /// joint consensus. Removed servers could disrupt the cluster, so they must be shut down,
+        /// or the run must use PreVote or CheckQuorum.
         changes[33] = OneOf(vec![8, 0, 4, 16]), Change "change", needs [MembershipChanges, Restarts];
         /// A single disk operation fails: a read, a write, a sync, or a background write-back by
         /// the operating system. The server halts and is restarted after a while. For code that
         /// uses blocking I/O, only syncs fail.
         failing_disks[44] = Sometimes(1..=3), FailingDisk "failing_disk", needs [FailedSyncs, Restarts];
-        /// A disk is temporarily full. This does not apply to code that uses blocking I/O, except for a
-        /// service that declares it.
+        /// A disk is temporarily full. Code that uses blocking I/O does not get this fault, but a
+        /// service can opt in.
         full_disks[45] = Sometimes(1..=2), FullDisk "full_disk", needs [FullDisks, Restarts];
         /// One disk is temporarily much slower than the others.
         slow_disks[46] = Sometimes(1..=2), SlowDisk "slow_disk", needs [];
@@ -491,59 +489,54 @@ table! {
         /// cluster has recovered. If it does not recover, the run enters its recovery phase.
         lulls[50] = OneOf(vec![0, 1, 2, 4]), Lull "lull", needs [];
         /// One server is permanently lost before the recovery phase, provided that the others form
-        /// a quorum. The lost server may be a newly elected leader, in which case the previous
-        /// leader comes back. This only occurs in runs without membership changes.
+        /// a quorum. If the lost server is a newly elected leader, the previous leader comes back.
+        /// This only occurs in runs without membership changes.
         lost_servers[51] = Sometimes(1..=1), LostServer "lost_server", needs [VisibleLeader, Restarts];
         /// Durable data is corrupted by a flipped bit or a lost sector, and the server restarts. If
-        /// its log and current snapshot are intact, it continues. Otherwise it halts permanently
-        /// and is replaced by another server. Without membership changes, this fault only occurs in
-        /// runs that are allowed to lose a server. It requires a log that can distinguish
-        /// corruption from a torn tail, and does not apply to code that uses blocking I/O. A service gets the
-        /// kinds of damage that it declares.
+        /// its log or current snapshot is damaged, the server halts permanently and is replaced.
+        /// The run must therefore allow membership changes or a lost server. The log store must be
+        /// able to tell corruption from a torn write, and must not use blocking I/O. A service only
+        /// gets the kinds of damage that it declares.
         rotten_disks[53] = Sometimes(1..=2), RottenDisk "rotten_disk", needs [Corruption, Restarts];
         /// An operator starts a server with the wrong disk or the wrong initial members. This only
         /// applies to implementations that [detect](wavetank_process::Semantics::notices) such
         /// errors.
         mistakes[58] = Sometimes(1..=3), Mistake "mistake", needs [OperatorErrors, Restarts];
         /// A leader transfers its leadership or is partitioned off, and later becomes leader again.
-        /// Only then does it receive the replies from its earlier term. This requires an
+        /// The replies from its earlier term are held back until then. This requires an
         /// implementation that supports leadership transfers.
         returns[59] = Sometimes(1..=2), Return "return", needs [Transfers, VisibleMessages, UnorderedLinks];
         /// An operator shuts a server down cleanly, so that it closes its files, and then restarts
         /// it. This only applies to state machines that [keep their state on
         /// disk](wavetank_process::Database), and to services, which get SIGTERM.
         stops[61] = Sometimes(1..=3), Stop "stop", needs [Shutdowns, Restarts];
-        /// If nonzero, the run consists of this many short terms during which no time passes. In
-        /// each term, a few servers elect a leader, which takes a few steps and is then cut off.
-        /// The other fault settings only determine which faults can occur, and one in 12 such runs
-        /// has a recovery phase. `storm_events`, latencies, message loss and lasting faults do not
-        /// apply.
+        /// If nonzero, the run consists of this many short terms, in each of which a leader is
+        /// elected and soon cut off. No time passes, so latencies, message loss, lasting faults and
+        /// `storm_events` do not apply. For other faults, it only matters whether they are enabled.
+        /// One in 12 such runs has a recovery phase.
         ///
-        /// Short terms partition and pause servers, delay messages and shift clocks, so they are
-        /// disabled if `partitions`, `pauses`, `holds` or `drift_ppm` is `NONE`. They are also
-        /// disabled if the model requires every run to have a feature that they omit, such as
-        /// message loss, clock drift, a lasting fault or a custom disk latency.
+        /// Short terms are built from `partitions`, `pauses`, `holds` and `drift_ppm`, so setting
+        /// any of these to `NONE` disables them. They are also disabled if every run must have a
+        /// feature that short terms lack, such as message loss, clock drift or a custom disk
+        /// latency.
         ///
-        /// For a service, this is how often two to four leaders in a row are cut off, amid the other
-        /// faults.
+        /// For a service, each such fault cuts off two to four leaders in a row.
         short_terms[64] = OneOf(vec![0, 0, 0, 4, 0, 0, 0, 8, 0, 0, 0, 16]), ShortTerm "short_term", needs [VisibleLeader];
-        /// Each server repeatedly suspends the next goroutine that reaches one of this many lock or
-        /// send operations, while its other goroutines keep running. This only applies to Rafts
-        /// written in Go. For a service, this is the number of threads that are preempted in a run.
+        /// A thread is preempted while the others keep running. For a Raft in Go, the amount is the
+        /// number of lock or send operations at which each server preempts goroutines. For a
+        /// service, it is the number of preemptions.
         preemptions[65] = Sometimes(1..=6), Preemption "preemption", needs [Preemption];
-        /// An operator sends a request to a server in any role, preferably to a candidate. It asks
-        /// for a leadership transfer, a membership change or a snapshot only in runs that have
-        /// those anyway. The implementation must
-        /// take all operator requests, as adapters and programs do. A follower that installs a snapshot
-        /// may be asked to campaign, which reports count as `early_campaign`.
+        /// An operator sends a request to a server in any role, preferably to a candidate.
+        /// Transfers, membership changes and snapshots are only requested if the run enables them.
+        /// The implementation must support all operator requests. A follower that installs a
+        /// snapshot may be asked to campaign, which reports count as `early_campaign`.
         stray_requests[66] = Sometimes(1..=6), StrayRequest "stray_request", needs [AllRequests];
-        /// The answer to a read is lost, and the remaining replies to the leader are held back.
-        /// They arrive just after another client's read and the repeated read. This is disabled if
-        /// `holds` is `NONE` or links are ordered.
+        /// The answer to a read is lost, and the followers' remaining replies are held back. The
+        /// leader receives them just after a second client has sent a read and the first has
+        /// retried. This requires `holds` and unordered links.
         repeated_reads[67] = Sometimes(1..=2), RepeatedRead "repeated_read", needs [VisibleMessages, UnorderedLinks];
-        /// A follower's rejection is held back while the leader takes a snapshot and compacts its
-        /// log, so that the rejection points below the snapshot. This is disabled if `holds` is
-        /// `NONE` or links are ordered. The implementation must take all operator requests.
+        /// A follower's rejection is held back until the leader has compacted the entry that it
+        /// refers to. This requires `holds`, unordered links and support for all operator requests.
         late_rejections[68] = Sometimes(1..=2), LateRejection "late_rejection", needs [VisibleMessages, UnorderedLinks, AllRequests];
     }
 }

@@ -33,7 +33,7 @@ pub struct ScenarioCluster {
     pub pre_vote: bool,
     /// Whether a leader steps down when it does not hear from a quorum.
     pub check_quorum: bool,
-    /// The base election timeout T, in ticks.
+    /// The minimum election timeout, in ticks.
     pub election_timeout_ticks: u64,
     /// The time between two heartbeats, in ticks.
     pub heartbeat_ticks: u64,
@@ -48,21 +48,21 @@ pub struct ScenarioCluster {
     pub tuning: Tuning,
     /// The behaviour of the servers' file systems.
     pub file_system: FileSystem,
-    /// The disk states that a power loss may leave: `as_documented` for nearly everything that the man
-    /// pages allow, or `ext4`. If unset, disks are more forgiving.
+    /// Enables worst-case disks. With `as_documented`, a power loss may leave nearly any state that
+    /// the man pages allow. With `ext4`, it only leaves states that ext4 can produce.
     pub strict_disks: Option<Guarantees>,
-    /// A fault that a minority of the servers keeps until the end of the run, after `recover` has
-    /// healed all other faults.
+    /// A fault on a minority of the servers that `recover` does not heal.
     pub lasting_fault: Option<LastingFault>,
-    /// The faults that `recover` leaves out, named as for `--without`: `["crash"]`. With `"reorder"`,
-    /// messages keep their order in all steps.
+    /// The faults that `recover` must not inject, such as `["crash"]`. Listing `"reorder"` keeps
+    /// messages in order in all steps.
     pub without: Vec<String>,
     /// Enables manual scheduling. Time stands still, so disks respond and timers fire only in the
     /// steps `complete`, `wake`, `settle` and `settle_among`. This allows any run to be written as
-    /// a script. The numbers are the initial random [choices](super::Step::Choose).
+    /// a script. The value is a list of initial random [choices](super::Step::Choose), such as
+    /// `[]`.
     pub by_hand: Option<Vec<u64>>,
-    /// The seed for election timeouts, for the random numbers of a Raft, and so for the order of its
-    /// goroutines. With 0, they depend only on each server's id.
+    /// The seed for election timeouts, a Raft's random numbers and the order of goroutines. With 0,
+    /// these depend only on each server's id.
     pub timer_seed: u64,
     /// The length of a tick.
     pub tick: Span,
@@ -70,9 +70,10 @@ pub struct ScenarioCluster {
     pub latency: Span,
     /// How long a client waits for an answer before it times out.
     pub client_timeout: Span,
-    /// Random variation, as in a seed's run. By default there is none.
+    /// Adds random latency, message loss and clock drift, as in a random run.
     pub environment: Environment,
-    /// The values of a service's own settings, as in `{"sync": "always"}`. A missing one has its first value.
+    /// The values of a service's own settings, as in `{"sync": "always"}`. Each defaults to its
+    /// first value.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub settings: BTreeMap<String, String>,
 }

@@ -28,22 +28,22 @@ pub(super) struct May {
     wake: u8,
     /// A client writes a new value to `x`, through a leader, possibly a deposed one.
     put: u8,
-    /// A client reads `x`, likewise.
+    /// A client reads `x` through any leader.
     get: u8,
-    /// A server loses its power, also in the middle of a write, and starts again.
+    /// A server loses power, possibly during a write, and restarts.
     lose_power: u8,
-    /// A disk answers later, when other things have happened.
+    /// A disk request is delayed until after other events.
     slow_disk: u8,
     /// A message arrives twice.
     duplicate: u8,
-    /// Messages between two servers arrive in the order in which they were sent, and none is lost,
-    /// except as the next two say. A search then has far fewer states.
+    /// If `true`, messages are only lost or reordered as `drop` and `overtake` allow. A search then
+    /// has far fewer states.
     in_order: bool,
     /// A message is lost.
     drop: u8,
     /// A message arrives before earlier ones.
     overtake: u8,
-    /// When nothing more can happen, the cluster has to recover, as at the end of a random run.
+    /// If `true`, the cluster must recover once no more events are possible.
     recover: bool,
     /// Steps that can be taken once each, at any moment and in any order.
     pub(super) steps: Vec<Step>,
