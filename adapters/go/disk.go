@@ -17,7 +17,7 @@ type Entry struct {
 
 // A Change is a membership change.
 type Change struct {
-	// Transition 0 means that a single step is applied without joint consensus. See docs/any-language.md.
+	// Transition 0 means that a single step is applied without joint consensus. See docs/protocol.md.
 	Transition int    `json:"transition"`
 	Steps      []Step `json:"changes"`
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // A Message is a request or a reply. Its first four fields are used by wavetank's checks and are
-// documented in docs/any-language.md.
+// documented in docs/protocol.md.
 type Message struct {
 	Type string `json:"type"` // as in the paper: RequestVote, AppendEntriesReply
 	Term uint64 `json:"term"` // the sender's term

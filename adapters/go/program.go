@@ -1,5 +1,5 @@
 // Package wavetank runs a Raft implementation that uses goroutines, timers and blocking calls in
-// wavetank's simulator. It implements the JSON line protocol described in docs/any-language.md. See
+// wavetank's simulator. It implements the JSON line protocol described in docs/protocol.md. See
 // docs/go.md for a guide.
 //
 // An adapter calls [Main] with a function that starts the library on a [Server]. The Server provides

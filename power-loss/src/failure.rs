@@ -29,7 +29,6 @@ const STORY: &str = "story.txt";
 /// The file with the number of the test in its function, if that has several.
 const NUMBER: &str = "number";
 
-/// It is also in `docs/power-loss.md`.
 const HOW_TO_GET_FUSE: &str = "On Linux, install the package fuse3. A container also needs \
     --device /dev/fuse --cap-add SYS_ADMIN --security-opt apparmor=unconfined.";
 

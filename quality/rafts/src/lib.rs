@@ -1,4 +1,4 @@
-//! Lets a Raft in Rust answer what wavetank asks. `docs/any-language.md` describes the lines. It also
+//! Lets a Raft in Rust answer what wavetank asks. `docs/protocol.md` describes the lines. It also
 //! tells users to copy this file.
 
 use std::{collections::BTreeMap, io};
