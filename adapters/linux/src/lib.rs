@@ -21,6 +21,7 @@ mod network;
 mod device;
 mod pipe;
 mod descriptors;
+mod lines;
 mod kernel;
 
 pub use device::ASSERTIONS;
@@ -32,6 +33,7 @@ pub use {
         Attempt, CALLS, CERTAIN_ROOM, EPOCH, Forecast, Kernel, News, Outlook, Quiet, Remark, SHARED_MEMORY,
         Scope, Settings, Shortcut, Side, Support, TEMPORARY_FOLDERS, UPTIME, name_of_call, support,
     },
+    lines::{Lines, MAX_LINE_BYTES},
     network::{Capture, Message, ip_of, refuse, render},
     random::Random,
     status::{Status, USER, directory_entry, next_entries},

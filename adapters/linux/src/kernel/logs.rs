@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, mem};
 
 use super::{Kernel, Remark};
-use crate::disk::Disk;
+use crate::{disk::Disk, lines::Lines};
 
 /// Only the end of a write is examined, since most are large and binary.
 const TAIL_BYTES: usize = 1_000;
@@ -13,7 +13,7 @@ pub(super) struct Logs {
     patterns: Vec<String>,
     printed: Vec<u8>,
     /// The unfinished line of each log file. A buffer may be flushed in the middle of a line.
-    unfinished: BTreeMap<u64, Vec<u8>>,
+    unfinished: BTreeMap<u64, Lines>,
     /// A file, and the end of what was written to it.
     last_text: Option<(u64, Vec<u8>)>,
 }
@@ -30,17 +30,15 @@ impl Logs {
         !self.patterns.is_empty() && path_of(file, disk).is_some_and(is_listed)
     }
 
+    /// Also takes a write that will fail, so that a full disk does not hide what the server says about it.
     pub(super) fn note_write(&mut self, disk: &Disk, file: u64, bytes: &[u8]) -> Option<Remark> {
         let tail = &bytes[bytes.len().saturating_sub(TAIL_BYTES)..];
         if self.is_log_file(disk, file) {
             let is_first = self.unfinished.is_empty();
-            let mut text = self.unfinished.remove(&file).unwrap_or_default();
-            text.extend_from_slice(bytes);
-            let rest = bytes.iter().rev().position(|byte| *byte == b'\n').unwrap_or(text.len());
-            self.print(text.drain(..text.len() - rest).as_slice());
-            self.unfinished.insert(file, text);
+            let lines = self.unfinished.entry(file).or_default().complete(bytes);
+            self.print(lines.as_bytes());
             // If the process dies now, its last words are still shown.
-            self.last_text = (0 < rest).then(|| (file, tail.to_vec()));
+            self.last_text = bytes.last().is_some_and(|last| *last != b'\n').then(|| (file, tail.to_vec()));
             return is_first.then_some(Remark::LogFileWritten);
         }
         if is_text(tail) {

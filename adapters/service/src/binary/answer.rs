@@ -1,8 +1,7 @@
 //! Reads one line of a user's client. Any spelling is accepted that leaves no doubt about its meaning.
 
 use serde_json::Value;
-
-use super::output::MAX_LINE_BYTES;
+use wavetank_linux::MAX_LINE_BYTES;
 
 /// These fields have a meaning, or repeat the request. A client may send others too.
 const KNOWN_FIELDS: [&str; 10] =

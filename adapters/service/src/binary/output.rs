@@ -10,9 +10,6 @@ use crate::{
 
 const SHOWN_FRAMES: usize = 16;
 
-/// A longer line is split.
-pub(super) const MAX_LINE_BYTES: usize = 1 << 26;
-
 /// The exit codes of Go and Rust after a panic.
 const PANIC_CODES: [u8; 2] = [2, 101];
 const SIGABRT: u8 = 6;
@@ -20,24 +17,6 @@ const SIGTERM: u8 = 15;
 
 /// A shell reports the death by a signal as an exit with the code 128 plus the signal's number.
 pub(super) const TERMINATED: Exit = Exit { code: 128 + SIGTERM as i64, manner: Manner::Plain };
-
-/// Joins the pieces in which programs write.
-#[derive(Default)]
-pub(super) struct Lines(Vec<u8>);
-
-impl Lines {
-    /// Returns the lines that these bytes complete.
-    pub(super) fn complete(&mut self, bytes: &[u8]) -> String {
-        let unfinished = bytes.iter().rev().position(|byte| *byte == b'\n');
-        self.0.extend_from_slice(bytes);
-        let end = match unfinished {
-            Some(length) => self.0.len() - length,
-            None if MAX_LINE_BYTES < self.0.len() => self.0.len(),
-            None => return String::new(),
-        };
-        String::from_utf8_lossy(self.0.drain(..end).as_slice()).into_owned()
-    }
-}
 
 /// Removes the sequences that colour a terminal. Many servers print them even into a pipe.
 pub(super) fn without_colours(text: &str) -> String {

@@ -8,14 +8,14 @@ use std::{
     sync::{Arc, PoisonError},
 };
 
-use wavetank_linux::{Kernel, Side, Stop};
+use wavetank_linux::{Kernel, Lines, Side, Stop};
 use wavetank_loader::protocol::{self as loader, Ending, Launch};
 use wavetank_process::{Context, CrashInfo, preemption::Preempted, service::Thread, service_branches};
 
 use super::{
     client::Client,
     disk,
-    output::{Lines, TERMINATED, describe, without_colours},
+    output::{TERMINATED, describe, without_colours},
     program::{Program, unsupported},
     recipe::{Plan, Recipe},
     template::Values,
