@@ -204,8 +204,8 @@ pub(super) enum Activity<'a> {
     Created,
     /// The process has carried out everything that an input caused.
     FinishedInput,
-    /// The process is about to get one of these inputs.
-    GetsStartOrRequest,
+    /// The process is about to get this input.
+    Gets(&'a Input),
     AnsweredClient,
     BeganFileOperation(&'a Operation),
     Notified(&'a Notice),

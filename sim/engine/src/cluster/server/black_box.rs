@@ -7,7 +7,7 @@ mod budget;
 mod inspection;
 
 use wavetank_process::{
-    Service, branches,
+    Input, Service, branches,
     fs::disk::{Edit, FileOperation, Operation},
     raft_core::MemberChange,
     service::{Function, Instruction, Notice},
@@ -53,18 +53,31 @@ pub(super) fn observe(
         }
         Activity::BeganFileOperation(operation) => record_file_operation(operation, server, world),
         Activity::Notified(notice) => take_notice(notice, service, server, world),
-        Activity::GetsStartOrRequest => {
-            server.instruct(Instruction::Members(world.service.roster.known_to(server.id())));
-            server.instruct(Instruction::Settings(world.options.settings.clone()));
-            let id = server.id();
-            for (_, watch) in world.service.unseen_damage.extract_if(.., |(damaged, _)| *damaged == id) {
-                server.instruct(watch);
+        Activity::Gets(input) => {
+            if matches!(input, Input::Start) {
+                server.instruct(Instruction::Settings(world.options.settings.clone()));
             }
-            if world.options.short_reads {
-                server.instruct(Instruction::CutSegments);
+
+            /// Tells the process what may have changed since its last request.
+            fn update_instructions(server: &mut SimulatedServer, world: &mut World) {
+                server.instruct(Instruction::Members(world.service.roster.known_to(server.id())));
+                let id = server.id();
+                for (_, watch) in world.service.unseen_damage.extract_if(.., |(damaged, _)| *damaged == id) {
+                    server.instruct(watch);
+                }
+                if world.options.short_reads {
+                    server.instruct(Instruction::CutSegments);
+                }
+                if world.service.setup == Setup::Done {
+                    server.instruct(Instruction::Serve);
+                }
             }
-            if world.service.setup == Setup::Done {
-                server.instruct(Instruction::Serve);
+
+            if matches!(input, Input::Start | Input::Request { .. }) {
+                update_instructions(server, world);
+            }
+            if world.keeps_trace() {
+                server.note_input(input, world);
             }
         }
         Activity::Reached(service_branches::NO_SPACE) => {

@@ -10,7 +10,7 @@ use crate::{
 
 impl SimulatedServer {
     /// Comes before each input of a service, if a trace is kept.
-    pub(in crate::cluster) fn note_input(&mut self, input: &Input, world: &mut World) {
+    pub(super) fn note_input(&mut self, input: &Input, world: &mut World) {
         let event = world.shown_events;
         dump::update(|dump| dump.server(self.id).last_input = event);
         if *input == Input::Start {
