@@ -20,11 +20,11 @@ fn is_still_alone(process: u32) -> bool {
 #[expect(clippy::disallowed_methods, reason = "a person is waited for, and the run stands still")]
 pub(crate) fn wait(moment: &str, process: u32, commands: &[String]) {
     let commands = [PASS_SIGNALS].into_iter().chain(commands.iter().map(String::as_str));
-    let options =
-        String::from_iter(commands.map(|command| format!(" -ex '{}'", command.replace('\'', r"'\''"))));
+    let words = commands.flat_map(|command| ["-ex", command]);
+    let options = shlex::try_join(words).expect("a path has no zero byte");
     _ = writeln!(
         io::stderr(),
-        "{moment} is waiting for a debugger. Attach one (perhaps with sudo), set breakpoints, and continue:\n  gdb -p {process}{options}"
+        "{moment} is waiting for a debugger. Attach one (perhaps with sudo), set breakpoints, and continue:\n  gdb -p {process} {options}"
     );
     while is_still_alone(process) {
         thread::sleep(POLL_INTERVAL);
