@@ -70,6 +70,11 @@ impl StandardError {
         String::from_utf8_lossy(&kept).trim().to_owned()
     }
 
+    /// The frames of a Go program's running goroutine, which its runtime prints first.
+    pub(super) fn running_frames(&self) -> Vec<String> {
+        go_stack::running_frames(&String::from_utf8_lossy(&self.beginning))
+    }
+
     /// Why the program has ended, as far as its last words show it.
     pub(super) fn crash(&self) -> Option<LastWords> {
         let kept = [&self.beginning[..], &self.end].concat();

@@ -55,6 +55,17 @@ pub(super) fn caller_at(lines: &[&str], place: &str) -> Option<String> {
     function_at(pair, place).filter(|_| package.split('/').next() != Some("wavetank"))
 }
 
+/// Returns the frames of the goroutine that a signal has interrupted, without those of the standard library.
+pub(super) fn running_frames(printed: &str) -> Vec<String> {
+    let is_heading = |line: &str| line.starts_with("goroutine ") && line.contains("[running");
+    let lines = Vec::from_iter(printed.lines().skip_while(|line| !is_heading(line)));
+    let describe = |pair: &[&str]| {
+        let frame = Frame::parse(pair[0], pair[1]).filter(|frame| !frame.is_standard())?;
+        Some(format!("{} at {}", frame.function, without_registers(pair[1].trim())))
+    };
+    lines[..end_of_first_goroutine(&lines)].windows(2).filter_map(describe).collect()
+}
+
 /// After a fatal error of the runtime, a place ends with addresses, which differ between processes.
 pub(super) fn without_registers(place: &str) -> &str {
     place.split_once(" fp=").map_or(place, |(before, _)| before)

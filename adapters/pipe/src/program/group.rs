@@ -81,6 +81,15 @@ impl ProcessGroup {
         None
     }
 
+    /// Makes a Go program print its stacks and end, even behind a wrapper script. Unlike SIGQUIT, this signal
+    /// cannot be caught in Go, and leaves no core files of the other processes.
+    pub(super) fn request_go_stacks(&self) {
+        #[cfg(target_os = "linux")]
+        if let Some(guard) = &self.guard {
+            _ = kill_process_group(Pid::from_child(guard), Signal::STKFLT);
+        }
+    }
+
     /// Kills all processes of the group, and returns how the program has ended.
     pub(super) fn kill(&mut self) -> io::Result<ExitStatus> {
         if let Some(mut guard) = self.guard.take() {

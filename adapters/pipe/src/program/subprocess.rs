@@ -35,6 +35,9 @@ pub(super) const RAISE_TIME: &str =
 /// How long a program that has failed may take to write its last words.
 const LAST_WORDS: Duration = Duration::from_millis(50);
 
+/// How long a hanging program may take to print its stacks.
+const TIME_FOR_STACKS: Duration = Duration::from_secs(1);
+
 /// Returns whether the run on this thread has been cancelled.
 static IS_ABANDONED: OnceLock<fn() -> bool> = OnceLock::new();
 
@@ -163,6 +166,14 @@ impl Subprocess {
         self.pipes.read_more(&mut self.wait).map_err(|broken| self.end(&broken))?;
         unread.append(&mut self.pipes.unread);
         Ok(())
+    }
+
+    /// Ends a Go program that hangs, and returns the stack of its running goroutine, innermost first.
+    pub fn end_with_go_stack(&mut self) -> Vec<String> {
+        self.pipes.errors.begin_anew();
+        self.group.request_go_stacks();
+        self.pipes.read_last_errors(TIME_FOR_STACKS);
+        self.pipes.errors.running_frames()
     }
 
     fn end(&mut self, broken: &Broken) -> Box<CrashInfo> {

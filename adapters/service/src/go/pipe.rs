@@ -130,7 +130,7 @@ impl Pipe {
         self.queue(result.kind, [result.first, result.second], &result.data);
         let written = self.subprocess.write(&self.queued);
         self.queued.clear();
-        written.map_err(|crash| end_of(*crash, self.exit))
+        written.map_err(|crash| self.end(*crash))
     }
 
     /// Waits for the next record.
@@ -160,7 +160,7 @@ impl Pipe {
                 Err(NoRecord::Incomplete) => {
                     self.received.drain(..self.taken);
                     self.taken = 0;
-                    self.subprocess.read(&mut self.received).map_err(|crash| end_of(*crash, self.exit))?;
+                    self.subprocess.read(&mut self.received).map_err(|crash| self.end(*crash))?;
                 }
                 Err(NoRecord::Invalid) => {
                     return Err(ended(
@@ -172,6 +172,17 @@ impl Pipe {
                 }
             }
         }
+    }
+
+    fn end(&mut self, crash: CrashInfo) -> Ended {
+        let mut end = end_of(crash, self.exit);
+        // A busy process cannot answer the question for its goroutines.
+        let frames = if end.crash.has_hung { self.subprocess.end_with_go_stack() } else { Vec::new() };
+        if !frames.is_empty() {
+            end.notes.push("the running goroutine, innermost first:".to_owned());
+            end.notes.extend(frames.iter().map(|frame| format!("  {frame}")));
+        }
+        end
     }
 
     /// Counts a call that has printed, or changed a file.
