@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"time"
 
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc/metadata"
@@ -22,41 +21,44 @@ func enableAuth(ctx context.Context) error {
 	if now, err := client().AuthStatus(ctx); err != nil || now.Enabled {
 		return err
 	}
-	// Another call may have done a part of this. AuthEnable fails if something is missing.
-	_ = addUser(ctx, root)
+	if err := addUser(ctx, root); err != nil {
+		return err
+	}
 	return errorOf(client().AuthEnable(ctx))
 }
 
 // addUser also adds a role with the same name, which may write the key with that name.
 func addUser(ctx context.Context, name string) error {
+	// An earlier attempt may have added them. The grants fail if one is missing.
+	_, _ = client().UserAdd(ctx, name, password)
+	_, _ = client().RoleAdd(ctx, name)
 	return errors.Join(
-		errorOf(client().UserAdd(ctx, name, password)),
-		errorOf(client().RoleAdd(ctx, name)),
 		errorOf(client().UserGrantRole(ctx, name, name)),
 		errorOf(client().RoleGrantPermission(ctx, name, name, "", clientv3.PermissionType(clientv3.PermReadWrite))),
 	)
 }
 
-// revokeAccess lets a new user write for a while, and then ends that in one of five ways.
-func revokeAccess(ctx context.Context, choice uint64) error {
-	if !canEnableAuth {
-		return addUser(ctx, fmt.Sprint("user", choice))
-	}
-	d, name := newDice(choice), fmt.Sprint("user", choice)
-	if err := errors.Join(enableAuth(ctx), addUser(ctx, name)); err != nil {
-		return err
-	}
+// logIn returns a context with the user's token, which takes precedence over the certificate of the connection.
+func logIn(ctx context.Context, name string) (context.Context, error) {
 	login, err := client().Authenticate(ctx, name, password)
 	expect(ctx, !errors.Is(err, rpctypes.ErrAuthFailed), "a correct password is rejected: that of %s", name)
 	if err != nil {
+		return nil, err
+	}
+	return metadata.AppendToOutgoingContext(ctx, rpctypes.TokenFieldNameGRPC, login.Token), nil
+}
+
+// revokeAccess lets a new user write for a while, and then ends that in one of five ways.
+func revokeAccess(ctx context.Context, choice uint64) error {
+	d, name := newDice(choice), fmt.Sprint("user", choice)
+	if err := addUser(ctx, name); err != nil {
 		return err
 	}
-	write := func(key string) error {
-		// A token takes precedence over the certificate of the connection.
-		ctx := metadata.AppendToOutgoingContext(ctx, rpctypes.TokenFieldNameGRPC, login.Token)
-		_, err := pb.NewKVClient(client().ActiveConnection()).Put(ctx, &pb.PutRequest{Key: []byte(key), Value: []byte(name)})
-		return rpctypes.Error(err)
+	asUser, err := logIn(ctx, name)
+	if err != nil {
+		return err
 	}
+	write := func(key string) error { return errorOf(client().Put(asUser, key, name)) }
 	for range 1 + d.IntN(3) {
 		expect(ctx, !errors.Is(write(name), rpctypes.ErrPermissionDenied), "a permitted write is denied: to %s", name)
 		time.Sleep(d.pause())

@@ -12,12 +12,15 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
+	"errors"
+	"fmt"
 	"net"
 	"os"
 	"sync"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/proxy/grpcproxy"
 	"google.golang.org/grpc"
@@ -34,11 +37,23 @@ func connect(address string) *clientv3.Client {
 	if workload() == "auth" {
 		config.TLS = &tls.Config{Certificates: []tls.Certificate{certificate()}, RootCAs: x509.NewCertPool()}
 		config.TLS.RootCAs.AddCert(certificate().Leaf)
+		config.DialOptions = []grpc.DialOption{grpc.WithChainUnaryInterceptor(withoutLogin)}
 	}
 	c, err := clientv3.New(config)
 	must(err)
 	return c
 }
+
+// withoutLogin keeps the client library from asking for a new token. Without a password, that of 3.5 would panic.
+func withoutLogin(ctx context.Context, method string, request, reply any, connection *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption) error {
+	err := invoke(ctx, method, request, reply, connection, options...)
+	if known := rpctypes.Error(err); known == rpctypes.ErrInvalidAuthToken || known == rpctypes.ErrAuthOldRevision {
+		return fmt.Errorf("%w: %v", errStaleLogin, known)
+	}
+	return err
+}
+
+var errStaleLogin = errors.New("the login is not valid")
 
 // frontend uses the proxy if the workload has one. A server cannot start another program, so this serves
 // the handlers of `etcd grpc-proxy` in the same process.

@@ -12,7 +12,9 @@ import (
 	"strings"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"go.etcd.io/etcd/api/v3/version"
+	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
 // etcd's own corruption checks log these lines.
@@ -27,6 +29,7 @@ func final(ctx context.Context) error {
 	}
 	err := errors.Join(inspect(ctx, 0), compareHashes(ctx, 0))
 	if workload() == "auth" {
+		err = errors.Join(err, checkLogin(ctx))
 		// On a slow network, its four requests may never fit into the time limit.
 		_ = listAccess(ctx, 0)
 	}
@@ -39,6 +42,18 @@ func compareHashes(ctx context.Context, _ uint64) error {
 		at := fmt.Sprintf("revision %d, compacted to %d", response.Header.Revision, response.CompactRevision)
 		// Releases may compute different hashes.
 		observe(ctx, "hashes", at+", in etcd "+version.Version, response.Hash)
+	}
+	return err
+}
+
+// revisit hashes recent revisions. One that can still be read afterwards was not compacted.
+func revisit(ctx context.Context, choice uint64) error {
+	now, err := localRevision(ctx)
+	oldest := max(1, now-newDice(choice).distance())
+	for revision := now; err == nil && revision >= oldest; revision-- {
+		_, refusal := maintainer().HashKV(ctx, &pb.HashKVRequest{Revision: revision})
+		_, err = client().Get(ctx, "any", clientv3.WithRev(revision), clientv3.WithSerializable())
+		expect(ctx, err != nil || rpctypes.Error(refusal) != rpctypes.ErrCompacted, "a readable revision has no hash: %d", revision)
 	}
 	return err
 }

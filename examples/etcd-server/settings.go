@@ -15,7 +15,7 @@ import (
 
 // A repeated value is chosen more often. HTTPS is rare, because a known failure ends many of its runs.
 var settings = map[string][]string{
-	"workload":   {"basic", "basic", "basic", "ranges", "proxy", "locks", "auth", "operator", "operator"},
+	"workload":   {"basic", "basic", "ranges", "proxy", "locks", "auth", "auth", "operator", "operator"},
 	"commits":    {"default", "default", "eager", "late"},
 	"compaction": {"manual", "manual", "manual", "periodic"},
 	"elections":  {"default", "default", "no-pre-vote"},

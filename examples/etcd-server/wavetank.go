@@ -44,7 +44,7 @@ func init() {
 			settings[name] = values[:1]
 		}
 	} else {
-		s.Final, s.ForbiddenLogs = final, corruptionLogs
+		s.Setup, s.Final, s.ForbiddenLogs = setUpAuth, final, corruptionLogs
 	}
 	if *membersChange || !*isNarrow {
 		s.AddMember, s.RemoveMember, s.RepeatedChanges = addMember, removeMember, true

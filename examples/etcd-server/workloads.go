@@ -38,7 +38,7 @@ var workloads = map[string]map[string]operations{
 	"ranges": {
 		request:     {"edit": edit, "query": query, "mirror": mirror},
 		long:        {"mirror": mirror},
-		maintenance: {"compact-fully": compactFully, "hash": compareHashes},
+		maintenance: {"compact-fully": compactFully, "hash": compareHashes, "revisit": revisit},
 	},
 	"proxy": {
 		request:     {"edit": edit, "query": query, "mirror": mirror},
@@ -51,14 +51,14 @@ var workloads = map[string]map[string]operations{
 		maintenance: {"inspect": inspect, "move-leader": moveLeader},
 	},
 	"auth": {
-		request:     {"list-access": listAccess, "revoke-access": revokeAccess},
-		long:        {"revoke-access": revokeAccess},
+		request:     {"list-access": listAccess, "revoke-access": revokeAccess, "try-access": tryAccess},
+		long:        {"revoke-access": revokeAccess, "try-access": tryAccess},
 		maintenance: {"list-access": listAccess, "move-key": moveKey},
 	},
 	"operator": {
 		request:     {"inspect": inspect, "downgrade": downgrade, "probe": probe, "update-member": updateMember},
 		long:        {"back-up": backUp},
-		maintenance: {"raise-alarm": raiseAlarm, "compact-fully": compactFully},
+		maintenance: {"raise-alarm": raiseAlarm, "compact-fully": compactFully, "revisit": revisit},
 	},
 }
 

@@ -35,7 +35,7 @@ func (s *session) list() error {
 		s.api(pick(s, "STREAM.LIST", "CONSUMER.LIST."+s.stream, "CONSUMER.INFO."+s.stream+"."+worker), nil),
 		s.api("STREAM.INFO."+s.stream, object{"deleted_details": true, "subjects_filter": pick(s, ">", s.filter())}),
 		monitor(s.ctx, "JSZ", object{"accounts": true, "streams": true, "consumer": true, "raft": true}, nil),
-		monitor(s.ctx, "HEALTHZ", nil, nil))
+		monitor(s.ctx, pick(s, monitoringEndpoints...), nil, nil))
 }
 
 func (s *session) depose() error {

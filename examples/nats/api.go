@@ -69,6 +69,8 @@ func api(ctx context.Context, endpoint string, body object, result any) error {
 	return request(ctx, client.Load(), body.message(apiPrefix+endpoint), result)
 }
 
+var monitoringEndpoints = []string{"ACCOUNTZ", "CONNZ", "HEALTHZ", "JSZ", "ROUTEZ", "STATSZ", "SUBSZ", "VARZ"}
+
 // monitor asks a monitoring endpoint of this server.
 func monitor(ctx context.Context, endpoint string, body object, result any) error {
 	return request(ctx, operator.Load(), body.message("$SYS.REQ.SERVER."+running.Load().ID()+"."+endpoint), result)

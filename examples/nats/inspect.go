@@ -41,7 +41,7 @@ func inspectWorkload(ctx context.Context) error {
 		// A stream with fewer than three replicas may need the server that is down.
 		return nil
 	} else if isComplete && err == nil {
-		err = checkHealth(ctx)
+		err = cmp.Or(checkHealth(ctx), checkBookkeeping(ctx))
 	}
 	if err != nil {
 		fmt.Println("client: inspect:", err)
@@ -110,7 +110,7 @@ func readReplica(ctx context.Context, name string) (map[uint64]entry, error) {
 			fields := reflect.ValueOf(message).Elem()
 			_, label, _ := strings.Cut(string(fields.FieldByName("hdr").Bytes()), labelHeader+": ")
 			label, _, _ = strings.Cut(label, "\r\n")
-			entries[sequence] = entry{fields.FieldByName("subj").String(), label}
+			entries[sequence] = entry{subjectOf(message), label}
 		}
 	}
 	if last != info.State.LastSeq || uint64(len(entries)) != info.State.Msgs {

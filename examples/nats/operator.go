@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -41,6 +42,7 @@ func connectAndTakeSnapshots(entries uint64) {
 	if service.Setting("snapshots") == "requested" {
 		names = append(names, workStream, copyStream)
 	}
+	var once sync.Once
 	for range time.Tick(time.Second) {
 		s := running.Load()
 		if s == nil || !s.Running() {
@@ -48,6 +50,10 @@ func connectAndTakeSnapshots(entries uint64) {
 		}
 		connect(&client, nats.InProcessServer(s))
 		connect(&operator, nats.InProcessServer(s), nats.UserInfo("operator", "operator"))
+		if !workloadIs("log") {
+			// Before the server handles SIGTERM itself, this would swallow the signal.
+			once.Do(func() { go queryDuringShutdown() })
+		}
 		for _, name := range names {
 			if store := replica(name); store != nil && snapshots[name]+entries <= lastSequence(store) {
 				snapshots[name] = lastSequence(store)

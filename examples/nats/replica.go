@@ -42,6 +42,15 @@ func lastSequence(store server.StreamStore) uint64 {
 	return state.LastSeq
 }
 
+func isRemoved(err error) bool {
+	// NATS does not export the second error.
+	return errors.Is(err, server.ErrStoreMsgNotFound) || err.Error() == "deleted message"
+}
+
+func subjectOf(message *server.StoreMsg) string {
+	return reflect.ValueOf(message).Elem().FieldByName("subj").String()
+}
+
 // localMessages returns all messages of the replica, from sequence number 1 on.
 func localMessages() ([]string, error) {
 	store := replica(stream)
@@ -55,8 +64,7 @@ func localMessages() ([]string, error) {
 		switch _, err := store.LoadMsg(uint64(i+1), &buffer); {
 		case err == nil:
 			messages[i] = string(body.Bytes())
-		// NATS does not export the second error.
-		case errors.Is(err, server.ErrStoreMsgNotFound), err.Error() == "deleted message":
+		case isRemoved(err):
 			messages[i] = missing
 		default:
 			return nil, err

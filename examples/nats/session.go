@@ -70,10 +70,12 @@ func (s *session) log(step string, err error) {
 	fmt.Printf("client: %s on %s: %v\n", step, s.stream, err)
 }
 
-// api logs each request, so that a trace shows what was changed.
-func (s *session) api(endpoint string, body object) error {
+func (s *session) api(endpoint string, body object) error { return s.query(endpoint, body, nil) }
+
+// query logs each request, so that a trace shows what was asked.
+func (s *session) query(endpoint string, body object, result any) error {
 	fmt.Printf("client: %s %s\n", endpoint, body.message("").Data)
-	return api(s.ctx, endpoint, body, nil)
+	return api(s.ctx, endpoint, body, result)
 }
 
 func (s *session) record(e event) {

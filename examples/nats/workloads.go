@@ -72,12 +72,15 @@ func widen(s *service.Service) {
 		"consume":    sessionOf(consumerSteps),
 		"administer": sessionOf(adminSteps),
 		"experiment": experiment,
+		"audit":      audit,
 	}
 	s.Setup = followedBy(s.Setup, createWorkload)
 	s.Final = followedBy(s.Final, inspectWorkload)
 	s.Check = func(history []service.Call) error { return cmp.Or(checkIDs(history), checkWorkload(history)) }
 	// After this line, a stream or a Raft group stays out of service.
 	s.ForbiddenLogs = []string{"Critical write error", "critical write error"}
+	// Check would report these only at the end, and another failure may end the run before that.
+	s.ForbiddenLogs = append(s.ForbiddenLogs, wrongEffect, wrongAnswer)
 	adjustOptions = applySettings
 }
 

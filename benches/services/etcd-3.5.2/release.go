@@ -28,9 +28,6 @@ experimental-enable-lease-checkpoint: true
 experimental-txn-mode-write-with-shared-buffer: false
 backend-bbolt-freelist-type: array`
 
-// The client library of 3.5.2 panics after an authentication error if it has no password.
-const canEnableAuth = false
-
 const frequentProgress = "experimental-watch-progress-notify-interval: 1000000000"
 
 // This release does not support downgrades.

@@ -29,8 +29,6 @@ feature-gates: LeaseCheckpoint=true,TxnModeWriteWithSharedBuffer=false,StopGRPCS
 backend-bbolt-freelist-type: array
 compaction-sleep-interval: 500000000`
 
-const canEnableAuth = true
-
 const frequentProgress = "watch-progress-notify-interval: 1000000000"
 
 const downgradeTarget = "3.5"

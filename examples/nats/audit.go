@@ -1,0 +1,145 @@
+//go:build wavetank
+
+package main
+
+// Each server has a private stream with one replica and one client. Its requests need no network, so an audit
+// can send hundreds of them, and can predict the exact effect of each.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
+	"github.com/nats-io/nats.go"
+)
+
+const (
+	auditSteps = 80
+	// This many bodies fit into a small stream, so the limit on bytes removes nothing.
+	auditMessages, auditBody = 30, 3500
+	// The reader is the consumer of a private stream.
+	reader = "reader"
+
+	wrongEffect = "audit: a request has a wrong effect"
+)
+
+var auditing sync.Mutex
+
+func privateStream() string { return "P" + running.Load().Name() }
+
+func audit(ctx context.Context, choice uint64) error {
+	return runSession(ctx, choice, "", func(s *session) {
+		if !auditing.TryLock() {
+			return
+		}
+		s.stream = privateStream()
+		err := s.audit()
+		s.log("audit", err)
+		if !errors.Is(err, errPendingChange) {
+			auditing.Unlock()
+		}
+	})
+}
+
+// After this error, the process can predict nothing more.
+var errPendingChange = errors.New("a change may still take effect")
+
+func (s *session) audit() error {
+	config, err := s.openPrivateStream()
+	for i := 0; i < auditSteps && err == nil; i++ {
+		if err = s.auditChange(config); err == nil && s.oneIn(2) {
+			err = s.auditQuery()
+		}
+		if s.oneIn(auditSteps / 4) {
+			s.log("read", s.pull(reader, object{}))
+			// Faults get time to strike, and caches to expire.
+			time.Sleep(pick(s, 0, longestPause, 3*longestPause))
+		}
+	}
+	return err
+}
+
+func (s *session) openPrivateStream() (server.StreamConfig, error) {
+	if replica(s.stream) == nil {
+		s.log("create", s.api("STREAM.CREATE."+s.stream, streamConfig(s.stream).with(object{
+			"num_replicas": 1, "placement": object{"tags": []string{running.Load().Name()}},
+			"storage": pick(s, "file", "file", "memory"), "first_seq": pick(s, 0, 0, 100),
+			"max_bytes": smallStream, "max_msgs": auditMessages, "max_msgs_per_subject": pick(s, -1, -1, 1, 2, 5),
+		})))
+		s.log("create-reader", s.putConsumer(reader, s.consumerFilter().with(object{
+			"durable_name": reader, "ack_policy": pick(s, "explicit", "all", "none"),
+			"ack_wait": pullWait, "max_deliver": pick(s, -1, 1, 2),
+		})))
+	}
+	var info server.StreamInfo
+	err := api(s.ctx, "STREAM.INFO."+s.stream, nil, &info)
+	return info.Config, err
+}
+
+func (s *session) auditChange(config server.StreamConfig) error {
+	before, err := scan(s.stream)
+	if err != nil || s.ctx.Err() != nil {
+		return errors.Join(err, s.ctx.Err())
+	}
+	var expected contents
+	switch {
+	case len(before) == 0 || !s.oneIn(4):
+		expected, err = s.predictPublish(before, config)
+	case s.oneIn(3):
+		expected, err = s.predictPurge(before)
+	default:
+		victim := pick(s, before...)
+		expected = before.without(victim)
+		err = s.api("STREAM.MSG.DELETE."+s.stream, object{"seq": victim.sequence, "no_erase": s.oneIn(2)})
+	}
+	if errors.Is(err, context.DeadlineExceeded) {
+		return errPendingChange
+	} else if err != nil {
+		return err
+	}
+	after, err := scan(s.stream)
+	if err == nil && !slices.Equal(after, expected) {
+		fmt.Printf("%s: %s lacks %v, and should not have %v\n", wrongEffect, s.stream, expected.without(after...), after.without(expected...))
+	}
+	return err
+}
+
+// predictPublish publishes a message, and returns what the stream should then contain.
+func (s *session) predictPublish(before contents, config server.StreamConfig) (contents, error) {
+	message := nats.NewMsg(s.subject())
+	message.Data = make([]byte, pick(s, 0, auditBody, auditBody))
+	limit := int(config.MaxMsgsPer)
+	// On a full stream, the effect of a rollup would depend on the order of the removals.
+	if len(before) < auditMessages && s.oneIn(12) {
+		message.Header.Set(nats.MsgRollup, nats.MsgRollupSubject)
+		limit = 1
+	}
+	sequence, err := s.publish(message)
+	after := append(before, position{sequence, message.Subject})
+	if limit > 0 {
+		after = after.without(after.matching(message.Subject).exceptLast(limit)...)
+	}
+	return after.without(after.exceptLast(auditMessages)...), err
+}
+
+// predictPurge purges messages, and returns what the stream should then contain.
+func (s *session) predictPurge(before contents) (contents, error) {
+	body, purged := object{}, before
+	if !s.oneIn(3) {
+		filter := s.filter()
+		body["filter"], purged = filter, before.matching(filter)
+	}
+	switch pick(s, "keep", "keep", "seq", "seq", "all") {
+	case "keep":
+		kept := 1 + s.IntN(len(before))
+		body["keep"], purged = kept, purged.exceptLast(kept)
+	case "seq":
+		end := pick(s, before...).sequence + 1
+		body["seq"], purged = end, purged.without(purged.from(end)...)
+	}
+	return before.without(purged...), s.api("STREAM.PURGE."+s.stream, body)
+}

@@ -1,0 +1,140 @@
+//go:build wavetank
+
+package main
+
+// NATS answers queries from indexes and counters. This file computes the same answers from the messages.
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/nats-io/nats-server/v2/server"
+)
+
+const wrongAnswer = "audit: a query has a wrong answer"
+
+type position struct {
+	sequence uint64
+	subject  string
+}
+
+// The contents of a stream are its messages in ascending order.
+type contents []position
+
+// scan loads every message of this server's replica.
+func scan(name string) (found contents, err error) {
+	store := replica(name)
+	if store == nil {
+		return nil, errNoReplica
+	}
+	var buffer server.StoreMsg
+	for sequence := range lastSequence(store) {
+		if _, err := store.LoadMsg(sequence+1, &buffer); err == nil {
+			found = append(found, position{sequence + 1, subjectOf(&buffer)})
+		} else if !isRemoved(err) {
+			return nil, err
+		}
+	}
+	// A store in memory is emptied when it is closed.
+	if replica(name) != store || isStopping.Load() {
+		return nil, errNoReplica
+	}
+	return found, nil
+}
+
+func (c contents) where(keep func(position) bool) contents {
+	return slices.DeleteFunc(slices.Clone(c), func(p position) bool { return !keep(p) })
+}
+
+func (c contents) matching(filters ...string) contents {
+	return c.where(func(p position) bool {
+		return slices.ContainsFunc(filters, func(filter string) bool { return server.SubjectsCollide(filter, p.subject) })
+	})
+}
+
+func (c contents) from(start uint64) contents {
+	return c.where(func(p position) bool { return p.sequence >= start })
+}
+
+func (c contents) without(removed ...position) contents {
+	return c.where(func(p position) bool { return !slices.Contains(removed, p) })
+}
+
+func (c contents) exceptLast(count int) contents { return c[:max(0, len(c)-count)] }
+
+// ends returns the first and the last sequence number, or zeros.
+func (c contents) ends() (first, last uint64) {
+	if len(c) == 0 {
+		return 0, 0
+	}
+	return c[0].sequence, c[len(c)-1].sequence
+}
+
+func (s *session) auditQuery() error {
+	before, err := scan(s.stream)
+	if err != nil || len(before) == 0 {
+		return err
+	}
+	filter := pick(s, s.filter(), s.filter(), s.stream+".>")
+	query := pick(s, s.queryLast, s.queryNext, s.queryState)
+	if s.oneIn(10) {
+		query = s.queryPending
+	}
+	answer, expected, err := query(before, filter)
+	if err != nil || answer == expected {
+		return err
+	}
+	after, err := scan(s.stream)
+	if err == nil && slices.Equal(before, after) {
+		fmt.Printf("%s: %v instead of %v, for %s in %v\n", wrongAnswer, answer, expected, filter, before)
+	}
+	return err
+}
+
+func (s *session) queryLast(c contents, filter string) (answer, expected any, err error) {
+	_, expected = c.matching(filter).ends()
+	answer, err = s.find(object{"last_by_subj": filter})
+	return answer, expected, err
+}
+
+func (s *session) queryNext(c contents, filter string) (answer, expected any, err error) {
+	start := s.sequence()
+	expected, _ = c.matching(filter).from(start).ends()
+	answer, err = s.find(object{"next_by_subj": filter, "seq": start})
+	return answer, expected, err
+}
+
+// find returns the sequence number of a message, or 0 if there is none.
+func (s *session) find(query object) (uint64, error) {
+	var found struct{ Message server.StoredMsg }
+	err := s.query("STREAM.MSG.GET."+s.stream, query, &found)
+	if server.IsNatsErr(err, server.JSNoMessageFoundErr) {
+		return 0, nil
+	}
+	return found.Message.Sequence, err
+}
+
+func (s *session) queryState(c contents, filter string) (answer, expected any, err error) {
+	const format = "%d messages from %d on, with %v"
+	var info server.StreamInfo
+	err = s.query("STREAM.INFO."+s.stream, object{"subjects_filter": filter}, &info)
+	counts := map[string]uint64{}
+	for _, p := range c.matching(filter) {
+		counts[p.subject]++
+	}
+	answer = fmt.Sprintf(format, info.State.Msgs, info.State.FirstSeq, info.State.Subjects)
+	return answer, fmt.Sprintf(format, len(c), c[0].sequence, counts), err
+}
+
+// queryPending asks how many messages a new consumer will get.
+func (s *session) queryPending(c contents, filter string) (answer, expected any, err error) {
+	name, start := s.newID(), s.sequence()
+	filters := pick(s, []string{filter}, []string{s.stream + ".a.*", s.stream + ".b.1"})
+	config := object{
+		"name": name, "inactive_threshold": inactiveThreshold, "mem_storage": true, "ack_policy": "explicit",
+		"filter_subjects": filters, "deliver_policy": "by_start_sequence", "opt_start_seq": start,
+	}
+	var info server.ConsumerInfo
+	err = s.query("CONSUMER.CREATE."+s.stream+"."+name, object{"stream_name": s.stream, "config": config}, &info)
+	return int(info.NumPending), len(c.matching(filters...).from(start)), err
+}
