@@ -79,19 +79,26 @@ def obeys_old_leader(term: list[Event]) -> bool:
 
 
 def votes_while_empty(trace: Trace) -> bool:
-    """A server that has lost its disk votes for the next leader before it has heard from one."""
+    """A server that has lost its disk votes for a leader that lacks messages, before it has heard from any."""
     empty: set[int] = set()
     has_voted = False
+    applied: dict[int, int] = {}
+    highest = 0
     for event in trace.events:
         if touches(event, "damaged", "^$"):
             empty.add(event["server"])
+            applied[event["server"]] = 0
+        elif match := logs(event, r"^applied (\d+)"):
+            applied[event["server"]] = int(match[1])
+            highest = max(highest, int(match[1]))
         elif logs(event, IN_STREAM + "AppendEntry"):
             empty.discard(event["server"])
             has_voted = False
         elif logs(event, IN_STREAM + "Sending a voteResponse .*granted:true"):
             has_voted |= event["server"] in empty
         elif has_voted and logs(event, IN_STREAM + "Switching to leader"):
-            return True
+            if applied.get(event["server"], 0) < highest:
+                return True
     return False
 
 
