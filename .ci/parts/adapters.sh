@@ -62,7 +62,10 @@ part_workspace() {
 }
 
 part_other_examples() {
-    test_examples_twice --workspace --exclude openraft-app "${examples_of_guides[@]/#/--exclude=}"
+    local others=(--workspace --exclude openraft-app "${examples_of_guides[@]/#/--exclude=}")
+    WAVETANK_ACCEPT=${UPDATE_GOLDEN:-0} step "the rate of noraft's known failure" require_rates \
+        test_examples "${others[@]}" --tests -- --exact noraft_keeps_its_promises --nocapture
+    test_examples_twice "${others[@]}"
 }
 
 # Runs the exam on the Raft $1, of which only the failures in the file $2 are expected. WAVETANK_ACCEPT=1
@@ -70,7 +73,7 @@ part_other_examples() {
 gate() {
     local options=(${SMALL:+--until 0})
     [[ ${WAVETANK_ACCEPT:-0} == 0 ]] || options+=(--accept)
-    step "$1" with_recorded_rates "$2" "$CARGO_TARGET_DIR/debug/wavetank" exam "$1" "${options[@]}"
+    step "$1" with_rates "$2" "$CARGO_TARGET_DIR/debug/wavetank" exam "$1" "${options[@]}"
 }
 
 # The third-party Rafts that the command can run, with all their features.

@@ -10,24 +10,20 @@ expect() {
     fi
 }
 
-# Runs a search with the known failures in the file $1. Without a current rate, a known failure could
-# hide a new one, so that fails here. UPDATE_GOLDEN=1 records the rates.
-with_rates() {
+# Runs a search or a test that has known failures. Without a current rate, a known failure could hide a
+# new one, so that fails here.
+require_rates() {
     local code=0 output
-    output=$("${@:2}" --known "$1" ${UPDATE_GOLDEN:+--accept} 2>&1) || code=$?
+    output=$("$@" 2>&1) || code=$?
     printf '%s\n' "$output"
     if [[ $(tr -s '\n ' ' ' <<< "$output") == *"has no rate for"* ]]; then
-        echo "error: $1 has a missing or stale rate. To record it: UPDATE_GOLDEN=1 .ci/run ${part:-PART}"
+        echo "error: a rate is missing or stale. To record it: UPDATE_GOLDEN=1 .ci/run ${part:-PART}"
         return 1
     fi
     return "$code"
 }
 
-# The same, but a file without any rates does not need them.
-with_recorded_rates() {
-    if [[ -n ${UPDATE_GOLDEN:-} ]] || grep -q '^ *rates:' "$1"; then
-        with_rates "$@"
-    else
-        "${@:2}" --known "$1"
-    fi
+# Runs a search with the known failures in the file $1. UPDATE_GOLDEN=1 records their rates.
+with_rates() {
+    require_rates "${@:2}" --known "$1" ${UPDATE_GOLDEN:+--accept}
 }

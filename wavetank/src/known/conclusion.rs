@@ -205,8 +205,9 @@ fn near_misses(file: &KnownFile, seen: &Seen) -> Vec<String> {
 /// Warns about failures that have no recorded rate for this search, since an increase in them would
 /// not fail it.
 fn unguarded_rates(file: &KnownFile, seen: &Seen) -> Vec<String> {
-    let is_unguarded =
-        |entry: &&Entry| !has_own_rate(entry, seen) && 0 < seen.occurrences(&entry.signature).seeds;
+    // An entry without any rate may come only from questions or scenarios.
+    let needs_rate = |entry: &Entry| !entry.rates.is_empty() || 0 < seen.occurrences(&entry.signature).seeds;
+    let is_unguarded = |entry: &&Entry| needs_rate(entry) && !has_own_rate(entry, seen);
     let unguarded = file.entries.iter().filter(is_unguarded).collect::<Vec<_>>();
     if unguarded.is_empty() || !seen.has_sample() {
         return Vec::new();

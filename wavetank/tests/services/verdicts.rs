@@ -168,6 +168,7 @@ fn a_known_failure_that_becomes_frequent_fails_the_test_unless_the_search_has_ch
     gate.expect(frequent, &[], false, &["has become far more frequent"]);
     fs::write(&gate.0, gate.file().replace("search: \"", "search: \"other")).unwrap();
     gate.expect(frequent, &[], true, &["warning: the known failure", "has no rate for"]);
+    gate.expect(Bug::PanicsAtRestart(u64::MAX), &[], true, &["not seen", "has no rate for"]);
 }
 
 #[cfg(feature = "cli")]
