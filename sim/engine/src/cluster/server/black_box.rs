@@ -58,21 +58,6 @@ pub(super) fn observe(
                 server.instruct(Instruction::Settings(world.options.settings.clone()));
             }
 
-            /// Tells the process what may have changed since its last request.
-            fn update_instructions(server: &mut SimulatedServer, world: &mut World) {
-                server.instruct(Instruction::Members(world.service.roster.known_to(server.id())));
-                let id = server.id();
-                for (_, watch) in world.service.unseen_damage.extract_if(.., |(damaged, _)| *damaged == id) {
-                    server.instruct(watch);
-                }
-                if world.options.short_reads {
-                    server.instruct(Instruction::CutSegments);
-                }
-                if world.service.setup == Setup::Done {
-                    server.instruct(Instruction::Serve);
-                }
-            }
-
             if matches!(input, Input::Start | Input::Request { .. }) {
                 update_instructions(server, world);
             }
@@ -101,6 +86,21 @@ pub(super) fn observe(
             world.service.places.entry(server.place).or_default().crashes += 1;
         }
         Activity::Crashes | Activity::AnsweredClient | Activity::Reached(_) => (),
+    }
+}
+
+/// Tells the process what may have changed since its last request.
+fn update_instructions(server: &mut SimulatedServer, world: &mut World) {
+    server.instruct(Instruction::Members(world.service.roster.known_to(server.id())));
+    let id = server.id();
+    for (_, watch) in world.service.unseen_damage.extract_if(.., |(damaged, _)| *damaged == id) {
+        server.instruct(watch);
+    }
+    if world.options.short_reads {
+        server.instruct(Instruction::CutSegments);
+    }
+    if world.service.setup == Setup::Done {
+        server.instruct(Instruction::Serve);
     }
 }
 
