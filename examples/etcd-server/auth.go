@@ -17,25 +17,29 @@ import (
 
 const root, password = "root", "password"
 
-func enableAuth(ctx context.Context) error {
-	if now, err := client().AuthStatus(ctx); err != nil || now.Enabled {
-		return err
-	}
-	if err := addUser(ctx, root); err != nil {
-		return err
-	}
-	return errorOf(client().AuthEnable(ctx))
-}
+var setUpAuth = ifAuth(resumable(addUser(root), addUser(tenant), enableAuth))
+
+func enableAuth(ctx context.Context) error { return errorOf(client().AuthEnable(ctx)) }
 
 // addUser also adds a role with the same name, which may write the key with that name.
-func addUser(ctx context.Context, name string) error {
-	// An earlier attempt may have added them. The grants fail if one is missing.
-	_, _ = client().UserAdd(ctx, name, password)
-	_, _ = client().RoleAdd(ctx, name)
-	return errors.Join(
-		errorOf(client().UserGrantRole(ctx, name, name)),
-		errorOf(client().RoleGrantPermission(ctx, name, name, "", clientv3.PermissionType(clientv3.PermReadWrite))),
+func addUser(name string) step {
+	const readWrite = clientv3.PermissionType(clientv3.PermReadWrite)
+	return resumable(
+		func(ctx context.Context) error { return unlessPresent(client().UserAdd(ctx, name, password)) },
+		func(ctx context.Context) error { return unlessPresent(client().RoleAdd(ctx, name)) },
+		func(ctx context.Context) error { return errorOf(client().UserGrantRole(ctx, name, name)) },
+		func(ctx context.Context) error {
+			return errorOf(client().RoleGrantPermission(ctx, name, name, "", readWrite))
+		},
 	)
+}
+
+// unlessPresent ignores that an earlier attempt has already added a user or a role.
+func unlessPresent[T any](_ T, err error) error {
+	if errors.Is(err, rpctypes.ErrUserAlreadyExist) || errors.Is(err, rpctypes.ErrRoleAlreadyExist) {
+		return nil
+	}
+	return err
 }
 
 // logIn returns a context with the user's token, which takes precedence over the certificate of the connection.
@@ -51,7 +55,7 @@ func logIn(ctx context.Context, name string) (context.Context, error) {
 // revokeAccess lets a new user write for a while, and then ends that in one of five ways.
 func revokeAccess(ctx context.Context, choice uint64) error {
 	d, name := newDice(choice), fmt.Sprint("user", choice)
-	if err := addUser(ctx, name); err != nil {
+	if err := addUser(name)(ctx); err != nil {
 		return err
 	}
 	asUser, err := logIn(ctx, name)

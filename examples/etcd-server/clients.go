@@ -12,7 +12,6 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
-	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -37,23 +36,22 @@ func connect(address string) *clientv3.Client {
 	if workload() == "auth" {
 		config.TLS = &tls.Config{Certificates: []tls.Certificate{certificate()}, RootCAs: x509.NewCertPool()}
 		config.TLS.RootCAs.AddCert(certificate().Leaf)
-		config.DialOptions = []grpc.DialOption{grpc.WithChainUnaryInterceptor(withoutLogin)}
+		config.DialOptions = []grpc.DialOption{grpc.WithChainUnaryInterceptor(withoutRefresh)}
 	}
 	c, err := clientv3.New(config)
 	must(err)
 	return c
 }
 
-// withoutLogin keeps the client library from asking for a new token. Without a password, that of 3.5 would panic.
-func withoutLogin(ctx context.Context, method string, request, reply any, connection *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption) error {
+// withoutRefresh keeps the client library from asking for a new token. Without a password, that of 3.5 would panic.
+func withoutRefresh(ctx context.Context, method string, request, reply any, connection *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption) error {
 	err := invoke(ctx, method, request, reply, connection, options...)
 	if known := rpctypes.Error(err); known == rpctypes.ErrInvalidAuthToken || known == rpctypes.ErrAuthOldRevision {
-		return fmt.Errorf("%w: %v", errStaleLogin, known)
+		// The library must not recognise the error, so it is not wrapped.
+		return fmt.Errorf("the login is not valid: %v", known)
 	}
 	return err
 }
-
-var errStaleLogin = errors.New("the login is not valid")
 
 // frontend uses the proxy if the workload has one. A server cannot start another program, so this serves
 // the handlers of `etcd grpc-proxy` in the same process.

@@ -19,16 +19,6 @@ import (
 // The tenant is a user whose permissions never change. It may use the key with its own name.
 const tenant = "tenant"
 
-func setUpAuth(ctx context.Context) error {
-	if workload() != "auth" {
-		return nil
-	}
-	if err := addUser(ctx, tenant); err != nil {
-		return err
-	}
-	return enableAuth(ctx)
-}
-
 // An access uses a key, which has this lease.
 type access func(ctx context.Context, key string, lease clientv3.LeaseID) error
 
@@ -105,9 +95,9 @@ func tryAccess(ctx context.Context, choice uint64) error {
 		all := accesses(nesting)
 		way := slices.Sorted(maps.Keys(all))[d.IntN(len(all))]
 		if err := all[way](asTenant, key, lease.ID); key == tenant {
-			expect(ctx, !errors.Is(err, rpctypes.ErrPermissionDenied), "a permitted %s is denied: at depth %d", way, nesting)
+			expect(ctx, !errors.Is(err, rpctypes.ErrPermissionDenied), "a permitted %s is denied: with the nesting set to %d", way, nesting)
 		} else {
-			expect(ctx, err != nil, "%s succeeds without permission: at depth %d", way, nesting)
+			expect(ctx, err != nil, "%s succeeds without permission: with the nesting set to %d", way, nesting)
 		}
 	}
 	return nil

@@ -23,13 +23,14 @@ var corruptionLogs = []string{
 	"same compact revision then hashes must match", "from follower must be less than or equal to leader's",
 }
 
-func final(ctx context.Context) error {
+var final = resumable(ifAuth(checkLogin), compareReplicas)
+
+func compareReplicas(ctx context.Context) error {
 	if workload() == "basic" {
 		return nil
 	}
 	err := errors.Join(inspect(ctx, 0), compareHashes(ctx, 0))
 	if workload() == "auth" {
-		err = errors.Join(err, checkLogin(ctx))
 		// On a slow network, its four requests may never fit into the time limit.
 		_ = listAccess(ctx, 0)
 	}

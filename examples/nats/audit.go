@@ -45,7 +45,7 @@ func audit(ctx context.Context, choice uint64) error {
 	})
 }
 
-// After this error, the process can predict nothing more.
+// After this error, the process can predict nothing more, so its lock is never released.
 var errPendingChange = errors.New("a change may still take effect")
 
 func (s *session) audit() error {
@@ -88,18 +88,19 @@ func (s *session) auditChange(config server.StreamConfig) error {
 	var expected contents
 	switch {
 	case len(before) == 0 || !s.oneIn(4):
-		expected, err = s.predictPublish(before, config)
+		expected, err = s.publishAndPredict(before, config)
 	case s.oneIn(3):
-		expected, err = s.predictPurge(before)
+		expected, err = s.purgeAndPredict(before)
 	default:
 		victim := pick(s, before...)
 		expected = before.without(victim)
 		err = s.api("STREAM.MSG.DELETE."+s.stream, object{"seq": victim.sequence, "no_erase": s.oneIn(2)})
 	}
-	if errors.Is(err, context.DeadlineExceeded) {
-		return errPendingChange
-	} else if err != nil {
+	if errors.Is(err, nats.ErrNoResponders) {
 		return err
+	} else if err != nil {
+		// Even a refusal may come from another server, while this one carries the request out.
+		return fmt.Errorf("%w: %w", errPendingChange, err)
 	}
 	after, err := scan(s.stream)
 	if err == nil && !slices.Equal(after, expected) {
@@ -108,8 +109,8 @@ func (s *session) auditChange(config server.StreamConfig) error {
 	return err
 }
 
-// predictPublish publishes a message, and returns what the stream should then contain.
-func (s *session) predictPublish(before contents, config server.StreamConfig) (contents, error) {
+// publishAndPredict publishes a message, and returns what the stream should then contain.
+func (s *session) publishAndPredict(before contents, config server.StreamConfig) (contents, error) {
 	message := nats.NewMsg(s.subject())
 	message.Data = make([]byte, pick(s, 0, auditBody, auditBody))
 	limit := int(config.MaxMsgsPer)
@@ -126,8 +127,8 @@ func (s *session) predictPublish(before contents, config server.StreamConfig) (c
 	return after.without(after.exceptLast(auditMessages)...), err
 }
 
-// predictPurge purges messages, and returns what the stream should then contain.
-func (s *session) predictPurge(before contents) (contents, error) {
+// purgeAndPredict purges messages, and returns what the stream should then contain.
+func (s *session) purgeAndPredict(before contents) (contents, error) {
 	body, purged := object{}, before
 	if !s.oneIn(3) {
 		filter := s.filter()

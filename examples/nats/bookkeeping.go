@@ -67,9 +67,8 @@ func checkConsumer(own, leader *server.ConsumerInfo, messages contents) error {
 	switch {
 	case int(leader.NumPending) != waiting:
 		return fmt.Errorf("a consumer counts %d waiting messages instead of %d", leader.NumPending, waiting)
-	case leader.NumAckPending > len(messages)-waiting:
-		return fmt.Errorf("a consumer awaits %d acknowledgements for %d messages", leader.NumAckPending, len(messages)-waiting)
-	case own.NumAckPending != leader.NumAckPending:
+	// If a message is removed before its acknowledgement, each replica may notice that much later.
+	case workloadIs("ledger") && own.NumAckPending != leader.NumAckPending:
 		return fmt.Errorf("a consumer awaits %d acknowledgements here, but %d on its leader", own.NumAckPending, leader.NumAckPending)
 	case workloadIs("queue") && own.Name == worker && len(messages.from(leader.AckFloor.Stream+1)) < len(messages):
 		return errors.New("a queue keeps an acknowledged message")

@@ -84,6 +84,7 @@ func (s *session) auditQuery() error {
 	if err != nil || answer == expected {
 		return err
 	}
+	// The stream may have been closed during the query.
 	after, err := scan(s.stream)
 	if err == nil && slices.Equal(before, after) {
 		fmt.Printf("%s: %v instead of %v, for %s in %v\n", wrongAnswer, answer, expected, filter, before)

@@ -41,7 +41,9 @@ func inspectWorkload(ctx context.Context) error {
 		// A stream with fewer than three replicas may need the server that is down.
 		return nil
 	} else if isComplete && err == nil {
-		err = cmp.Or(checkHealth(ctx), checkBookkeeping(ctx))
+		if err = checkHealth(ctx); err == nil {
+			err = checkBookkeeping(ctx)
+		}
 	}
 	if err != nil {
 		fmt.Println("client: inspect:", err)

@@ -51,7 +51,7 @@ func connectAndTakeSnapshots(entries uint64) {
 		connect(&client, nats.InProcessServer(s))
 		connect(&operator, nats.InProcessServer(s), nats.UserInfo("operator", "operator"))
 		if !workloadIs("log") {
-			// Before the server handles SIGTERM itself, this would swallow the signal.
+			// The server handles SIGTERM by now. Earlier, listening for the signal would swallow it.
 			once.Do(func() { go queryDuringShutdown() })
 		}
 		for _, name := range names {
