@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strings"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -68,6 +69,14 @@ func raiseAlarm(ctx context.Context, _ uint64) error {
 	return errorOf(maintainer().Alarm(ctx, &pb.AlarmRequest{
 		Action: pb.AlarmRequest_ACTIVATE, MemberID: own.Header.MemberId, Alarm: pb.AlarmType_NOSPACE,
 	}))
+}
+
+// exceedQuota writes a value that cannot fit. The server refuses it, and raises the alarm by itself.
+func exceedQuota(ctx context.Context, choice uint64) error {
+	nesting := newDice(choice).IntN(3)
+	_, err := client().Do(ctx, nested(clientv3.OpPut("large", strings.Repeat(" ", quotaBytes)), nesting))
+	expect(ctx, err != nil, "a write exceeds the quota: inside %d transactions", nesting)
+	return nil
 }
 
 // downgrade lets the members migrate their storage, or cancels that. No executable is replaced.

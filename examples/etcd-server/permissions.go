@@ -19,16 +19,21 @@ import (
 // The tenant is a user whose permissions never change. It may use the key with its own name.
 const tenant = "tenant"
 
+// nested wraps an operation in this many transactions.
+func nested(operation clientv3.Op, nesting int) clientv3.Op {
+	for range nesting {
+		operation = clientv3.OpTxn(nil, []clientv3.Op{operation}, nil)
+	}
+	return operation
+}
+
 // An access uses a key, which has this lease.
 type access func(ctx context.Context, key string, lease clientv3.LeaseID) error
 
 // accesses returns the ways to use a key. Some are plain requests, or are nested in transactions.
 func accesses(nesting int) map[string]access {
 	do := func(ctx context.Context, operation clientv3.Op) error {
-		for range nesting {
-			operation = clientv3.OpTxn(nil, []clientv3.Op{operation}, nil)
-		}
-		return errorOf(client().Do(ctx, operation))
+		return errorOf(client().Do(ctx, nested(operation, nesting)))
 	}
 	return map[string]access{
 		"get": func(ctx context.Context, key string, _ clientv3.LeaseID) error { return do(ctx, clientv3.OpGet(key)) },

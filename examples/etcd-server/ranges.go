@@ -100,8 +100,8 @@ func edit(ctx context.Context, choice uint64) error {
 	deletion := clientv3.OpDelete(rowKey(from), clientv3.WithRange(rowKey(to)), clientv3.WithPrevKV())
 	comparison, holds := condition(d)
 	read := clientv3.OpGet(rowPrefix, clientv3.WithPrefix())
-	nested := clientv3.OpTxn([]clientv3.Cmp{comparison}, puts, []clientv3.Op{deletion})
-	response, err := frontend().Txn(ctx).Then(read, nested, read).Commit()
+	inner := clientv3.OpTxn([]clientv3.Cmp{comparison}, puts, []clientv3.Op{deletion})
+	response, err := frontend().Txn(ctx).Then(read, inner, read).Commit()
 	if err != nil {
 		return err
 	}

@@ -42,6 +42,8 @@ var options = []struct{ setting, value, lines string }{
 }
 
 // The small quota keeps etcd from growing its database by 16 MB.
+const quotaBytes = 900_000
+
 const configuration = `
 name: %[1]s
 listen-peer-urls: %[6]s://0.0.0.0:2380
@@ -49,7 +51,7 @@ initial-advertise-peer-urls: %[6]s://%[1]s:2380
 initial-cluster: %[2]s
 initial-cluster-state: %[5]s
 snapshot-count: %[3]d
-quota-backend-bytes: 900000
+quota-backend-bytes: %[7]d
 ` + thresholds
 
 func args(s service.Server) []string {
@@ -67,7 +69,7 @@ func args(s service.Server) []string {
 	// To etcd, 0 kept entries means its default of 5000.
 	kept := max(1, s.KeptEntries)
 	text := fmt.Sprintf(configuration,
-		service.Host(s.ID), strings.Join(peers, ","), s.SnapshotEntries, kept, state, service.Setting("peers"))
+		service.Host(s.ID), strings.Join(peers, ","), s.SnapshotEntries, kept, state, service.Setting("peers"), quotaBytes)
 	for _, option := range options {
 		if service.Setting(option.setting) == option.value {
 			text += option.lines + "\n"

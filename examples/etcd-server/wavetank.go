@@ -45,6 +45,7 @@ func init() {
 		}
 	} else {
 		s.Setup, s.Final, s.ForbiddenLogs = setUpAuth, final, corruptionLogs
+		s.FailingSyncs, s.FullDisks = true, true
 	}
 	if *membersChange || !*isNarrow {
 		s.AddMember, s.RemoveMember, s.RepeatedChanges = addMember, removeMember, true

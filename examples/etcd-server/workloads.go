@@ -37,7 +37,7 @@ var workloads = map[string]map[string]operations{
 	},
 	"ranges": {
 		request:     {"edit": edit, "query": query, "mirror": mirror},
-		long:        {"mirror": mirror},
+		long:        {"mirror": mirror, "share-stream": shareStream},
 		maintenance: {"compact-fully": compactFully, "hash": compareHashes, "revisit": revisit},
 	},
 	"proxy": {
@@ -47,7 +47,7 @@ var workloads = map[string]map[string]operations{
 	},
 	"locks": {
 		request:     {"move-key": moveKey, "lock": lock, "campaign": campaign},
-		long:        {"lock": lock, "campaign": campaign},
+		long:        {"lock": lock, "campaign": campaign, "share-stream": shareStream},
 		maintenance: {"inspect": inspect, "move-leader": moveLeader},
 	},
 	"auth": {
@@ -58,7 +58,7 @@ var workloads = map[string]map[string]operations{
 	"operator": {
 		request:     {"inspect": inspect, "downgrade": downgrade, "probe": probe, "update-member": updateMember},
 		long:        {"back-up": backUp},
-		maintenance: {"raise-alarm": raiseAlarm, "compact-fully": compactFully, "revisit": revisit},
+		maintenance: {"raise-alarm": raiseAlarm, "exceed-quota": exceedQuota, "compact-fully": compactFully, "revisit": revisit},
 	},
 }
 

@@ -85,6 +85,7 @@ func (s *session) auditChange(config server.StreamConfig) error {
 	if err != nil || s.ctx.Err() != nil {
 		return errors.Join(err, s.ctx.Err())
 	}
+	s.recordCheckpoint(before, false)
 	var expected contents
 	switch {
 	case len(before) == 0 || !s.oneIn(4):
@@ -103,10 +104,14 @@ func (s *session) auditChange(config server.StreamConfig) error {
 		return fmt.Errorf("%w: %w", errPendingChange, err)
 	}
 	after, err := scan(s.stream)
-	if err == nil && !slices.Equal(after, expected) {
+	if err != nil {
+		return err
+	}
+	s.recordCheckpoint(after, config.Storage == server.FileStorage)
+	if !slices.Equal(after, expected) {
 		fmt.Printf("%s: %s lacks %v, and should not have %v\n", wrongEffect, s.stream, expected.without(after...), after.without(expected...))
 	}
-	return err
+	return nil
 }
 
 // publishAndPredict publishes a message, and returns what the stream should then contain.

@@ -77,8 +77,8 @@ func (s *session) auditQuery() error {
 	}
 	filter := pick(s, s.filter(), s.filter(), s.stream+".>")
 	query := pick(s, s.queryLast, s.queryNext, s.queryState)
-	if s.oneIn(10) {
-		query = s.queryPending
+	if s.oneIn(8) {
+		query = s.queryConsumer
 	}
 	answer, expected, err := query(before, filter)
 	if err != nil || answer == expected {
@@ -125,17 +125,4 @@ func (s *session) queryState(c contents, filter string) (answer, expected any, e
 	}
 	answer = fmt.Sprintf(format, info.State.Msgs, info.State.FirstSeq, info.State.Subjects)
 	return answer, fmt.Sprintf(format, len(c), c[0].sequence, counts), err
-}
-
-// queryPending asks how many messages a new consumer will get.
-func (s *session) queryPending(c contents, filter string) (answer, expected any, err error) {
-	name, start := s.newID(), s.sequence()
-	filters := pick(s, []string{filter}, []string{s.stream + ".a.*", s.stream + ".b.1"})
-	config := object{
-		"name": name, "inactive_threshold": inactiveThreshold, "mem_storage": true, "ack_policy": "explicit",
-		"filter_subjects": filters, "deliver_policy": "by_start_sequence", "opt_start_seq": start,
-	}
-	var info server.ConsumerInfo
-	err = s.query("CONSUMER.CREATE."+s.stream+"."+name, object{"stream_name": s.stream, "config": config}, &info)
-	return int(info.NumPending), len(c.matching(filters...).from(start)), err
 }

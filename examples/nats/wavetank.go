@@ -173,7 +173,8 @@ func status(context.Context) (service.Status, error) {
 	for i, message := range messages {
 		state[fmt.Sprintf("message %03d", i+1)] = message
 	}
-	if isAwaitingRepair(messages) {
+	// A frequent bug in the log must not end the other workloads before their own checks.
+	if isAwaitingRepair(messages) || !workloadIs("log") {
 		state = nil
 	}
 	return service.Status{IsLeader: leads(), Applied: uint64(len(messages)), State: state}, nil

@@ -38,7 +38,7 @@ const (
 )
 
 var settings = map[string][]string{
-	"workload": {"log", "log", "log", "ledger", "counter", "bucket", "cache", "queue", "interest"},
+	"workload": {"log", "log", "ledger", "counter", "bucket", "cache", "queue", "interest"},
 	"copy":     {"none", "none", "mirror", "source"},
 	// The operator may scale and move the work stream.
 	"placement":   {"fixed", "changing"},
@@ -76,7 +76,9 @@ func widen(s *service.Service) {
 	}
 	s.Setup = followedBy(s.Setup, createWorkload)
 	s.Final = followedBy(s.Final, inspectWorkload)
-	s.Check = func(history []service.Call) error { return cmp.Or(checkIDs(history), checkWorkload(history)) }
+	s.Check = func(history []service.Call) error {
+		return cmp.Or(checkWorkload(history), checkCheckpoints(history), checkIDs(history))
+	}
 	// After this line, a stream or a Raft group stays out of service.
 	s.ForbiddenLogs = []string{"Critical write error", "critical write error"}
 	// Check would report these only at the end, and another failure may end the run before that.
