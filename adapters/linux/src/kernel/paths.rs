@@ -65,20 +65,25 @@ impl Kernel {
             let root = if start == TOP && !text.starts_with(b"/") { "/" } else { "" };
             self.report_use(format!("uses the file {root}{}", String::from_utf8_lossy(&text)));
         }
+        self.clear_old_shared_memory()?;
         for folder in TEMPORARY_FOLDERS {
             let is_named = matches!(text.strip_prefix(folder.as_bytes()), Some([] | [b'/', ..]));
             if is_named && !self.exists(folder) {
                 self.provide_folder(folder)?;
             }
-            if is_named
-                && folder == SHARED_MEMORY
-                && !std::mem::replace(&mut self.disk.keeps_shared_memory, true)
-            {
-                self.disk
-                    .clear_folder(self.disk.find(&Path { start, text: folder.into() }, Follow::Never)?)?;
-            }
         }
         Ok(Path { start, text })
+    }
+
+    /// Removes what an earlier process has left, before this one can reach it by any path.
+    fn clear_old_shared_memory(&mut self) -> Outcome<()> {
+        if !std::mem::replace(&mut self.disk.keeps_shared_memory, true)
+            && let Ok(folder) =
+                self.disk.find(&Path { start: TOP, text: SHARED_MEMORY.into() }, Follow::Never)
+        {
+            self.disk.clear_folder(folder)?;
+        }
+        Ok(())
     }
 
     /// Reads the path for a call that adds or removes a directory entry. Argument `nth` is the
