@@ -70,7 +70,13 @@ fn the_real_ovsdb_fails_on_its_dump_and_wireshark_reads_its_json() {
         &natively(&ovsdb, &start, &repository("examples/ovsdb/target/usr")),
         &[ERROR, "code 1\n"],
     );
-    assert_contains(&ovsdb.tshark(&["-qz", "follow,tcp,ascii,0"]), &[r#""method":"hello_request""#]);
+    // The first connections are refused, since their server does not listen yet.
+    let streams = ovsdb.tshark(&["-Y", "tcp.len > 0", "-Tfields", "-etcp.stream"]);
+    let follow = format!("follow,tcp,ascii,{}", streams.lines().next().unwrap());
+    assert_contains(
+        &ovsdb.tshark(&["-qz", &follow]),
+        &[r#""method":"add_server_request""#, r#""method":"add_server_reply""#],
+    );
 }
 
 #[test]
