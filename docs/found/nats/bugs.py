@@ -133,6 +133,29 @@ def moved_interest(cluster: Cluster):
         return f"{acknowledged} acknowledged, none consumed, {stored} stored"
 
 
+def excessive_purge(cluster: Cluster):
+    """A purge that empties the last block leaves its start unchanged. The next one counts those messages again."""
+    cluster.start(options="")
+    configure()
+    publish(5)
+    api("STREAM.MSG.DELETE.W", {"seq": 5, "no_erase": True})
+    api("STREAM.PURGE.W", {"seq": 5})
+    publish(5)
+    api("STREAM.PURGE.W", {"seq": 7})
+    if (counts := cluster.counts()) != [4] * len(SERVERS):
+        return counts, Client().request("$JS.API.STREAM.MSG.GET.W", {"seq": 10}).get("error")
+
+
+def changed_cipher(cluster: Cluster):
+    """A change of the cipher takes the block of an empty stream for corrupt, even after a clean shutdown."""
+    cluster.start(options="key: example, cipher: chacha")
+    configure(num_replicas=1)
+    cluster.stop(how=signal.SIGTERM)
+    cluster.start(options="key: example, cipher: aes")
+    if "error" in (response := insist("W.a")):
+        return response, cluster.logged("Error recreating stream")
+
+
 CASES = [
     wrong_last_id,
     compressed_tail,
@@ -141,6 +164,8 @@ CASES = [
     mirror_with_gap,
     scale_up,
     moved_interest,
+    excessive_purge,
+    changed_cipher,
 ]
 
 
