@@ -75,7 +75,7 @@ func raiseAlarm(ctx context.Context, _ uint64) error {
 func exceedQuota(ctx context.Context, choice uint64) error {
 	nesting := newDice(choice).IntN(3)
 	_, err := client().Do(ctx, nested(clientv3.OpPut("large", strings.Repeat(" ", quotaBytes)), nesting))
-	expect(ctx, err != nil, "a write exceeds the quota: inside %d transactions", nesting)
+	expect(ctx, err != nil, "a write above the quota succeeds: inside %d transactions", nesting)
 	return nil
 }
 

@@ -9,29 +9,41 @@ import (
 	"fmt"
 	"slices"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
 const streamSteps = 6
 
-// A subscriber watches one key, and knows the revisions at which it must get an event.
+// A subscriber watches one key, and knows the revisions at which it must still get an event.
 type subscriber struct {
-	responses    clientv3.WatchChan
-	cancel       context.CancelFunc
 	wantsDeletes bool
 	due          []int64
 }
 
-// shareStream changes a key while watchers come and go. The client library puts them on one stream.
+// shareStream changes a key while watchers come and go. It leaves errors of the stream to drain.
 func shareStream(ctx context.Context, choice uint64) error {
 	d, key := newDice(choice), fmt.Sprint("shared", choice)
-	var subscribers []*subscriber
-	for range streamSteps {
+	// The client library would hide why a watch ends.
+	stream, err := pb.NewWatchClient(client().ActiveConnection()).Watch(ctx)
+	if err != nil {
+		return err
+	}
+	create := func(request *pb.WatchCreateRequest) {
+		request.Key = []byte(key)
+		_ = stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: request}})
+	}
+	subscribers := map[int64]*subscriber{}
+	for id := range int64(streamSteps) {
 		written, err := client().Put(ctx, key, "set")
 		if err != nil {
 			return err
 		}
-		subscribers = append(subscribers, subscribe(ctx, key, written.Header.Revision, d.oneIn(2)))
+		subscribers[id] = &subscriber{wantsDeletes: d.oneIn(2)}
+		request := &pb.WatchCreateRequest{WatchId: id, StartRevision: written.Header.Revision}
+		if !subscribers[id].wantsDeletes {
+			request.Filters = append(request.Filters, pb.WatchCreateRequest_NODELETE)
+		}
+		create(request)
 		deleted, err := client().Delete(ctx, key)
 		if err != nil {
 			return err
@@ -42,46 +54,43 @@ func shareStream(ctx context.Context, choice uint64) error {
 				s.due = append(s.due, deleted.Header.Revision)
 			}
 		}
-		switch i := d.IntN(len(subscribers)); d.IntN(4) {
+		switch d.IntN(4) {
 		case 0:
-			subscribers[i].cancel()
-			subscribers = slices.Delete(subscribers, i, i+1)
+			cancel := &pb.WatchCancelRequest{WatchId: d.Int64N(id + 1)}
+			_ = stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CancelRequest{CancelRequest: cancel}})
+			delete(subscribers, cancel.WatchId)
 		case 1:
 			// The server refuses an empty range.
-			client().Watch(ctx, key, clientv3.WithRange(key))
+			create(&pb.WatchCreateRequest{WatchId: streamSteps + id, RangeEnd: []byte(key)})
 		case 2:
 			// It cancels this watcher if it has compacted anything.
-			client().Watch(ctx, key, clientv3.WithRev(1))
+			create(&pb.WatchCreateRequest{WatchId: streamSteps + id, StartRevision: 1})
 		}
 	}
-	for _, s := range subscribers {
-		s.drain(ctx)
-	}
-	return nil
+	return drain(ctx, stream, subscribers)
 }
 
-func subscribe(ctx context.Context, key string, revision int64, wantsDeletes bool) *subscriber {
-	options := []clientv3.OpOption{clientv3.WithRev(revision)}
-	if !wantsDeletes {
-		options = append(options, clientv3.WithFilterDelete())
-	}
-	ctx, cancel := context.WithCancel(ctx)
-	return &subscriber{responses: client().Watch(ctx, key, options...), cancel: cancel, wantsDeletes: wantsDeletes}
-}
-
-func (s *subscriber) drain(ctx context.Context) {
-	defer s.cancel()
-	var got []int64
-	for len(got) < len(s.due) {
-		response, isOpen := <-s.responses
-		expect(ctx, isOpen || ctx.Err() != nil, "a watch ends without a reason: after %v of %v", got, s.due)
-		if !isOpen || response.Err() != nil {
-			break
+// drain reads until each subscriber has its events, or is cancelled because of a compaction.
+func drain(ctx context.Context, stream pb.Watch_WatchClient, subscribers map[int64]*subscriber) error {
+	for len(subscribers) > 0 {
+		response, err := stream.Recv()
+		if err != nil {
+			return err
 		}
+		s, isLive := subscribers[response.WatchId]
+		if !isLive {
+			continue
+		}
+		var got []int64
 		for _, event := range response.Events {
 			got = append(got, event.Kv.ModRevision)
 		}
+		count := min(len(got), len(s.due))
+		expect(ctx, slices.Equal(got, s.due[:count]), "a watcher of one key gets wrong events: %v instead of %v", got, s.due)
+		expect(ctx, !response.Canceled || response.CompactRevision != 0, "a valid watch is cancelled: %q", response.CancelReason)
+		if s.due = s.due[count:]; len(s.due) == 0 || response.Canceled {
+			delete(subscribers, response.WatchId)
+		}
 	}
-	isPrefix := len(got) <= len(s.due) && slices.Equal(got, s.due[:len(got)])
-	expect(ctx, isPrefix, "a watcher of one key gets wrong events: %v instead of %v", got, s.due)
+	return nil
 }

@@ -15,6 +15,8 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
+
+	"wavetank/service"
 )
 
 const (
@@ -85,16 +87,23 @@ func (s *session) auditChange(config server.StreamConfig) error {
 	if err != nil || s.ctx.Err() != nil {
 		return errors.Join(err, s.ctx.Err())
 	}
-	s.recordCheckpoint(before, false)
-	var expected contents
+	record := func(point checkpoint) {
+		if config.Storage == server.FileStorage {
+			service.Record(s.ctx, point)
+		}
+	}
+	// This precedes the request, because a crash may keep its result from being recorded.
+	record(checkpoint{Stream: s.stream, Sequences: before.sequences()})
+	var expected, deleted contents
 	switch {
 	case len(before) == 0 || !s.oneIn(4):
 		expected, err = s.publishAndPredict(before, config)
 	case s.oneIn(3):
 		expected, err = s.purgeAndPredict(before)
+		deleted = before.without(expected...)
 	default:
 		victim := pick(s, before...)
-		expected = before.without(victim)
+		expected, deleted = before.without(victim), contents{victim}
 		err = s.api("STREAM.MSG.DELETE."+s.stream, object{"seq": victim.sequence, "no_erase": s.oneIn(2)})
 	}
 	if errors.Is(err, nats.ErrNoResponders) {
@@ -107,7 +116,7 @@ func (s *session) auditChange(config server.StreamConfig) error {
 	if err != nil {
 		return err
 	}
-	s.recordCheckpoint(after, config.Storage == server.FileStorage)
+	record(checkpoint{Stream: s.stream, Sequences: after.sequences(), Deleted: deleted.sequences(), IsSettled: true})
 	if !slices.Equal(after, expected) {
 		fmt.Printf("%s: %s lacks %v, and should not have %v\n", wrongEffect, s.stream, expected.without(after...), after.without(expected...))
 	}

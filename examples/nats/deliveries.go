@@ -14,7 +14,7 @@ import (
 
 // queryConsumer reads some messages through a new consumer, and acknowledges a part of them.
 func (s *session) queryConsumer(c contents, filter string) (answer, expected any, err error) {
-	const format = "delivered %v, with %d waiting and %d unacknowledged"
+	const format = "%d waiting and %d unacknowledged, with %v above the floor"
 	name, acksAll := s.newID(), s.oneIn(3)
 	filters := pick(s, []string{filter}, []string{s.stream + ".a.*", s.stream + ".b.1"})
 	config, due := s.startOfDelivery(c.matching(filters...))
@@ -29,28 +29,26 @@ func (s *session) queryConsumer(c contents, filter string) (answer, expected any
 		return nil, nil, err
 	}
 	count := s.IntN(len(due) + 1)
-	var delivered, open contents
-	for range count {
-		message, at, err := s.next(name)
-		if err != nil {
-			return nil, nil, err
+	var unacknowledged contents
+	for _, next := range due[:count] {
+		message, delivered, err := s.next(name)
+		if err != nil || delivered != next {
+			return delivered, next, err
 		}
-		delivered = append(delivered, at)
 		if s.oneIn(3) {
-			open = append(open, at)
+			unacknowledged = append(unacknowledged, delivered)
 		} else if err := message.AckSync(nats.AckWait(requestTimeout)); err != nil {
 			return nil, nil, err
 		} else if acksAll {
-			open = nil
+			unacknowledged = nil
 		}
 	}
 	var info server.ConsumerInfo
-	err = s.query("CONSUMER.INFO."+s.stream+"."+name, nil, &info)
-	if len(open) > 0 && open[0].sequence <= info.AckFloor.Stream {
-		return fmt.Sprint("the floor ", info.AckFloor.Stream), fmt.Sprint("one below ", open[0].sequence), err
+	if err := s.query("CONSUMER.INFO."+s.stream+"."+name, nil, &info); err != nil {
+		return nil, nil, err
 	}
-	answer = fmt.Sprintf(format, delivered, info.NumPending, info.NumAckPending)
-	return answer, fmt.Sprintf(format, due[:count], len(due)-count, len(open)), err
+	answer = fmt.Sprintf(format, info.NumPending, info.NumAckPending, unacknowledged.from(info.AckFloor.Stream+1))
+	return answer, fmt.Sprintf(format, len(due)-count, len(unacknowledged), unacknowledged), nil
 }
 
 // startOfDelivery chooses a policy, and returns the messages that it selects.

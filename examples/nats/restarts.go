@@ -18,18 +18,20 @@ import (
 type checkpoint struct {
 	Stream    string
 	Sequences []uint64
-	// IsSettled means that the stream is on disk, and that no change precedes the next checkpoint.
+	// Deleted has those that a request has just deleted or purged. By design, a message that only a limit has
+	// removed may return after a crash.
+	Deleted []uint64
+	// IsSettled means that no change precedes the next checkpoint.
 	IsSettled bool
 
 	at time.Duration
 }
 
-func (s *session) recordCheckpoint(c contents, isSettled bool) {
-	point := checkpoint{Stream: s.stream, IsSettled: isSettled}
+func (c contents) sequences() (all []uint64) {
 	for _, p := range c {
-		point.Sequences = append(point.Sequences, p.sequence)
+		all = append(all, p.sequence)
 	}
-	service.Record(s.ctx, point)
+	return all
 }
 
 func checkCheckpoints(history []service.Call) error {
@@ -44,13 +46,18 @@ func checkCheckpoints(history []service.Call) error {
 		}
 	}
 	slices.SortStableFunc(points, func(a, b checkpoint) int { return cmp.Compare(a.at, b.at) })
-	previous := map[string]checkpoint{}
+	previous, deleted := map[string]checkpoint{}, map[string][]uint64{}
 	for _, point := range points {
-		if last := previous[point.Stream]; last.IsSettled && !slices.Equal(last.Sequences, point.Sequences) {
-			return fmt.Errorf("a stream changes by itself: %s has %v at %v, but %v at %v",
-				point.Stream, last.Sequences, last.at, point.Sequences, point.at)
+		isPresent := func(sequence uint64) bool { return slices.Contains(point.Sequences, sequence) }
+		last := previous[point.Stream]
+		if lost := slices.DeleteFunc(last.Sequences, isPresent); last.IsSettled && len(lost) > 0 {
+			return fmt.Errorf("an idle stream loses messages: %s has %v at %v, but not at %v", point.Stream, lost, last.at, point.at)
+		}
+		if i := slices.IndexFunc(deleted[point.Stream], isPresent); i >= 0 {
+			return fmt.Errorf("a deleted message returns: %s has %d at %v", point.Stream, deleted[point.Stream][i], point.at)
 		}
 		previous[point.Stream] = point
+		deleted[point.Stream] = append(deleted[point.Stream], point.Deleted...)
 	}
 	return nil
 }
