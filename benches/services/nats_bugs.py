@@ -99,6 +99,7 @@ def votes_while_empty(trace: Trace) -> bool:
         elif has_voted and logs(event, IN_STREAM + "Switching to leader"):
             if applied.get(event["server"], 0) < highest:
                 return True
+            has_voted = False
     return False
 
 

@@ -52,7 +52,8 @@ pub struct Semantics {
     /// - A new leader starts its term by appending an entry.
     pub steps_down_as_etcd: bool,
     /// Whether a server does two things before it replies to a client: it applies every entry
-    /// committed before the request, and it hears from a majority. With
+    /// committed before the request, and it hears from a majority after the request has
+    /// arrived. With
     /// [`lease_margin_ticks`](crate::Tuning::lease_margin_ticks), a lease of at most one election
     /// timeout can replace the majority. Declaring this reveals unsafe reads even if they return
     /// the correct value.

@@ -494,7 +494,8 @@ table! {
         lost_servers[51] = Sometimes(1..=1), LostServer "lost_server", needs [VisibleLeader, Restarts];
         /// Durable data is corrupted by a flipped bit or a lost sector, and the server restarts. If
         /// its log or current snapshot is damaged, the server halts permanently and is replaced.
-        /// The run must therefore allow membership changes or a lost server. The log store must be
+        /// For a library, the run must therefore
+        /// allow membership changes or a lost server. The log store must be
         /// able to tell corruption from a torn write, and must not use blocking I/O. A service only
         /// gets the kinds of damage that it declares.
         rotten_disks[53] = Sometimes(1..=2), RottenDisk "rotten_disk", needs [Corruption, Restarts];
@@ -528,7 +529,8 @@ table! {
         preemptions[65] = Sometimes(1..=6), Preemption "preemption", needs [Preemption];
         /// An operator sends a request to a server in any role, preferably to a candidate.
         /// Transfers, membership changes and snapshots are only requested if the run enables them.
-        /// The implementation must support all operator requests. A follower that installs a
+        /// The implementation must be an adapter or a program, which get all operator
+        /// requests. A follower that installs a
         /// snapshot may be asked to campaign, which reports count as `early_campaign`.
         stray_requests[66] = Sometimes(1..=6), StrayRequest "stray_request", needs [AllRequests];
         /// The answer to a read is lost, and the followers' remaining replies are held back. The
@@ -536,7 +538,7 @@ table! {
         /// retried. This requires `holds` and unordered links.
         repeated_reads[67] = Sometimes(1..=2), RepeatedRead "repeated_read", needs [VisibleMessages, UnorderedLinks];
         /// A follower's rejection is held back until the leader has compacted the entry that it
-        /// refers to. This requires `holds`, unordered links and support for all operator requests.
+        /// refers to. This requires `holds`, unordered links and an adapter or a program.
         late_rejections[68] = Sometimes(1..=2), LateRejection "late_rejection", needs [VisibleMessages, UnorderedLinks, AllRequests];
     }
 }
