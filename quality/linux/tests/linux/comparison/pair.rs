@@ -86,6 +86,8 @@ pub(super) struct Pair<'h> {
     pub(super) used_sockets: Vec<u64>,
     waiting: Option<Waiting>,
     seen: Seen,
+    /// The descriptors for which an `epoll` was asked to report new room as an edge.
+    pub(super) write_edges: Vec<i32>,
     pause: Duration,
 }
 
@@ -102,8 +104,20 @@ impl<'h> Pair<'h> {
             call!(model, __NR_chdir, name).value();
         }
         while call!(model, __NR_openat, AT_FDCWD, "/dev/null").value() + 1 < host.descriptors.start {}
-        let (open, maps, log, used_sockets, seen) = Default::default();
-        Self { host, model, open, maps, protocols: SOCKETS, log, used_sockets, waiting: None, seen, pause }
+        let (open, maps, log, used_sockets, seen, write_edges) = Default::default();
+        Self {
+            host,
+            model,
+            open,
+            maps,
+            protocols: SOCKETS,
+            log,
+            used_sockets,
+            waiting: None,
+            seen,
+            write_edges,
+            pause,
+        }
     }
 
     pub(super) fn history(&self) -> String {
@@ -185,7 +199,7 @@ impl<'h> Pair<'h> {
             self.host.waiter.interrupt(&mut self.host.linux);
         }
         real.iter_mut().chain(&mut model).for_each(|reply| masks::apply(request, reply, &self.host.ports));
-        same(&format!("the waiting {request:?}"), &real, &model).map(|()| real.is_some())
+        self.same_readiness(&format!("the waiting {request:?}"), &real, &model).map(|()| real.is_some())
     }
 
     fn compare_waiting(&mut self) -> Compared {
@@ -398,7 +412,23 @@ impl<'h> Pair<'h> {
         let wanted = (POLLIN | POLLOUT | POLLRDHUP).cast_signed();
         let entries = Vec::from_iter(self.open.keys().flat_map(|descriptor| [*descriptor, wanted]));
         let poll = request!(__NR_poll, ints(&entries), self.open.len(), 0);
-        same("a poll of all descriptors", &self.host.linux.perform(&poll), &self.model.perform(&poll))
+        let (real, model) = (self.host.linux.perform(&poll), self.model.perform(&poll));
+        self.same_readiness("a poll of all descriptors", &real, &model)
+    }
+
+    fn same_readiness<T: Debug + PartialEq>(&self, what: &str, real: &T, model: &T) -> Compared {
+        if real != model && Row::Events.excuses(self.may_get_late_edge()) {
+            return Err(End::Excused);
+        }
+        same(what, real, model)
+    }
+
+    /// After a shutdown, Linux wakes a socket's writers again when the peer's delayed acknowledgement arrives.
+    fn may_get_late_edge(&self) -> bool {
+        let is_watched = |socket| self.write_edges.contains(&socket) && self.is(socket, &[Kind::Tcp]);
+        self.log.iter().any(|(request, _, outcome)| {
+            request.number == __NR_shutdown && outcome.is_ok() && is_watched(request.int(0))
+        })
     }
 
     /// Compares what the process knows of its descriptors and maps with what it would find on Linux.
