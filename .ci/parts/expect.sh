@@ -17,7 +17,7 @@ require_rates() {
     output=$("$@" 2>&1) || code=$?
     printf '%s\n' "$output"
     if [[ $(tr -s '\n ' ' ' <<< "$output") == *"has no rate for"* ]]; then
-        echo "error: a rate is missing or stale. To record it: UPDATE_GOLDEN=1 .ci/run ${part:-PART}"
+        echo "error: the known failures have a missing or stale rate. To record it: UPDATE_GOLDEN=1 .ci/run ${part:-PART}"
         return 1
     fi
     return "$code"
