@@ -43,7 +43,7 @@ func connect(address string) *clientv3.Client {
 	return c
 }
 
-// withoutRefresh keeps the client library from asking for a new token. Without a password, that of 3.5 would panic.
+// withoutRefresh prevents a token refresh, in which etcd 3.5's client panics if it has no password.
 func withoutRefresh(ctx context.Context, method string, request, reply any, connection *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption) error {
 	err := invoke(ctx, method, request, reply, connection, options...)
 	if known := rpctypes.Error(err); known == rpctypes.ErrInvalidAuthToken || known == rpctypes.ErrAuthOldRevision {

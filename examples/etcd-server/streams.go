@@ -20,7 +20,7 @@ type subscriber struct {
 	due          []int64
 }
 
-// shareStream changes a key while watchers come and go. It leaves errors of the stream to drain.
+// shareStream changes a key while watchers come and go. It ignores errors from Send, since Recv returns them.
 func shareStream(ctx context.Context, choice uint64) error {
 	d, key := newDice(choice), fmt.Sprint("shared", choice)
 	// The client library would hide why a watch ends.

@@ -92,7 +92,7 @@ func (s *session) auditChange(config server.StreamConfig) error {
 			service.Record(s.ctx, point)
 		}
 	}
-	// This precedes the request, because a crash may keep its result from being recorded.
+	// Record this before the request, because a crash may prevent the checkpoint after it.
 	record(checkpoint{Stream: s.stream, Sequences: before.sequences()})
 	var expected, deleted contents
 	switch {

@@ -86,7 +86,7 @@ pub(super) struct Pair<'h> {
     pub(super) used_sockets: Vec<u64>,
     waiting: Option<Waiting>,
     seen: Seen,
-    /// The descriptors for which an `epoll` was asked to report new room as an edge.
+    /// The descriptors that were registered with `EPOLLOUT | EPOLLET`.
     pub(super) write_edges: Vec<i32>,
     pause: Duration,
 }
@@ -412,7 +412,8 @@ impl<'h> Pair<'h> {
         let wanted = (POLLIN | POLLOUT | POLLRDHUP).cast_signed();
         let entries = Vec::from_iter(self.open.keys().flat_map(|descriptor| [*descriptor, wanted]));
         let poll = request!(__NR_poll, ints(&entries), self.open.len(), 0);
-        let (real, model) = (self.host.linux.perform(&poll), self.model.perform(&poll));
+        let real = self.host.linux.perform(&poll);
+        let model = self.model.perform(&poll);
         self.same_readiness("a poll of all descriptors", &real, &model)
     }
 
