@@ -68,8 +68,7 @@ func startWatch(ctx context.Context, key string, _ clientv3.LeaseID) error {
 	if err != nil {
 		return err
 	}
-	create := &pb.WatchRequest_CreateRequest{CreateRequest: &pb.WatchCreateRequest{Key: []byte(key)}}
-	_ = stream.Send(&pb.WatchRequest{RequestUnion: create}) // Recv returns the error.
+	createWatcher(stream, &pb.WatchCreateRequest{Key: []byte(key)})
 	response, err := stream.Recv()
 	if err == nil && response.Canceled {
 		return errors.New(response.CancelReason)

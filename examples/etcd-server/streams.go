@@ -30,7 +30,7 @@ func shareStream(ctx context.Context, choice uint64) error {
 	}
 	create := func(request *pb.WatchCreateRequest) {
 		request.Key = []byte(key)
-		_ = stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: request}})
+		createWatcher(stream, request)
 	}
 	subscribers := map[int64]*subscriber{}
 	for id := range int64(streamSteps) {

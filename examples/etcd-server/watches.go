@@ -70,13 +70,18 @@ func watch(ctx context.Context, choice uint64) error {
 func sendRequests(stream pb.Watch_WatchClient, first delivery, d dice) {
 	all := &pb.WatchCreateRequest{Key: []byte{0}, RangeEnd: []byte{0}, StartRevision: first.From}
 	for range first.Watchers {
-		_ = stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: all}})
+		createWatcher(stream, all)
 	}
 	if first.Watchers == 1 && d.oneIn(6) {
 		time.Sleep(d.pause())
 		progress := &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}
 		_ = stream.Send(&pb.WatchRequest{RequestUnion: progress})
 	}
+}
+
+// createWatcher ignores an error from Send, since Recv returns it.
+func createWatcher(stream pb.Watch_WatchClient, request *pb.WatchCreateRequest) {
+	_ = stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: request}})
 }
 
 func recordResponse(ctx context.Context, response *pb.WatchResponse) {
