@@ -86,8 +86,6 @@ pub(super) struct Pair<'h> {
     pub(super) used_sockets: Vec<u64>,
     waiting: Option<Waiting>,
     seen: Seen,
-    /// The descriptors that were registered with `EPOLLOUT | EPOLLET`.
-    pub(super) write_edges: Vec<i32>,
     pause: Duration,
 }
 
@@ -104,20 +102,8 @@ impl<'h> Pair<'h> {
             call!(model, __NR_chdir, name).value();
         }
         while call!(model, __NR_openat, AT_FDCWD, "/dev/null").value() + 1 < host.descriptors.start {}
-        let (open, maps, log, used_sockets, seen, write_edges) = Default::default();
-        Self {
-            host,
-            model,
-            open,
-            maps,
-            protocols: SOCKETS,
-            log,
-            used_sockets,
-            waiting: None,
-            seen,
-            write_edges,
-            pause,
-        }
+        let (open, maps, log, used_sockets, seen) = Default::default();
+        Self { host, model, open, maps, protocols: SOCKETS, log, used_sockets, waiting: None, seen, pause }
     }
 
     pub(super) fn history(&self) -> String {
@@ -148,7 +134,7 @@ impl<'h> Pair<'h> {
         if Row::Blocking.excuses(self.disturbs_waiting(&request)) {
             self.stop_waiting();
         }
-        let [mut real, mut model] = self.both(&request);
+        let [mut real, mut model] = self.both_atomically(&request);
         if matches!(request.number, __NR_fstat | __NR_newfstatat)
             && real.outcome.is_ok()
             && model.outcome.is_ok()
@@ -199,7 +185,7 @@ impl<'h> Pair<'h> {
             self.host.waiter.interrupt(&mut self.host.linux);
         }
         real.iter_mut().chain(&mut model).for_each(|reply| masks::apply(request, reply, &self.host.ports));
-        self.same_readiness(&format!("the waiting {request:?}"), &real, &model).map(|()| real.is_some())
+        same(&format!("the waiting {request:?}"), &real, &model).map(|()| real.is_some())
     }
 
     fn compare_waiting(&mut self) -> Compared {
@@ -259,22 +245,24 @@ impl<'h> Pair<'h> {
         replies
     }
 
+    /// Like [`both`](Self::both), but a waiting `epoll_wait` sees only the final result of the call.
+    ///
+    /// A call on TCP can wake a poller twice: by itself, and through the peer's answer. Linux acknowledges a
+    /// shutdown milliseconds later, even with `TCP_QUICKACK`. A thread that polled in between would get two edges.
+    /// So the second thread leaves `epoll_wait` during the call and its pause, which loses no event.
+    fn both_atomically(&mut self, request: &Request) -> [Reply; 2] {
+        let polling = self.waiting.as_ref().map(|it| &it.request).filter(|it| it.number == __NR_epoll_wait);
+        let wakes_twice = Row::Resends.limits(self.is(request.int(0), &[Kind::Tcp]));
+        let Some(polling) = polling.filter(|_| wakes_twice).cloned() else { return self.both(request) };
+        self.host.waiter.interrupt(&mut self.host.linux);
+        let replies = self.both(request);
+        self.host.waiter.begin(polling);
+        replies
+    }
+
     /// Performs Linux's half of a call. The caller performs the model's.
     pub(super) fn on_linux(&mut self, request: &Request) -> Reply {
         let reply = self.without_waiting(request);
-        // A delayed acknowledgement of the end would give another edge at some later step.
-        for socket in self.open.keys().filter(|_| request.number == __NR_shutdown) {
-            let option = Row::Resends.limits(TCP_QUICKACK);
-            call!(
-                self.host.linux,
-                __NR_setsockopt,
-                *socket,
-                IPPROTO_TCP as u32,
-                option,
-                ints(&[1]),
-                size_of::<i32>()
-            );
-        }
         if !self.pause.is_zero() && self.open.values().any(|kind| matches!(kind, Kind::Tcp | Kind::Udp)) {
             #[expect(clippy::disallowed_methods, reason = "this waits for the real Linux")]
             thread::sleep(self.pause);
@@ -412,24 +400,7 @@ impl<'h> Pair<'h> {
         let wanted = (POLLIN | POLLOUT | POLLRDHUP).cast_signed();
         let entries = Vec::from_iter(self.open.keys().flat_map(|descriptor| [*descriptor, wanted]));
         let poll = request!(__NR_poll, ints(&entries), self.open.len(), 0);
-        let real = self.host.linux.perform(&poll);
-        let model = self.model.perform(&poll);
-        self.same_readiness("a poll of all descriptors", &real, &model)
-    }
-
-    fn same_readiness<T: Debug + PartialEq>(&self, what: &str, real: &T, model: &T) -> Compared {
-        if real != model && Row::Events.excuses(self.may_get_late_edge()) {
-            return Err(End::Excused);
-        }
-        same(what, real, model)
-    }
-
-    /// After a shutdown, Linux wakes a socket's writers again when the peer's delayed acknowledgement arrives.
-    fn may_get_late_edge(&self) -> bool {
-        let is_watched = |socket| self.write_edges.contains(&socket) && self.is(socket, &[Kind::Tcp]);
-        self.log.iter().any(|(request, _, outcome)| {
-            request.number == __NR_shutdown && outcome.is_ok() && is_watched(request.int(0))
-        })
+        same("a poll of all descriptors", &self.host.linux.perform(&poll), &self.model.perform(&poll))
     }
 
     /// Compares what the process knows of its descriptors and maps with what it would find on Linux.

@@ -100,9 +100,6 @@ pub(super) fn watch(pair: &mut Pair<'_>, dice: &mut Dice) -> Compared {
     let reads_tcp = events & EPOLLIN != 0 && pair.is(descriptor, &[Kind::Tcp]);
     let repeats_edges = events & EPOLLOUT != 0 && pair.is(descriptor, SOCKETS) && !reads_tcp;
     let events = if Row::Events.excuses(repeats_edges) { events & !EPOLLET } else { events };
-    if events & EPOLLET != 0 && events & EPOLLOUT != 0 {
-        pair.write_edges.push(descriptor);
-    }
     call!(pair, __NR_epoll_ctl, poller, operation, descriptor, event(events, descriptor)).map(drop)
 }
 
