@@ -325,7 +325,12 @@ impl Replayed<'_> {
             }
             Verdict::Inconclusive(reason) => output.styled_lines(OPEN, reason),
         }
-        if self.dumped_at.is_none() && service_report::is_of_service(&self.report.trace) {
+        if let Some(folder) = &self.arguments.dump.folder {
+            output.hint(format_args!(
+                "the disks, logs, stacks and traffic are in the folder {}",
+                folder.display()
+            ));
+        } else if service_report::is_of_service(&self.report.trace) {
             output.hint(dump::hint(&self.arguments.given.target, &self.target.implementation()));
         }
         if !self.arguments.trace {
