@@ -10,20 +10,8 @@ expect() {
     fi
 }
 
-# Runs a search or a test that has known failures. Without a current rate, a known failure could hide a
-# new one, so that fails here.
-require_rates() {
-    local code=0 output
-    output=$("$@" 2>&1) || code=$?
-    printf '%s\n' "$output"
-    if [[ $(tr -s '\n ' ' ' <<< "$output") == *"has no rate for"* ]]; then
-        echo "error: the known failures have a missing or stale rate. To record it: UPDATE_GOLDEN=1 .ci/run ${part:-PART}"
-        return 1
-    fi
-    return "$code"
-}
-
-# Runs a search with the known failures in the file $1. UPDATE_GOLDEN=1 records their rates.
+# Runs a search with the known failures in the file $1. Without a current rate, a known failure could hide a
+# new one, so that fails here. UPDATE_GOLDEN=1 records the rates.
 with_rates() {
-    require_rates "${@:2}" --known "$1" ${UPDATE_GOLDEN:+--accept}
+    WAVETANK_REQUIRE_RATES=1 "${@:2}" --known "$1" ${UPDATE_GOLDEN:+--accept}
 }

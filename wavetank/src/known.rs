@@ -27,6 +27,7 @@ mod accept;
 mod conclusion;
 
 use std::{
+    env,
     path::Path,
     sync::{Mutex, MutexGuard, PoisonError},
 };
@@ -224,6 +225,11 @@ impl Gate {
     fn seen(&self) -> MutexGuard<'_, Seen> {
         self.seen.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// Returns `true` if this environment variable is set, and is neither empty nor 0.
+pub(crate) fn is_enabled(variable: &str) -> bool {
+    env::var_os(variable).is_some_and(|value| !value.is_empty() && value != "0")
 }
 
 fn retain_new(summary: &mut Summary, is_known: impl Fn(&Violation, Source<'_>) -> bool) {

@@ -154,10 +154,11 @@ pub enum Failure {
     /// The file of [known failures](super::Harness::known_failures) is invalid, or cannot be written.
     #[error("{0}")]
     KnownFailures(Box<Mistake>),
-    /// Known failures ended nearly all runs before their first successful operation.
+    /// Known failures ended nearly all runs before their first successful operation, or one lacks a rate that
+    /// `WAVETANK_REQUIRE_RATES` requires.
     #[error("inconclusive: {reason}")]
     NothingTested {
-        /// The numbers of runs, and what to do next.
+        /// What happened, and what to do next.
         reason: String,
     },
     /// A known failure is far more frequent than it was when it was accepted.

@@ -1,13 +1,13 @@
 //! Known failures in a test.
 
-use std::{env, path::PathBuf};
+use std::path::PathBuf;
 
 use wavetank_sim::{cluster::Keep, random::explore::Summary};
 
 use super::{Failure, Harness, announce, announce_lines};
 use crate::{
     exam::catalogue,
-    known::{Gate, Objection},
+    known::{Gate, Objection, is_enabled},
 };
 
 /// The environment variable that makes a test update its file of known failures.
@@ -27,7 +27,7 @@ impl Harness {
 
     pub(super) fn open_gate(&self) -> Result<Gate, Failure> {
         let Some(path) = &self.known_failures else { return Ok(Gate::default()) };
-        let accepts = env::var_os(ACCEPT).is_some_and(|value| !value.is_empty() && value != "0");
+        let accepts = is_enabled(ACCEPT);
         Gate::open(path, accepts, catalogue::for_known_failures()).map_err(invalid_file)
     }
 
@@ -42,7 +42,9 @@ impl Harness {
         announce_lines(&conclusion.lines());
         match conclusion.objection {
             None => Ok(()),
-            Some(Objection::NothingTested(reason)) => Err(Failure::NothingTested { reason }),
+            Some(Objection::NothingTested(reason) | Objection::MissingRate(reason)) => {
+                Err(Failure::NothingTested { reason })
+            }
             Some(Objection::TooFrequent(reason)) => Err(Failure::TooFrequent { reason }),
         }
     }

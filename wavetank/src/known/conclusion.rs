@@ -6,12 +6,15 @@ use wavetank_sim::signature::StableSignature;
 use super::{
     accept::Change,
     file::{Entry, KnownFile},
-    needs,
+    is_enabled, needs,
     seen::{Occurrences, Seen},
 };
 use crate::report::{self, Line, Tone};
 
 const ACCEPT: &str = "`--accept`, or WAVETANK_ACCEPT=1 in a test,";
+
+/// The environment variable that turns the warning about a missing rate into an [`Objection`].
+const REQUIRE_RATES: &str = "WAVETANK_REQUIRE_RATES";
 
 /// Why runs do not pass although all their failures are known. Each has the text for the user.
 #[derive(Clone, Debug)]
@@ -20,6 +23,8 @@ pub(crate) enum Objection {
     NothingTested(String),
     /// The result is a failure.
     TooFrequent(String),
+    /// The result is inconclusive.
+    MissingRate(String),
 }
 
 impl Objection {
@@ -34,18 +39,25 @@ impl Objection {
         }
         let increases = file.entries.iter().filter(|entry| !accepts && has_own_rate(entry, seen));
         let increases = increases.filter_map(|entry| increase(entry, file, seen)).collect::<Vec<_>>();
-        (!increases.is_empty()).then(|| {
-            Self::TooFrequent(format!(
+        if !increases.is_empty() {
+            return Some(Self::TooFrequent(format!(
                 "{}. A new bug may have the same signature: run without the file of known failures to see a \
                  report. If the increase is expected, {ACCEPT} records it",
                 increases.join("; ")
+            )));
+        }
+        let requires_rates = !accepts && is_enabled(REQUIRE_RATES);
+        (requires_rates && !unguarded_rates(file, seen).is_empty()).then(|| {
+            Self::MissingRate(format!(
+                "{} has a missing or stale rate, and {REQUIRE_RATES} is set: {ACCEPT} records the rates",
+                file.path.display()
             ))
         })
     }
 
     #[cfg(feature = "cli")]
     pub(crate) fn text(&self) -> &str {
-        let (Self::NothingTested(text) | Self::TooFrequent(text)) = self;
+        let (Self::NothingTested(text) | Self::TooFrequent(text) | Self::MissingRate(text)) = self;
         text
     }
 }

@@ -145,6 +145,7 @@ impl Gate {
 }
 
 const ACCEPT: (&str, &str) = ("WAVETANK_ACCEPT", "1");
+const REQUIRE_RATES: (&str, &str) = ("WAVETANK_REQUIRE_RATES", "1");
 const NOT_SERVED: &str = r#"(signature: (check: "Liveness", kind: "client-not-served"), reason: "bug 7")"#;
 
 #[test]
@@ -164,16 +165,30 @@ fn a_known_failure_that_becomes_frequent_fails_the_test_unless_the_search_has_ch
     let gate = Gate::with("rate", "");
     let [rare, frequent] = [4, 1].map(Bug::PanicsAtRestart);
     gate.expect(rare, &[ACCEPT], true, &["1 added"]);
-    gate.expect(rare, &[], true, &[]);
+    gate.expect(rare, &[REQUIRE_RATES], true, &[]);
     gate.expect(frequent, &[], false, &["has become far more frequent"]);
     fs::write(&gate.0, gate.file().replace("search: \"", "search: \"other")).unwrap();
     gate.expect(frequent, &[], true, &["warning: the known failure", "has no rate for"]);
     gate.expect(Bug::PanicsAtRestart(u64::MAX), &[], true, &["not seen", "has no rate for"]);
+    gate.expect(rare, &[REQUIRE_RATES], false, &["missing or stale rate"]);
+    gate.expect(rare, &[REQUIRE_RATES, ACCEPT], true, &[]);
 }
 
 #[cfg(feature = "cli")]
 mod command {
     use super::*;
+
+    #[test]
+    fn a_search_without_a_required_rate_is_inconclusive() {
+        let gate = Gate::with("required-rate", "");
+        let bug = Bug::PanicsAtRestart(4);
+        let explore = [REQUIRE_RATES, ("WAVETANK", "explore --seeds 30")];
+        // This records a rate for the test, which is a different search.
+        gate.expect(bug, &[ACCEPT], true, &["1 added"]);
+        gate.expect(bug, &explore, false, &["missing or stale rate", "inconclusive: 30 seeds"]);
+        gate.expect(bug, &[REQUIRE_RATES, ("WAVETANK", "explore --seeds 30 --accept")], true, &[]);
+        gate.expect(bug, &explore, true, &[]);
+    }
 
     #[test]
     fn a_single_run_is_accepted_with_a_narrower_entry_and_no_rate() {
