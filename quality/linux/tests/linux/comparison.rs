@@ -35,9 +35,12 @@ const MAX_STEPS: usize = 60;
 /// The test ends after this many sequences have differed.
 const MAX_FAILURES: usize = 5;
 
-/// A busy Linux may deliver a loopback packet after the call that sent it has returned. A difference only
-/// counts if it remains with each of these pauses after the calls on sockets.
-const PAUSES: [Duration; 3] = [Duration::ZERO, Duration::from_millis(2), Duration::from_millis(50)];
+/// A busy Linux may deliver a loopback packet after the call that sent it has returned, and any Linux may delay
+/// an acknowledgement by 200 ms. A difference only counts if it remains with each of these pauses after the calls
+/// on sockets.
+const PAUSES: [Duration; 4] =
+    [Duration::ZERO, Duration::from_millis(2), Duration::from_millis(50), LONGEST_PAUSE];
+const LONGEST_PAUSE: Duration = Duration::from_millis(250);
 
 /// Set in the process that performs the comparison.
 const IS_ALONE: &str = "LINUX_TEST_IS_ALONE";
@@ -100,8 +103,12 @@ fn difference(host: &RefCell<Host>, seed: u64) -> Option<String> {
         host.borrow_mut().repeated += u64::from(pause == PAUSES[1]);
         confirmed = Some(search(pause, 0)?);
     }
-    let (TestError::Fail(report, _) | TestError::Abort(report)) =
-        search(Duration::ZERO, 1_000).or(confirmed)?;
+    // Shrinking has no pauses, so it may end at a sequence that differs only because of a late packet.
+    let shrunk = search(Duration::ZERO, 1_000).filter(|error| match error {
+        TestError::Fail(_, steps) => run(&mut host.borrow_mut(), seed, steps, LONGEST_PAUSE).is_err(),
+        TestError::Abort(_) => false,
+    });
+    let (TestError::Fail(report, _) | TestError::Abort(report)) = shrunk.or(confirmed)?;
     Some(format!("LINUX_SEEDS={seed}..{} differs:\n{report}", seed + 1))
 }
 

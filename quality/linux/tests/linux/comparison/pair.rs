@@ -252,7 +252,7 @@ impl<'h> Pair<'h> {
     /// So the second thread leaves `epoll_wait` during the call and its pause, which loses no event.
     fn both_atomically(&mut self, request: &Request) -> [Reply; 2] {
         let polling = self.waiting.as_ref().map(|it| &it.request).filter(|it| it.number == __NR_epoll_wait);
-        let wakes_twice = Row::Resends.limits(self.is(request.int(0), &[Kind::Tcp]));
+        let wakes_twice = Row::Resends.excuses(self.is(request.int(0), &[Kind::Tcp]));
         let Some(polling) = polling.filter(|_| wakes_twice).cloned() else { return self.both(request) };
         self.host.waiter.interrupt(&mut self.host.linux);
         let replies = self.both(request);
