@@ -63,7 +63,8 @@ part_workspace() {
 
 part_other_examples() {
     local others=(--workspace --exclude openraft-app "${examples_of_guides[@]/#/--exclude=}")
-    WAVETANK_ACCEPT=${UPDATE_GOLDEN:-0} WAVETANK_REQUIRE_RATES=1 step "the rate of noraft's known failure" \
+    WAVETANK_ACCEPT=${UPDATE_GOLDEN:-${WAVETANK_ACCEPT:-0}} WAVETANK_REQUIRE_RATES=1 \
+        step "the rate of noraft's known failure" \
         test_examples "${others[@]}" --tests -- --exact noraft_keeps_its_promises --nocapture
     test_examples_twice "${others[@]}"
 }

@@ -13,5 +13,7 @@ expect() {
 # Runs a search with the known failures in the file $1. Without a current rate, a known failure could hide a
 # new one, so that fails here. UPDATE_GOLDEN=1 records the rates.
 with_rates() {
-    WAVETANK_REQUIRE_RATES=1 "${@:2}" --known "$1" ${UPDATE_GOLDEN:+--accept}
+    WAVETANK_REQUIRE_RATES=1 "${@:2}" --known "$1" ${UPDATE_GOLDEN:+--accept} && return
+    echo "if only a rate is missing, record it with: UPDATE_GOLDEN=1 .ci/run ${part:-PART}"
+    return 1
 }

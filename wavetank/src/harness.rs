@@ -62,7 +62,7 @@
 //! | `WAVETANK_FIRST_SEED=5000` | starts at this seed, so that a nightly job can run new seeds every day |
 //! | `WAVETANK_SCENARIO=FILE` | runs one scenario and prints its trace |
 //! | `WAVETANK_ACCEPT=1` | updates the file of [known failures](Harness::known_failures) instead of failing |
-//! | `WAVETANK_REQUIRE_RATES=1` | fails if a known failure has no recorded rate for this test |
+//! | `WAVETANK_REQUIRE_RATES=1` | fails instead of warning that a known failure has no rate |
 //! | `WAVETANK_LOGS=all` | keeps all log output in traces, instead of 100 lines for each event and 1 MiB for each process |
 //! | `WAVETANK_BREAK=812` | waits for a debugger to attach, and breaks just before event 812 of the selected seed or scenario |
 //! | `WAVETANK='explain 16'` | runs a `wavetank` subcommand on your implementation; requires the `cli` feature |

@@ -47,12 +47,8 @@ impl Objection {
             )));
         }
         let requires_rates = !accepts && is_enabled(REQUIRE_RATES);
-        (requires_rates && !unguarded_rates(file, seen).is_empty()).then(|| {
-            Self::MissingRate(format!(
-                "{} has a missing or stale rate, and {REQUIRE_RATES} is set: {ACCEPT} records the rates",
-                file.path.display()
-            ))
-        })
+        let missing = missing_rates(file, seen, &format!("and {REQUIRE_RATES} is set"));
+        missing.filter(|_| requires_rates).map(Self::MissingRate)
     }
 
     #[cfg(feature = "cli")]
@@ -214,23 +210,37 @@ fn near_misses(file: &KnownFile, seen: &Seen) -> Vec<String> {
     seen.new_failures.iter().filter(is_near).map(remark).collect()
 }
 
+/// Returns the failures that have no recorded rate for this search.
+fn unguarded<'a>(file: &'a KnownFile, seen: &Seen) -> Vec<&'a Entry> {
+    // An entry without any rate may come only from questions or scenarios.
+    let needs_rate = |entry: &Entry| !entry.rates.is_empty() || 0 < seen.occurrences(&entry.signature).seeds;
+    let is_unguarded = |entry: &&Entry| seen.has_sample() && needs_rate(entry) && !has_own_rate(entry, seen);
+    file.entries.iter().filter(is_unguarded).collect()
+}
+
+/// If rates are missing, describes that, with its `consequence` and what to do.
+fn missing_rates(file: &KnownFile, seen: &Seen, consequence: &str) -> Option<String> {
+    let count = unguarded(file, seen).len() as u64;
+    let advice = match seen.can_record_rates() {
+        true => format!("{ACCEPT} records the rates"),
+        false => "to compare rates, merge only the results of one search by this version".to_owned(),
+    };
+    (0 < count).then(|| {
+        format!(
+            "{} has no rate for {} with this version of wavetank and these settings, {consequence}: {advice}",
+            file.path.display(),
+            report::counted(count, "failure")
+        )
+    })
+}
+
 /// Warns about failures that have no recorded rate for this search, since an increase in them would
 /// not fail it.
 fn unguarded_rates(file: &KnownFile, seen: &Seen) -> Vec<String> {
-    // An entry without any rate may come only from questions or scenarios.
-    let needs_rate = |entry: &Entry| !entry.rates.is_empty() || 0 < seen.occurrences(&entry.signature).seeds;
-    let is_unguarded = |entry: &&Entry| needs_rate(entry) && !has_own_rate(entry, seen);
-    let unguarded = file.entries.iter().filter(is_unguarded).collect::<Vec<_>>();
-    if unguarded.is_empty() || !seen.has_sample() {
-        return Vec::new();
-    }
-    let advice = format!(
-        "{} has no rate for {} with this version of wavetank and these settings, so an increase does not fail: \
-         {ACCEPT} records the rates",
-        file.path.display(),
-        report::counted(unguarded.len() as u64, "failure")
-    );
-    unguarded.iter().filter_map(|entry| increase(entry, file, seen)).chain([advice]).collect()
+    let increases = unguarded(file, seen).into_iter().filter_map(|entry| increase(entry, file, seen));
+    let missing = missing_rates(file, seen, "so an increase does not fail");
+    // If rates are required, the objection reports this.
+    increases.chain(missing.filter(|_| !is_enabled(REQUIRE_RATES))).collect()
 }
 
 impl EntryStatus {

@@ -137,6 +137,7 @@ fn a_report_says_what_happened_and_how_to_dump_it() {
         &screen,
         &["only in the trace: ", "replay short.ron --implementation ./service.ron --dump dump"],
     );
+    assert_contains(&server.screen(&["replay", "play.ron", "--dump=dump"]), &["are in the folder dump"]);
     server.dump(&[]).exits(1);
     assert!(server.path("dump/n1/disk/last").exists() && !server.path("dump/n1/disk-at-start/last").exists());
     assert_contains(&server.read("dump/n1/stacks.txt"), &["\nrun\n"]);

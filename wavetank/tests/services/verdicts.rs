@@ -170,7 +170,7 @@ fn a_known_failure_that_becomes_frequent_fails_the_test_unless_the_search_has_ch
     fs::write(&gate.0, gate.file().replace("search: \"", "search: \"other")).unwrap();
     gate.expect(frequent, &[], true, &["warning: the known failure", "has no rate for"]);
     gate.expect(Bug::PanicsAtRestart(u64::MAX), &[], true, &["not seen", "has no rate for"]);
-    gate.expect(rare, &[REQUIRE_RATES], false, &["missing or stale rate"]);
+    gate.expect(rare, &[REQUIRE_RATES], false, &["WAVETANK_REQUIRE_RATES is set"]);
     gate.expect(rare, &[REQUIRE_RATES, ACCEPT], true, &[]);
 }
 
@@ -185,7 +185,7 @@ mod command {
         let explore = [REQUIRE_RATES, ("WAVETANK", "explore --seeds 30")];
         // This records a rate for the test, which is a different search.
         gate.expect(bug, &[ACCEPT], true, &["1 added"]);
-        gate.expect(bug, &explore, false, &["missing or stale rate", "inconclusive: 30 seeds"]);
+        gate.expect(bug, &explore, false, &["WAVETANK_REQUIRE_RATES is set", "inconclusive: 30 seeds"]);
         gate.expect(bug, &[REQUIRE_RATES, ("WAVETANK", "explore --seeds 30 --accept")], true, &[]);
         gate.expect(bug, &explore, true, &[]);
     }

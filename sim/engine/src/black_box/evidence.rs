@@ -299,7 +299,7 @@ impl Audit<'_> {
             (!has_state || self.has(seen::STATE_CHANGED), "the `State` never changed"),
             (
                 self.was_exercised(names::STATE_MACHINE_SAFETY),
-                "no two servers reported a `State` for one index, so only a server's own reports could differ",
+                "no two servers reported a `State` for one index, so each was at most compared with itself",
             ),
         ];
         self.property("the states in `Status` are equal at equal indexes", "equal states", &requirements);
