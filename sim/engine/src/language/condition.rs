@@ -45,7 +45,7 @@ pub enum Condition {
     /// The server has at least this commit index: `commit_at_least(n1, 2)`.
     CommitAtLeast(Server, u64),
     /// The entries of the server's log have these terms, in order: `log(n1, [1, 1, 2])`. The log is
-    /// read from what the server wrote, independently of the implementation.
+    /// read from what the server wrote, not from what it reports.
     Log(Server, Vec<u64>),
     /// The entries of the server's log that would survive a power loss have these terms:
     /// `durable_log(n1, [1, 1])`.

@@ -283,9 +283,9 @@ pub enum Step {
         to: Server,
     },
 
-    /// Sets the random choices of the next step, such as election timeouts: `choose([3, 0])`. Each
-    /// number selects one option, and the default, 0, is the least disruptive. If the next step is
-    /// `recover`, the first number is its seed.
+    /// Sets the random choices of the next step, such as election timeouts: `choose([3, 0])`. The first
+    /// choice takes its option 3, and the second its option 0. The default, 0, is the least disruptive. If
+    /// the next step is `recover`, the first number is its seed.
     Choose(Vec<u64>),
     /// Takes several steps before processing any of their consequences:
     /// `together([deliver(nth: 1), deliver(nth: 1)])`. It cannot contain expectations or steps in
