@@ -28,7 +28,6 @@ rows!(
     Options,
     Reconnecting,
     Blocking,
-    Resends,
     Events,
     Fallbacks
 );

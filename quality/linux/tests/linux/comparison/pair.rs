@@ -247,12 +247,12 @@ impl<'h> Pair<'h> {
 
     /// Like [`both`](Self::both), but a waiting `epoll_wait` sees only the final result of the call.
     ///
-    /// A call on TCP can wake a poller twice: by itself, and through the peer's answer. Linux acknowledges a
-    /// shutdown milliseconds later, even with `TCP_QUICKACK`. A thread that polled in between would get two edges.
-    /// So the second thread leaves `epoll_wait` during the call and its pause, which loses no event.
+    /// A TCP `shutdown` wakes a poller twice: immediately, and at the delayed ACK of its FIN, which `TCP_QUICKACK`
+    /// does not flush. A thread that polled in between would get two edges, where the model gives one. So
+    /// `epoll_wait` is interrupted before each TCP call, and restarted after the pause. Its events stay queued.
     fn both_atomically(&mut self, request: &Request) -> [Reply; 2] {
         let polling = self.waiting.as_ref().map(|it| &it.request).filter(|it| it.number == __NR_epoll_wait);
-        let wakes_twice = Row::Resends.excuses(self.is(request.int(0), &[Kind::Tcp]));
+        let wakes_twice = Row::Events.excuses(self.is(request.int(0), &[Kind::Tcp]));
         let Some(polling) = polling.filter(|_| wakes_twice).cloned() else { return self.both(request) };
         self.host.waiter.interrupt(&mut self.host.linux);
         let replies = self.both(request);
