@@ -46,9 +46,10 @@ impl Objection {
                 increases.join("; ")
             )));
         }
-        let requires_rates = !accepts && is_enabled(REQUIRE_RATES);
-        let missing = missing_rates(file, seen, &format!("and {REQUIRE_RATES} is set"));
-        missing.filter(|_| requires_rates).map(Self::MissingRate)
+        if accepts || !is_enabled(REQUIRE_RATES) {
+            return None;
+        }
+        missing_rates(file, seen, &format!("and {REQUIRE_RATES} is set")).map(Self::MissingRate)
     }
 
     #[cfg(feature = "cli")]
