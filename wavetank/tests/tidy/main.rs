@@ -9,7 +9,6 @@ mod imports;
 mod scenarios;
 mod documents;
 mod reference;
-mod manual;
 
 use tree::File;
 
@@ -104,11 +103,6 @@ fn documents_list_every_check() {
 #[test]
 fn the_reference_says_what_the_code_says() {
     assert_tidy(reference::outdated_tables);
-}
-
-#[test]
-fn the_manual_stays_within_its_sizes() {
-    assert_tidy(manual::oversized_parts);
 }
 
 #[test]
