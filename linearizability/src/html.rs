@@ -213,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_history_holds_is_escaped_and_nothing_is_loaded_from_elsewhere() {
+    fn history_text_is_escaped_and_no_external_resource_is_loaded() {
         let (page, data) = drawn("<b>");
         assert_eq!((&data["order"], &data["first_bad"]), (&json!([1, 2]), &Value::Null));
         assert_eq!(data["notes"], json!([{ "text": "</script>", "ends": null, "after": 2, "at_ns": "6" }]));
@@ -225,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn of_a_history_that_is_too_long_the_end_is_shown_and_what_proves_a_violation() {
+    fn a_long_history_shows_its_end_and_the_proof_of_its_violation() {
         let mut history = History::default();
         let mut ask = |input, output| {
             let id = history.invoke(ClientId(1), input, 0).unwrap();

@@ -131,7 +131,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_would_be_obeyed_is_shown() {
+    fn control_characters_are_escaped() {
         for (text, shown) in [
             ("plain é\t→ ∅", "plain é\t→ ∅"),
             ("a\nb\r", "a\\nb\\r"),

@@ -142,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_is_possible_passes() {
+    fn only_possible_states_pass() {
         let write = |content: &str| vec![change("a", Some(content))];
         let mut expected = Expected::default();
         expected.begin(write("1"));

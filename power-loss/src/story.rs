@@ -111,7 +111,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_bytes_that_differ_are_told() {
+    fn only_bytes_that_differ_are_reported() {
         let mut file = File::default();
         let write =
             |file: &mut File, offset, bytes: &[u8]| file.edit(Edit::Write(offset, bytes.to_vec().into()));

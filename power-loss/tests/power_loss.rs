@@ -286,7 +286,7 @@ with open("map", "w+b") as file:
 
 /// What the kernel remembers of a file must not outlive a power loss, nor what a process has open.
 #[test]
-fn nothing_of_before_shows_up_after_a_power_loss() {
+fn no_stale_data_appears_after_a_power_loss() {
     let disks = mount("before", 0);
     for _ in 0..20 {
         let folder = disks.folder("a").unwrap();

@@ -139,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_is_one_line_and_no_terminal_obeys_it() {
+    fn a_log_line_has_no_newlines_or_control_characters() {
         let message = "a\nb\r\x1b[2Jc \u{202e}d\u{9b}m é\t\"\\".to_owned();
         let line = Line { level: Level::Error, target: "x\n".to_owned(), message };
         let shown = r#"ERROR x\n: a\nb\r\u{1b}[2Jc \u{202e}d\u{9b}m é\t"\"#;

@@ -291,7 +291,7 @@ mod tests {
 
     /// Each incarnation numbers its writes anew, possibly with gaps, and continues the same file.
     #[test]
-    fn what_was_written_is_recovered_by_the_next_incarnations() {
+    fn written_entries_are_recovered_by_later_incarnations() {
         let (mut server, _) = TestServer::boot(Files::new());
         server.append(1, &vote());
         assert_eq!(server.run(), [StoreEvent::Durable(1)]);

@@ -341,7 +341,7 @@ fn nothing_is_handled_before_the_log_is_recovered() {
 }
 
 #[test]
-fn what_the_state_holds_already_may_be_written_without_announcements() {
+fn the_format_of_the_restored_state_needs_no_announcements() {
     assert_eq!(Driver::new().replica.common_format(), 1);
     assert_eq!(Driver::running().replica.common_format(), 1);
     assert_eq!(Driver::running_from(b"snapshot").replica.common_format(), 2);
@@ -396,7 +396,7 @@ fn a_failed_disk_halts_the_replica_for_good() {
 }
 
 #[test]
-fn what_cannot_be_started_from_halts_the_replica() {
+fn an_unusable_recovered_state_halts_the_replica() {
     let mut driver = Driver::new();
     driver.input(Input::Start);
     let outputs = driver.disk(1, Ok(Response::Read(Bytes::from_static(&[0; 13]))));

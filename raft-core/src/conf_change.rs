@@ -398,7 +398,7 @@ mod tests {
     }
 
     #[test]
-    fn a_change_is_refused_where_it_does_not_fit() {
+    fn a_change_that_is_invalid_for_the_configuration_is_refused() {
         let (one, nobody) = (voters(&[1]), Configuration::default());
         let two_halves = joint(&[1], &[add(2)]);
         let outcome = |before: &Configuration, transition, changes: &[MemberChange]| {
@@ -423,7 +423,7 @@ mod tests {
     }
 
     #[test]
-    fn a_demoted_voter_learns_when_its_vote_is_not_needed_any_more() {
+    fn a_demoted_voter_becomes_a_learner_once_its_vote_is_not_needed() {
         let halves = joint(&[1, 2], &[learn(1), add(3), remove(2), learn(4)]);
         assert_eq!(parts(&halves), [set(&[3]), set(&[1, 2]), set(&[4]), set(&[1])]);
         let after = leave_joint(&halves).expect("it is joint");
@@ -436,7 +436,7 @@ mod tests {
     }
 
     #[test]
-    fn a_server_that_comes_back_within_one_change_is_a_stranger_unless_it_votes_in_the_outgoing_half() {
+    fn a_server_removed_and_readded_in_one_change_is_new_unless_it_is_an_outgoing_voter() {
         let joined = |outcome: Result<Reconfiguration, Rejection>| outcome.expect("it is allowed").joined;
         let two = voters(&[1, 2]);
         assert_eq!(joined(simple(&two, &[remove(2), add(2)])), set(&[2]));
@@ -504,7 +504,7 @@ mod tests {
         }
 
         #[test]
-        fn a_step_taken_twice_is_a_step_taken_once(
+        fn member_changes_are_idempotent(
             before in any_configuration(),
             change in any_conf_change(),
         ) {
@@ -517,7 +517,7 @@ mod tests {
         /// The leader keeps the progress of a member that stays. For a new member, and for one that
         /// the change removes and adds again, it starts with no progress.
         #[test]
-        fn whoever_is_new_has_joined(before in any_configuration(), change in any_conf_change()) {
+        fn every_new_member_is_reported_as_joined(before in any_configuration(), change in any_conf_change()) {
             let Ok(Reconfiguration { configuration: after, joined }) = change.apply_to(&before) else {
                 return Ok(());
             };
@@ -532,7 +532,7 @@ mod tests {
         /// Every configuration can be reached by changes from an empty one. This is how etcd
         /// restores the configuration of a snapshot.
         #[test]
-        fn a_configuration_is_what_the_changes_that_spell_it_out_lead_to(wanted in any_configuration()) {
+        fn a_configuration_can_be_rebuilt_from_its_changes(wanted in any_configuration()) {
             let [incoming, outgoing, learners, learners_next] = parts(&wanted);
             let mut changes = outgoing.iter().map(|&id| MemberChange::Remove(id)).collect::<Vec<_>>();
             changes.extend(incoming.iter().map(|&id| MemberChange::AddVoter(id)));

@@ -230,7 +230,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_both_votes_and_learns() {
+    fn no_server_is_both_voter_and_learner() {
         let error = |number| Err(ConfigurationError::VotesAndLearns { node: node(number) });
         assert_eq!(simple(&[1, 2], &[3, 2], &[]), error(2));
         assert_eq!(joint(&[1], &[2], &[2], &[]), error(2));
@@ -239,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn only_voters_on_their_way_out_are_to_become_learners() {
+    fn only_outgoing_voters_can_be_next_learners() {
         let error = |number| Err(ConfigurationError::NotOutgoing { node: node(number) });
         assert_eq!(simple(&[1], &[], &[1]), error(1));
         assert_eq!(simple(&[1], &[], &[2]), error(2));
@@ -249,7 +249,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cluster_has_voters_or_nobody() {
+    fn a_configuration_without_voters_must_be_empty() {
         assert_eq!(simple(&[], &[1], &[]), Err(ConfigurationError::LearnersOnly));
         assert_eq!(simple(&[], &[], &[]), Ok(Configuration::default()));
         for (incoming, outgoing) in [(&[][..], &[1][..]), (&[1], &[]), (&[], &[])] {
@@ -258,7 +258,7 @@ mod tests {
     }
 
     #[test]
-    fn a_joint_configuration_and_no_other_can_be_left() {
+    fn only_a_joint_configuration_can_be_left() {
         let halves = Voters::joint(majority(&[1]), majority(&[2]));
         let none = BTreeSet::new;
         assert_eq!(Configuration::new(halves, none(), none(), None), Err(ConfigurationError::NoWayOut));

@@ -243,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn however_many_values_there_are_each_counts() {
+    fn every_value_of_a_long_sequence_affects_the_digest() {
         let numbers = |count: u64, other: u64| {
             digest(|digest| (0..count).for_each(|number| digest.number(u64::from(number == other))))
         };

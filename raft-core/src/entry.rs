@@ -310,7 +310,7 @@ mod tests {
     }
 
     #[test]
-    fn slices_are_equal_if_they_hold_the_same_in_the_same_place() {
+    fn slices_are_equal_if_their_entries_and_indexes_are() {
         let entries = |terms: &[u64]| {
             terms.iter().map(|&term| Entry { term: Term(term), payload: Payload::Noop }).collect::<Vec<_>>()
         };

@@ -188,7 +188,7 @@ mod tests {
 
     /// The notation of traces and messages.
     #[test]
-    fn ids_are_told_apart_in_writing() {
+    fn each_kind_of_id_is_displayed_differently() {
         let node = NodeId::new(3).expect("not zero");
         assert_eq!(node.to_string(), "n3");
         assert_eq!(Term(4).to_string(), "t4");

@@ -377,7 +377,7 @@ mod tests {
     }
 
     #[test]
-    fn an_acknowledgement_frees_what_it_covers_bytes_included() {
+    fn an_acknowledgement_frees_its_inflight_messages_and_bytes() {
         for (index, left, bytes) in
             [(0, 3, 6), (1, 3, 6), (2, 2, 5), (3, 2, 5), (4, 1, 3), (6, 0, 0), (9, 0, 0)]
         {
@@ -406,7 +406,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stream_goes_on_until_its_window_is_full() {
+    fn replication_continues_until_the_window_is_full() {
         let mut progress = replicating(4);
         for last in [5, 6, 7] {
             assert!(!progress.is_paused() && progress.has_room(LIMITS));
@@ -423,7 +423,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_acknowledged_only_grows() {
+    fn the_match_index_never_decreases() {
         let mut progress = replicating(4);
         send(&mut progress, 6);
         assert!(progress.acknowledged(LogIndex(5)));
@@ -435,7 +435,7 @@ mod tests {
     }
 
     #[test]
-    fn a_refusal_rewinds_the_stream_to_what_is_acknowledged() {
+    fn a_rejection_rewinds_replication_to_the_match_index() {
         for (probed, is_news) in [(0, false), (4, false), (5, true), (u64::MAX, true)] {
             let mut progress = replicating(4);
             send(&mut progress, 6);
@@ -446,7 +446,7 @@ mod tests {
     }
 
     #[test]
-    fn a_refusal_moves_the_probe_back_to_the_hint_but_not_behind_what_is_acknowledged() {
+    fn a_rejection_moves_the_probe_to_the_hint_but_not_below_the_match_index() {
         for (matched, probed, hint, next) in [
             (0, 8, 5, 6),
             (0, 8, 7, 8),
@@ -467,7 +467,7 @@ mod tests {
     }
 
     #[test]
-    fn a_commit_index_is_told_once_and_again_if_it_may_be_lost() {
+    fn a_commit_index_is_resent_only_if_it_may_be_lost() {
         let mut progress = replicating(4);
         assert!(progress.can_learn_commit(LogIndex(3)));
         progress.sent(LogIndex(6), ByteCount(1), LogIndex(6), LIMITS);
@@ -483,7 +483,7 @@ mod tests {
 
     /// Replication starts with an empty window: earlier messages do not count.
     #[test]
-    fn a_new_stream_has_an_empty_window() {
+    fn replication_starts_with_an_empty_window() {
         let mut progress = replicating(4);
         send(&mut progress, 6);
         progress.rejected(LogIndex(6), LogIndex(0));
@@ -495,7 +495,7 @@ mod tests {
 
     /// Whatever index was probed, replication starts after the last acknowledged entry.
     #[test]
-    fn a_new_stream_begins_behind_what_is_acknowledged() {
+    fn replication_starts_after_the_match_index() {
         let mut progress = Progress::new(LogIndex(9));
         progress.acknowledged(LogIndex(3));
         progress.become_replicate();

@@ -95,7 +95,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_joins_is_probed_from_the_end_of_the_log_and_whoever_stays_keeps_its_row() {
+    fn new_members_are_probed_from_the_last_index_and_others_keep_their_progress() {
         let mut table = ProgressTable::default();
         let one =
             simple(&Configuration::default(), &[MemberChange::AddVoter(node(1))]).expect("it is allowed");

@@ -243,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn two_halves_agree_on_what_each_of_them_does() {
+    fn a_joint_quorum_needs_both_majorities_to_agree() {
         for (left, right) in (0..16).flat_map(|left| (0..16).map(move |right| (left, right))) {
             let (incoming, outgoing) = (majority(left), majority(right));
             let joint = Voters::joint(incoming.clone(), outgoing.clone());

@@ -220,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn every_read_of_the_driver_that_waits_is_lost_in_the_order_of_asking() {
+    fn pending_local_reads_are_dropped_in_request_order() {
         let mut queue = three_reads();
         queue.park(driver(4));
         let context = ReadContext { incarnation: Incarnation(1), id: ReadId(5) };

@@ -198,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn storage_gives_back_what_it_was_given() {
+    fn storage_returns_the_written_state() {
         assert_eq!(MemoryStorage::new(recovered()).recover(), Ok(recovered()));
     }
 

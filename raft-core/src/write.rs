@@ -416,7 +416,7 @@ mod tests {
     }
 
     #[test]
-    fn an_acknowledgement_vouches_for_the_log_as_it_was_when_the_write_was_handed_out() {
+    fn a_write_receipt_covers_the_log_as_of_the_start_of_the_write() {
         let mut writes = writes();
         let receipts = [3, 5, 9].map(|log_end| next(&mut writes, log_end));
         let ends = receipts.map(|receipt| writes.acknowledge(receipt).expect("in order").log_end);
@@ -424,7 +424,7 @@ mod tests {
     }
 
     #[test]
-    fn a_truncation_takes_back_what_writes_under_way_would_vouch_for() {
+    fn a_truncation_limits_the_receipts_of_writes_in_flight() {
         let mut writes = writes();
         let receipts = [3, 5, 9].map(|log_end| next(&mut writes, log_end));
         writes.log_truncated(LogIndex(4));
@@ -435,7 +435,7 @@ mod tests {
     }
 
     #[test]
-    fn term_and_vote_wait_from_their_change_to_the_receipt_of_the_write_that_carries_them() {
+    fn term_and_vote_are_unstable_until_their_write_completes() {
         let mut writes = writes();
         let before = next(&mut writes, 0);
         assert!(!writes.hard_state_pending() && !writes.is_due());

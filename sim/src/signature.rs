@@ -335,7 +335,7 @@ mod tests {
     }
 
     #[test]
-    fn without_a_place_the_last_words_count() {
+    fn a_crash_without_a_location_is_identified_by_its_last_output() {
         let ended = |message| signature(names::PANIC, message, json!({}));
         assert_eq!(ended("n1: index 4 comes twice\nmore"), ended("n2: index 7 comes twice"));
         assert_ne!(ended("n1: index 4 comes twice"), ended("n1: index 4 is missing"));

@@ -32,7 +32,7 @@ fn query(kv: &Kv, request: &Command) -> Reply {
 }
 
 #[test]
-fn commands_do_what_they_say() {
+fn each_command_has_its_documented_effect() {
     let mut kv = Kv::default();
     let script = [
         (get("x"), Reply::Value(None)),
@@ -231,7 +231,7 @@ fn a_store_is_restored_with_its_sessions_and_its_digest() {
 }
 
 #[test]
-fn what_is_no_snapshot_changes_nothing() {
+fn a_malformed_snapshot_changes_nothing() {
     let mut kv = Kv::default();
     apply(&mut kv, 1, 1, &put("x", "1"));
     let (before, snapshot) = (kv.clone(), kv.snapshot());
@@ -374,7 +374,7 @@ fn the_oldest_keys_are_forgotten() {
 }
 
 #[test]
-fn keys_are_listed_by_their_beginning_page_by_page() {
+fn keys_are_listed_by_prefix_page_by_page() {
     let mut kv = Kv::default();
     for (key, sequence) in ["a", "b1", "b2", "b3", "c"].into_iter().zip(1..) {
         apply(&mut kv, 1, sequence, &put(key, "v"));
@@ -505,7 +505,7 @@ fn a_start_from_an_older_copy_is_recognised() {
 }
 
 #[test]
-fn what_a_store_holds_is_told_in_words() {
+fn the_contents_of_a_store_are_rendered_as_text() {
     let mut kv = Kv::default();
     apply(&mut kv, 2, 7, &put("x", "1"));
     kv.members_changed(&addresses(&BTreeMap::from([(member(4), "there".to_owned())])));

@@ -120,7 +120,7 @@ mod tests {
 
     /// Compares it with a map of the standard library, and takes copies on the way.
     #[test]
-    fn it_is_a_map_whose_copies_go_their_own_ways() {
+    fn values_behave_as_a_map_with_independent_clones() {
         let (mut values, mut model) = (Values::default(), BTreeMap::<String, Held>::new());
         let mut copies = Vec::new();
         let mut random = 1_u64;

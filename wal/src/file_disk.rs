@@ -151,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_is_read_by_the_next_process() {
+    fn written_data_is_read_by_the_next_process() {
         let directory = tempfile::tempdir().unwrap();
         let mut disk = FileDisk::open(directory.path()).unwrap();
         assert_eq!(write(&mut disk, "log", 3, b"abc"), Ok(Response::Written));
@@ -164,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_that_does_not_exist_is_empty_and_stays_away() {
+    fn a_missing_file_reads_as_empty_and_is_not_created() {
         let directory = tempfile::tempdir().unwrap();
         let mut disk = FileDisk::open(directory.path()).unwrap();
         assert_eq!(read(&mut disk, "log"), Ok(Response::Read(Bytes::new())));
@@ -173,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn names_that_lead_elsewhere_are_refused() {
+    fn names_outside_the_directory_are_refused() {
         let parent = tempfile::tempdir().unwrap();
         let directory = parent.path().join("inner");
         fs::create_dir(&directory).unwrap();

@@ -193,7 +193,7 @@ mod tests {
     }
 
     #[test]
-    fn a_log_contains_its_entries_and_what_it_begins_behind() {
+    fn a_log_contains_its_entries_and_its_base() {
         let log = slice(EntryId::new(1, 2), &[3, 3, 4]);
         let state = LogState::begin(&record(Some(EntryId::new(3, 4)), Some(log.clone()))).unwrap();
         for term in 0..6 {
@@ -220,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn what_does_not_fit_changes_nothing() {
+    fn an_invalid_record_changes_nothing() {
         let mut log = state(&[1, 1]);
         let last = EntryId::new(1, 2);
         for prev in [EntryId::new(1, 3), EntryId::new(2, 2), EntryId::new(0, 1)] {
@@ -246,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_a_snapshot_covers_is_left_out() {
+    fn only_entries_covered_by_a_snapshot_are_compacted() {
         let mut state = state(&[1, 1, 2]);
         let uncovered = |to, base, covered| {
             Err(Uncovered { to: LogIndex(to), base: LogIndex(base), covered: LogIndex(covered) })
@@ -264,7 +264,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_does_not_begin_behind_what_no_snapshot_covers() {
+    fn a_file_cannot_start_after_entries_that_no_snapshot_covers() {
         let prev = EntryId::new(1, 2);
         let detached = LogState::begin(&record(None, Some(slice(prev, &[3]))));
         assert_eq!(detached, Err(Misfit::Detached { prev, last: EntryId::ORIGIN }));

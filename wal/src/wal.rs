@@ -447,7 +447,7 @@ mod tests {
     }
 
     #[test]
-    fn a_failed_request_is_the_end() {
+    fn a_failed_request_stops_the_log() {
         for operation in ["write", "sync"] {
             let mut driver = Driver::new();
             driver.append().unwrap();
@@ -463,7 +463,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_to_nothing_is_refused() {
+    fn a_completion_without_a_request_is_refused() {
         for (id, response) in [
             (0, Response::Synced),
             (0, Response::Read("".into())),

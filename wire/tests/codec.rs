@@ -148,12 +148,12 @@ fn vote_request() -> Envelope {
 
 proptest! {
     #[test]
-    fn what_was_encoded_is_decoded(envelope in envelope()) {
+    fn messages_round_trip(envelope in envelope()) {
         prop_assert_eq!(decode(&encode(&envelope)), Ok(envelope));
     }
 
     #[test]
-    fn the_head_says_what_the_whole_message_says(envelope in envelope()) {
+    fn the_header_agrees_with_the_decoded_message(envelope in envelope()) {
         let head = Head { term: envelope.term, kind: envelope.message.kind() };
         prop_assert_eq!(decode_head(&encode(&envelope)), Ok(head));
     }
@@ -232,7 +232,7 @@ fn each_refusal_has_its_reason() {
 }
 
 #[test]
-fn nobody_is_no_sender() {
+fn sender_zero_is_refused() {
     let mut body = encode(&vote_request())[5..].to_vec();
     body[0] = 0;
     assert!(matches!(decode(&frame(&body)), Err(DecodeError::Malformed(_))));
@@ -250,7 +250,7 @@ fn entries_whose_terms_decrease_are_malformed() {
 
 /// If the decoder trusted the number, its allocation would fail and end the process.
 #[test]
-fn a_huge_number_of_entries_is_not_believed() {
+fn a_huge_entry_count_is_refused() {
     let many = [0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x01];
     let body = [&[1, 2, 5, 4, 0, 0][..], &many, &[1, 0]].concat();
     assert!(matches!(decode(&frame(&body)), Err(DecodeError::Malformed(_))));

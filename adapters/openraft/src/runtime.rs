@@ -477,7 +477,7 @@ mod tests {
 
     /// openraft's own tests for runtimes, within a task of tokio.
     #[test]
-    fn it_is_a_runtime_for_openraft() {
+    fn the_runtime_passes_the_suite_of_openraft() {
         let tokio = tokio::runtime::Builder::new_current_thread().build().unwrap();
         tokio.block_on(async { openraft_rt::testing::Suite::<Runtime>::test_all() });
     }

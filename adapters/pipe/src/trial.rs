@@ -174,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn a_program_declares_what_it_endures() {
+    fn a_program_declares_the_faults_that_it_tolerates() {
         let endured = |fields| &try_out(&declaring(fields)).unwrap().common.endures;
         assert_eq!(
             endured(r#", "endures": ["hanging_disk", "pauses"]"#),

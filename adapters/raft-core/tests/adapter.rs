@@ -42,7 +42,7 @@ fn bytes(from: u64, message: Message) -> bytes::Bytes {
 }
 
 #[test]
-fn a_vote_leaves_when_the_write_it_rests_on_is_durable() {
+fn a_vote_is_sent_once_its_write_is_durable() {
     let mut raft = start(true);
     let request = bytes(2, Message::RequestVote { last: EntryId::ORIGIN, transfer: false, committed: None });
     raft.step(node(2), &request).expect("a sound request");
@@ -67,7 +67,7 @@ fn a_change_out_of_turn_is_a_failure() {
 }
 
 #[test]
-fn a_message_in_somebody_elses_name_is_refused() {
+fn a_message_with_a_false_sender_is_refused() {
     let mut raft = start(true);
     let before = raft.observe();
     let request = bytes(2, Message::RequestVote { last: EntryId::ORIGIN, transfer: false, committed: None });
@@ -78,7 +78,7 @@ fn a_message_in_somebody_elses_name_is_refused() {
 }
 
 #[test]
-fn with_each_write_goes_what_rested_on_it() {
+fn each_completed_write_releases_only_its_own_messages() {
     let mut raft = start(false);
     raft.campaign().expect("a voter");
     let first = drain(&mut raft);
@@ -93,7 +93,7 @@ fn with_each_write_goes_what_rested_on_it() {
 }
 
 #[test]
-fn refusals_say_who_leads() {
+fn refusals_carry_a_leader_hint() {
     let mut raft = start(true);
     let entries = LogSlice::empty(EntryId::ORIGIN);
     raft.step(node(3), &bytes(3, Message::AppendEntries { entries, commit: LogIndex(0) })).expect("a leader");

@@ -137,7 +137,7 @@ fn refused() -> Vec<(Vec<u8>, &'static str)> {
 }
 
 #[test]
-fn what_is_no_message_is_refused_and_changes_nothing() {
+fn a_malformed_message_is_refused_and_changes_nothing() {
     let mut replica = replica();
     let (before, digest) = (replica.observe(), replica.digest());
     for (bytes, why) in refused() {
@@ -163,7 +163,7 @@ fn what_is_no_message_is_refused_and_changes_nothing() {
 }
 
 #[test]
-fn every_byte_may_be_wrong() {
+fn a_message_with_any_corrupted_byte_is_handled() {
     for (message, _, _) in samples() {
         let bytes = bytes(&message);
         for position in 0..bytes.len() {
@@ -179,7 +179,7 @@ fn every_byte_may_be_wrong() {
 
 /// Findings about the crate, which the adapter does not hide.
 #[test]
-fn the_crate_believes_nonsense() {
+fn raft_rs_does_not_validate_messages() {
     let mut replica = replica();
     let beyond = Message { log_term: 0, index: 100, commit: 0, ..append(vec![]) };
     replica.step(id(2), &bytes(&beyond)).unwrap();

@@ -174,7 +174,7 @@ fn play<D: Deed>() {
 }
 
 #[test]
-fn what_tokio_fs_has_synced_survives_a_power_loss() {
+fn data_synced_through_tokio_fs_survives_a_power_loss() {
     struct Counts;
     impl Deed for Counts {
         async fn on_start() {

@@ -92,7 +92,7 @@ fn a_lone_voter_appends_applies_and_compacts_for_one_input() {
 }
 
 #[test]
-fn an_operator_is_obeyed_and_a_newcomer_gets_a_snapshot() {
+fn operator_requests_work_and_a_new_member_gets_a_snapshot() {
     let steps = r#"Scenario(
         story: "The log is compacted before the learner is added.",
         cluster: (voters: 3, spares: 1),

@@ -32,7 +32,7 @@ fn talk(one: &mut Node, two: &mut Node) {
 }
 
 #[test]
-fn a_leader_that_removes_itself_may_leave_nobody_who_can_be_elected() {
+fn a_leader_that_removes_itself_may_leave_no_electable_server() {
     let ids = [1, 2].map(NodeId::new);
     let founding = ClusterConfig { voters: ids.into(), ..ClusterConfig::new() };
     let log = Log::new(founding, LogEntries::new(LogPosition::ZERO));

@@ -529,7 +529,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_truncated_stays_away_once_the_truncation_is_durable() {
+    fn truncated_data_does_not_return_once_the_truncation_is_durable() {
         let mut file = durable(&[1; 2 * PAGE]);
         file.edit(Edit::Cut(100));
         file.edit(Edit::Grow(2 * PAGE as u64));

@@ -267,7 +267,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_value_is_refused() {
+    fn malformed_values_are_refused() {
         let deep = "[".repeat(1_000_000);
         let discarded = "#_ ".repeat(1_000_000);
         let cases = [

@@ -622,7 +622,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_watched_tells_when_something_took_effect() {
+    fn watch_events_show_when_an_operation_took_effect() {
         let one = put(1, [1, 3], "a", WRITTEN);
         let failed = put(2, [4, 5], "b", FAILED);
         let watch = r#"{"Request": {"Key": ""}, "Responses": [{"Events": [
@@ -661,7 +661,7 @@ mod tests {
     }
 
     #[test]
-    fn values_may_be_told_by_their_hashes_or_not_at_all() {
+    fn values_may_be_hashed_or_omitted() {
         // Test vectors by the authors of the hash.
         assert_eq!(["", "a", "foobar"].map(fnv1a), [0x811c_9dc5, 0xe40c_292c, 0xbf9c_f968]);
         let (short, long) = ("nineteen characters", "twenty characters it");

@@ -291,7 +291,7 @@ mod tests {
 
     /// The same events as a log, as `history.txt`, and in two forms as `history.edn`.
     #[test]
-    fn whatever_jepsen_writes_is_the_same_history() {
+    fn all_output_formats_of_jepsen_give_the_same_history() {
         let events = [
             ("0", "invoke", "read", "nil", ""),
             ("1", "invoke", "write", "4", ""),
@@ -360,7 +360,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_are_told_by_name_or_with_the_value() {
+    fn keys_are_read_from_a_field_or_from_the_value() {
         let text = "{:process 0, :type :invoke, :f :read, :value [7 nil]}
             {:process 0, :type :ok, :f :read, :value [7 \"1\"]}
             {:process 0, :type :invoke, :f :cas, :value [\"x\" [1 2]]}
@@ -457,7 +457,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_left_out_is_counted() {
+    fn skipped_input_is_counted() {
         let text = "INFO jepsen.core - hello\n; 1 :invoke :read nil\n0 :invoke :write 3\nanother line\n0 :ok :write 3\n\
                     INFO jepsen.core - {:valid? false,\n :op {:process 0, :type :ok, :f :read, :value 4}}\n1 :invoke :wri";
         let expected = [
@@ -500,7 +500,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_left_open_is_taken_as_one_is_told() {
+    fn options_decide_how_ambiguous_results_are_read() {
         let text = "0 :invoke :cas [1 2]\n0 :fail :cas [1 2]\n0 :invoke :read nil\n0 :ok :read nil\n";
         let taken = |reading| {
             let recording = read_as(text, reading).unwrap();
@@ -538,7 +538,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_done_to_the_cluster_does_not_tell_what_a_history_is_about() {
+    fn nemesis_events_do_not_determine_the_workload() {
         for process in [":nemesis", ":members"] {
             let text = format!("{process} :info :remove \"n2\"\n3 :invoke :write 6\n3 :ok :write 6\n");
             assert_eq!((subject(&text), shown(&text).len()), (Subject::Map, 1), "{text}");
@@ -619,7 +619,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_nemesis_does_is_noted() {
+    fn nemesis_events_become_notes() {
         let text = r#"
             :nemesis :info :start-partition nil
             :nemesis :info :start-partition [:isolated {"n1" #{"n2"}}]

@@ -257,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn what_stands_between_values_is_looked_at() {
+    fn separators_between_values_are_validated() {
         for (text, line) in [("[1 2]", 1), ("[1,\n2\n", 3), ("[1]\n3", 2), ("[1]]", 1), ("[\n", 2)] {
             let error = all(text).expect_err(text);
             assert!(error.starts_with(&format!("line {line}: ")), "{text}: {error}");

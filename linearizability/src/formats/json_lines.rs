@@ -285,7 +285,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_reads_back_the_same() {
+    fn histories_round_trip() {
         assert_eq!(read(&written(&example())), Ok(example()));
     }
 

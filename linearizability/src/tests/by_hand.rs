@@ -250,7 +250,7 @@ fn appends_are_told_apart_by_the_order_in_which_they_are_read() {
 }
 
 #[test]
-fn the_beginning_is_part_of_the_specification() {
+fn the_initial_state_is_part_of_the_specification() {
     let told = history([Invoke(1, get()), Complete(1, found(""))]);
     assert_eq!(first_bad(&told), Some(2));
     let verdict = check(&KeyValue::starting_with(Some("")), &told, Budget::default()).verdict;
@@ -313,7 +313,7 @@ fn hard(clients: u64, keys: u64) -> KvHistory {
 }
 
 #[test]
-fn without_budget_nothing_is_known() {
+fn without_a_budget_the_verdict_is_unknown() {
     let told = hard(10, 2);
     let report = check(&KeyValue::default(), &told, Budget { nodes: 0, ..Budget::default() });
     let undecided_keys = vec!["k0".to_owned(), "k1".to_owned()];
@@ -335,12 +335,12 @@ fn memory_is_a_budget_of_its_own() {
 
 #[test]
 #[should_panic(expected = "unknown: the budget of 0 states ran out before these keys were decided: k0")]
-fn what_is_unknown_fails_a_test() {
+fn an_unknown_verdict_fails_a_test() {
     check(&KeyValue::default(), &hard(3, 1), Budget { nodes: 0, ..Budget::default() }).assert_linearizable();
 }
 
 #[test]
-fn what_is_unknown_passes_a_test_that_asks_for_it_by_name() {
+fn an_unknown_verdict_passes_a_test_that_allows_it() {
     let report = check(&KeyValue::default(), &hard(3, 1), Budget { nodes: 0, ..Budget::default() });
     report.assert_no_violation_found();
 }
@@ -420,7 +420,7 @@ fn operations_on_several_keys_merge_them_and_the_result_says_so() {
 }
 
 #[test]
-fn a_candidate_that_explains_is_the_witness_and_one_that_does_not_proves_nothing() {
+fn a_valid_candidate_order_is_the_witness_and_an_invalid_one_proves_nothing() {
     let told = history([
         Invoke(1, put("1")),
         Invoke(2, put("2")),
@@ -528,7 +528,7 @@ fn a_smaller_budget_gives_the_same_verdict_or_none() {
 }
 
 #[test]
-fn the_verifier_refuses_every_order_that_explains_nothing() {
+fn the_verifier_refuses_every_invalid_order() {
     let told = history([
         Invoke(1, put("1")),
         Invoke(2, get()),

@@ -25,7 +25,7 @@ fn violation(verdict: Verdict) -> Violation {
 }
 
 #[test]
-fn a_judge_that_contradicts_itself_accuses_nobody() {
+fn an_inconsistent_checker_reports_no_violation() {
     let mut history = History::default();
     let write = history.invoke(ClientId(1), Input::Write(0, 1), 0).unwrap();
     let read = history.invoke(ClientId(2), Input::Read(0), 0).unwrap();
@@ -44,7 +44,7 @@ fn a_judge_that_contradicts_itself_accuses_nobody() {
 }
 
 #[test]
-fn a_judge_that_contradicts_itself_without_a_search_accuses_nobody() {
+fn an_inconsistent_checker_without_a_search_reports_no_violation() {
     let mut history = History::default();
     for (input, output) in [(Input::Write(0, 1), Output::Written), (Input::Read(0), Output::Value(1))] {
         let id = history.invoke(ClientId(1), input, 0).unwrap();

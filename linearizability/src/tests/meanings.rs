@@ -149,7 +149,7 @@ fn lists_grow_at_their_end() {
 }
 
 #[test]
-fn a_lease_is_over_when_anybody_is_told_so_and_tokens_rise() {
+fn a_lease_ends_once_any_client_sees_it_expire_and_tokens_increase() {
     use lock::{
         Input, LeaseState, Lock, Locks,
         Output::{Acquired, Expired, Refused, Released, Renewed},

@@ -92,7 +92,7 @@ fn a_wider_interval_keeps_a_history_linearizable() {
 }
 
 #[test]
-fn what_is_not_known_keeps_a_history_linearizable() {
+fn missing_responses_keep_a_history_linearizable() {
     for (history, mut random) in histories(400).filter(|(history, _)| first_bad(history).is_none()) {
         let mut events = told(&history);
         // Answers may be missing, and so may reads.

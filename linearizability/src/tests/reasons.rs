@@ -42,7 +42,7 @@ fn reason(told: &[(&str, &str, bool)], read: Command, reply: Reply) -> String {
 }
 
 #[test]
-fn a_read_that_cannot_be_right_is_told_in_one_sentence() {
+fn an_impossible_read_is_explained_in_one_sentence() {
     let get = || Command::Get { key: "x".into() };
     let found = |value: &str| Reply::Value(Some(value.into()));
     let unwritten = "client 9 read `1` from x, but no client had written `1`.";
@@ -111,7 +111,7 @@ fn assert_only_violations_have_reasons<W: Workload>(workload: &W) {
 }
 
 #[test]
-fn nothing_is_said_of_a_read_that_can_be_right() {
+fn a_possible_read_gets_no_explanation() {
     assert_only_violations_have_reasons::<Registers>(&register::Registers::holding(0));
     assert_only_violations_have_reasons::<UniqueRegisters>(&register::Registers::holding(0));
     assert_only_violations_have_reasons(&KeyValue::default());

@@ -21,7 +21,7 @@ fn mistake(result: Result<Report, Failure>) -> String {
 }
 
 #[test]
-fn a_store_that_does_not_work_is_no_lost_data() {
+fn a_broken_store_is_not_reported_as_data_loss() {
     let refused = |_: &mut Files, _: &str, _: &[u8]| Err::<(), _>("the table is missing");
     let other = |store: &mut Files, key: &str| store.read(&key.replace("key", "other"));
     let elsewhere = |_: &Path| Files::open(env!("CARGO_TARGET_TMPDIR").as_ref());
@@ -70,7 +70,7 @@ thread_local! {
 
 /// Another process, which holds the test's pipes and would outlive the store, ends with it.
 #[test]
-fn what_the_store_leaves_does_not_stop_the_test() {
+fn leftover_subprocesses_of_the_store_do_not_block_the_test() {
     let open = |folder: &Path| {
         AT_EXIT.set(Some(Hangs));
         Command::new("sleep").arg("600").spawn()?;

@@ -173,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn a_header_is_taken_apart() {
+    fn a_header_is_parsed() {
         let bug = bug("a", "@@ -1 +1 @@\n-1\n+one\n");
         assert_eq!(bug.description, "It is wrong. Very.");
         assert_eq!(bug.expected, Expected::FoundBy(vec!["Votes".to_owned(), "Panic".to_owned()]));
@@ -209,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn what_does_not_fit_is_refused() {
+    fn a_patch_that_does_not_apply_is_refused() {
         for (diff, reason) in [
             ("@@ -1 +1 @@\n-5\n+five\n", "found 0 matches"),
             ("@@ -1 +1 @@\n-1\n+if {\n", "unbalanced braces"),

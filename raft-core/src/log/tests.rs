@@ -65,7 +65,7 @@ fn a_possible_match_is_the_last_entry_of_no_later_term() {
 /// Appends every short message to every short log, and compares with the rules of Figure 2
 /// (receiver implementation 3 and 4).
 #[test]
-fn appending_removes_what_conflicts_and_adds_what_is_missing() {
+fn appending_truncates_conflicting_entries_and_adds_missing_ones() {
     let runs: Vec<Vec<u64>> = (0..4u64.pow(4))
         .map(|code| (0..4).map(|digit| code / 4u64.pow(digit) % 4).take_while(|&term| term != 0).collect())
         .filter(|run: &Vec<u64>| run.is_sorted())
@@ -104,7 +104,7 @@ fn committed_entries_are_not_replaced() {
 }
 
 #[test]
-fn entries_are_shared_by_all_who_want_the_same_ones_and_never_after_they_were_replaced() {
+fn equal_slices_share_their_entries_until_these_are_replaced() {
     let shares = |left: &LogSlice, right: &LogSlice| core::ptr::eq(left.entries(), right.entries());
     let mut log = log(&[]);
     for _ in 0..2 {
@@ -121,7 +121,7 @@ fn entries_are_shared_by_all_who_want_the_same_ones_and_never_after_they_were_re
 }
 
 #[test]
-fn a_slice_holds_what_fits_and_one_entry_in_any_case() {
+fn a_slice_respects_the_size_limit_but_has_at_least_one_entry() {
     let mut log = log(&[1, 1, 1]); // of 8 bytes each
     let mut lengths = |after: u64| {
         [0, 8, 15, 16, u64::MAX]
@@ -234,7 +234,7 @@ fn the_digest_of_a_log_is_that_of_its_entries() {
 }
 
 #[test]
-fn a_log_has_the_same_digest_whether_it_keeps_one_or_not() {
+fn the_cached_digest_equals_the_computed_one() {
     let bare = |terms| Log::new(&slice(EntryId::ORIGIN, terms), LogIndex(0), LogIndex(0), &config(false));
     assert_eq!(digest_of(&bare(&[1, 1, 2])), digest_of(&log(&[1, 1, 2])));
     assert_ne!(digest_of(&bare(&[1, 1, 2])), digest_of(&bare(&[1, 2, 2])));

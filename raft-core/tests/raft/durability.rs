@@ -26,7 +26,7 @@ mod promises {
     use super::*;
 
     #[test]
-    fn a_vote_leaves_once_it_is_durable() {
+    fn a_vote_is_sent_once_it_is_durable() {
         let mut cluster = slow_cluster();
         assert_eq!(cluster.tell(1, 2, 1, request_vote(at(0, 0))), []);
         assert_eq!(cluster.writes(1)[0].hard_state(), Some(HardState::recovered(Term(1), Some(node(2)))));
@@ -38,7 +38,7 @@ mod promises {
 
     /// The term alone is durable already. The vote is not.
     #[test]
-    fn a_vote_in_a_term_that_is_durable_waits_all_the_same() {
+    fn a_vote_waits_for_its_write_even_if_the_term_is_durable() {
         let mut cluster = slow_cluster();
         cluster.tell(1, 3, 1, vote(false));
         cluster.flush(1);
@@ -61,7 +61,7 @@ mod promises {
 
     /// A candidate sends its requests only when it can no longer vote for another server.
     #[test]
-    fn a_request_for_votes_leaves_once_the_own_vote_is_durable() {
+    fn vote_requests_are_sent_once_the_candidates_own_vote_is_durable() {
         let mut cluster = slow_cluster();
         cluster.campaign(1);
         assert_eq!(cluster.raft(1).role(), RoleKind::Candidate);
@@ -96,7 +96,7 @@ mod promises {
     }
 
     #[test]
-    fn an_acknowledgement_leaves_once_the_entries_are_durable() {
+    fn an_acknowledgement_is_sent_once_the_entries_are_durable() {
         let mut cluster = slow_cluster();
         assert_eq!(cluster.tell(1, 2, 1, append(at(0, 0), &[1, 1], 0)), []);
         assert_eq!(gated(&cluster.writes(1)[0]), [(node(2), Term(1), matched(2))]);
@@ -107,7 +107,7 @@ mod promises {
 
     /// Entries that the server holds only in memory must not be acknowledged.
     #[test]
-    fn an_acknowledgement_of_entries_under_way_waits_for_them() {
+    fn an_acknowledgement_waits_for_entries_that_are_being_written() {
         let mut cluster = slow_cluster();
         cluster.tell(1, 2, 1, heartbeat(0, None));
         cluster.flush(1);
@@ -126,7 +126,7 @@ mod promises {
 
     /// A server that names a term must still know it after a crash.
     #[test]
-    fn an_answer_in_a_new_term_waits_for_the_term() {
+    fn a_reply_in_a_new_term_waits_until_the_term_is_durable() {
         let answers = [
             (append(at(1, 9), &[], 0), mismatched(9, at(0, 0))),
             (append(at(0, 0), &[], 0), matched(0)),
@@ -141,7 +141,7 @@ mod promises {
     }
 
     #[test]
-    fn an_answer_to_the_past_waits_for_the_present_term() {
+    fn a_reply_to_a_stale_term_waits_until_the_current_term_is_durable() {
         for (question, answer) in
             [(heartbeat(0, None), stale_term()), (request_pre_vote(at(0, 0)), pre_vote(false))]
         {
@@ -157,7 +157,7 @@ mod promises {
 
     /// A pre-vote carries the next term. No server may name it before the current term is durable.
     #[test]
-    fn a_pre_vote_waits_for_the_present_term() {
+    fn a_pre_vote_waits_until_the_current_term_is_durable() {
         let mut cluster = Cluster::new(3);
         cluster.slow_disk(1);
         cluster.tell(1, 2, 3, vote(false));
@@ -188,7 +188,7 @@ mod pipelines {
 
     /// A receipt makes its own write and all earlier ones durable, and no later one.
     #[test]
-    fn a_receipt_vouches_for_its_own_write() {
+    fn a_receipt_covers_only_its_own_write() {
         let mut cluster = Cluster::plain(3);
         cluster.elect(1);
         cluster.slow_disk(1);
@@ -212,7 +212,7 @@ mod pipelines {
     ///                    2@1 2@2               write 3 ....................... not yet
     /// ```
     #[test]
-    fn a_late_receipt_does_not_vouch_for_entries_that_were_replaced_meanwhile() {
+    fn a_late_receipt_does_not_cover_replaced_entries() {
         let mut cluster = slow_cluster();
         cluster.tell(1, 2, 1, append(at(0, 0), &[1, 1], 0));
         cluster.tell(1, 3, 2, heartbeat(0, None));
@@ -231,7 +231,7 @@ mod pipelines {
 
     /// As above, with a log that has become shorter.
     #[test]
-    fn a_late_receipt_does_not_vouch_for_more_than_is_left() {
+    fn a_late_receipt_does_not_cover_truncated_entries() {
         let mut cluster = slow_cluster();
         cluster.tell(1, 2, 1, append(at(0, 0), &[1, 1, 1], 0));
         cluster.tell(1, 3, 2, append(at(1, 1), &[2], 0));
@@ -333,7 +333,7 @@ mod receipts {
     /// A write may finish although the server has crashed. The recovered state then includes it,
     /// and its receipt is refused.
     #[test]
-    fn the_receipt_of_an_earlier_life_is_refused() {
+    fn the_receipt_of_an_earlier_incarnation_is_refused() {
         let mut raft = replica(1, 2);
         drop(receipt(&mut raft));
         let before = raft.clone();
@@ -430,7 +430,7 @@ mod applying {
     /// The removed servers may never return, so no other server may be able to tell that the change
     /// is committed.
     #[test]
-    fn a_change_of_members_is_applied_once_it_is_durable_that_it_is_committed() {
+    fn a_membership_change_is_applied_once_its_commit_index_is_durable() {
         let mut cluster = Cluster::new(2);
         cluster.elect(1);
         cluster.slow_disk(1);
@@ -488,7 +488,7 @@ mod applying {
     }
 
     #[test]
-    fn the_driver_may_ask_for_them_before() {
+    fn apply_before_durable_hands_out_unsynced_committed_entries() {
         let mut cluster = Cluster::configured(3, |config| config.apply_before_durable = true);
         cluster.slow_disk(1);
         cluster.tell(1, 2, 1, append(at(0, 0), &[1, 1], 1));
@@ -516,7 +516,7 @@ mod applying {
     }
 
     #[test]
-    fn without_anything_to_do_there_is_no_output() {
+    fn an_idle_server_has_no_output() {
         let mut raft = Cluster::new(3).raft(1).clone();
         assert!(!raft.has_ready());
         assert_eq!(raft.ready(), None);
@@ -552,7 +552,7 @@ mod hanging_disk {
     }
 
     #[test]
-    fn its_leader_hands_over() {
+    fn the_leader_transfers_leadership() {
         let mut cluster = hangs(|config| config.record_events = true);
         pass(&mut cluster, 1);
         assert_eq!(cluster.raft(1).transferee(), None, "it may be slow for once");
@@ -565,7 +565,7 @@ mod hanging_disk {
     }
 
     #[test]
-    fn its_leader_steps_down_if_no_other_server_takes_over() {
+    fn the_leader_steps_down_if_no_other_server_takes_over() {
         let mut cluster = hangs(|_| ());
         pass(&mut cluster, 2);
         cluster.mail.clear();
@@ -598,7 +598,7 @@ mod hanging_disk {
 
     /// Such a leader answers its clients, or it is to behave as in etcd.
     #[test]
-    fn some_leaders_lead_on() {
+    fn the_leader_stays_if_it_applies_early_or_the_transfer_is_disabled() {
         for configure in [
             (|config| config.apply_before_durable = true) as fn(&mut Config),
             |config| config.hand_over_slow_disk = false,

@@ -16,7 +16,7 @@ fn entries_are_applied_before_they_are_durable() {
 
 /// Servers with this preset elect, replicate and commit like any others.
 #[test]
-fn the_preset_makes_a_cluster() {
+fn a_cluster_works_with_the_etcd_preset() {
     let mut cluster = Cluster::configured(3, |config| *config = Config::etcd(config.id));
     cluster.elect(2);
     cluster.act(1, |raft| raft.propose("x".into())).expect("it is passed on");

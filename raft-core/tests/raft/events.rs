@@ -21,7 +21,7 @@ const fn role_changed(from: RoleKind, to: RoleKind, term: u64) -> Event {
 }
 
 #[test]
-fn events_are_recorded_only_on_request_and_told_once() {
+fn events_are_recorded_only_on_request_and_reported_once() {
     let mut cluster = Cluster::new(3);
     cluster.elect(1);
     assert_eq!(events(&mut cluster), []);
@@ -32,7 +32,7 @@ fn events_are_recorded_only_on_request_and_told_once() {
 }
 
 #[test]
-fn a_leadership_is_told_from_its_pre_vote_to_its_end() {
+fn events_cover_a_leadership_from_pre_vote_to_step_down() {
     use RoleKind::{Candidate, Follower, Leader, PreCandidate};
     let mut cluster = recording(&[]);
     cluster.campaign(1);
@@ -67,7 +67,7 @@ fn a_leadership_is_told_from_its_pre_vote_to_its_end() {
 }
 
 #[test]
-fn a_voter_tells_whom_it_refuses_and_whom_it_ignores() {
+fn a_voter_reports_rejected_and_ignored_candidates() {
     let mut cluster = recording(&[1, 1]);
     cluster.tell(1, 2, 2, request_vote(at(1, 1)));
     cluster.tell(1, 3, 2, request_pre_vote(at(1, 1)));
@@ -85,7 +85,7 @@ fn a_voter_tells_whom_it_refuses_and_whom_it_ignores() {
 }
 
 #[test]
-fn a_follower_tells_what_it_removes_and_what_is_committed() {
+fn a_follower_reports_truncations_and_commits() {
     let mut cluster = recording(&[1, 1]);
     cluster.tell(1, 2, 2, append(at(1, 1), &[2, 2], 3));
     let expected = [
@@ -99,7 +99,7 @@ fn a_follower_tells_what_it_removes_and_what_is_committed() {
 
 /// The driver is told the role and the leader when either of them changes.
 #[test]
-fn the_soft_state_is_told_when_it_changes() {
+fn the_soft_state_is_reported_when_it_changes() {
     let mut raft = Cluster::configured(1, plain).raft(1).clone();
     let told = |raft: &mut Raft| raft.ready().and_then(|ready| ready.soft_state);
     let state = |role, leader: Option<NodeId>| Some(SoftState { role, leader });

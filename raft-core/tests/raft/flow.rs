@@ -47,7 +47,7 @@ fn sent_to_2(cluster: &mut Cluster) -> Vec<Message> {
 }
 
 #[test]
-fn an_unknown_follower_is_sent_one_message_at_a_time() {
+fn a_probed_follower_is_sent_one_message_at_a_time() {
     let mut cluster = new_leader(|_| ());
     cluster.propose(1, "1@2");
     cluster.propose(1, "1@3");
@@ -67,7 +67,7 @@ fn an_unknown_follower_is_sent_one_message_at_a_time() {
 }
 
 #[test]
-fn a_known_follower_is_sent_entries_ahead_of_its_answers() {
+fn entries_are_pipelined_to_a_replicating_follower() {
     let mut cluster = settled_leader(|_| ());
     for command in ["1@2", "1@3", "1@4"] {
         cluster.propose(1, command);
@@ -113,7 +113,7 @@ mod windows {
     /// With a full window, an empty message finds out what the follower has, because its
     /// acknowledgements may be lost.
     #[test]
-    fn behind_a_full_window_an_empty_message_still_goes_out() {
+    fn an_empty_append_is_sent_even_if_the_window_is_full() {
         let mut cluster = settled_leader(|config| config.max_inflight_messages = 1);
         cluster.propose(1, "1@2");
         cluster.propose(1, "1@3");
@@ -126,7 +126,7 @@ mod windows {
     }
 
     #[test]
-    fn a_message_holds_what_fits_and_one_entry_in_any_case() {
+    fn an_append_respects_the_size_limit_but_has_at_least_one_entry() {
         for (limit, first) in [(0, 1), (2, 1), (3, 1), (6, 2), (8, 2), (9, 3), (100, 3)] {
             let mut cluster = new_leader(|config| config.max_message_bytes = ByteCount(limit));
             for command in ["1@2", "1@3", "1@4"] {
@@ -146,7 +146,7 @@ mod windows {
 
     /// A follower that cannot receive entries does not delay the others.
     #[test]
-    fn a_paused_follower_holds_nobody_else_up() {
+    fn a_paused_follower_does_not_delay_the_others() {
         let mut cluster = new_leader(|_| ());
         cluster.tell(1, 3, 1, matched(1));
         cluster.propose(1, "1@2");
@@ -182,7 +182,7 @@ mod losses {
     }
 
     #[test]
-    fn a_follower_that_has_everything_is_left_in_peace() {
+    fn an_up_to_date_follower_is_sent_no_appends() {
         let mut cluster = settled_leader(|_| ());
         assert_eq!(cluster.tell(1, 2, 1, heartbeat_reply(None)), []);
     }
@@ -204,7 +204,7 @@ mod losses {
     /// The driver may report the loss at once. Otherwise the answer to a heartbeat reveals it
     /// later.
     #[test]
-    fn a_peer_that_cannot_be_reached_is_probed_from_what_it_has_acknowledged() {
+    fn an_unreachable_follower_is_probed_from_its_match_index() {
         let mut cluster = settled_leader(|_| ());
         cluster.propose(1, "1@2");
         cluster.mail.clear();
@@ -246,7 +246,7 @@ mod refusals {
     use super::*;
 
     #[test]
-    fn a_refusal_turns_the_stream_into_a_probe_behind_what_is_known() {
+    fn a_rejection_starts_a_probe_after_the_match_index() {
         let mut cluster = settled_leader(|_| ());
         for command in ["1@2", "1@3"] {
             cluster.propose(1, command);
@@ -271,7 +271,7 @@ mod refusals {
 
     /// What was acknowledged cannot be refused. Such a refusal is outdated.
     #[test]
-    fn a_refusal_of_what_is_acknowledged_is_stale() {
+    fn a_rejection_of_acknowledged_entries_is_stale() {
         let mut cluster = settled_leader(|_| ());
         cluster.propose(1, "a");
         cluster.tell(1, 2, 1, matched(2));
@@ -283,7 +283,7 @@ mod refusals {
     }
 
     #[test]
-    fn a_probe_takes_only_the_refusal_of_itself() {
+    fn a_probe_ignores_rejections_of_other_appends() {
         let mut cluster = Cluster::with_logs(1, &[&[1, 1, 1], &[], &[]], plain);
         cluster.campaign(1);
         cluster.tell(1, 3, 2, vote(true));
@@ -298,7 +298,7 @@ mod refusals {
 
     /// A follower cannot lose what it has acknowledged, whatever it says.
     #[test]
-    fn a_probe_never_goes_back_behind_what_is_acknowledged() {
+    fn a_probe_never_goes_below_the_match_index() {
         let mut cluster = settled_leader(|_| ());
         cluster.propose(1, "a");
         cluster.tell(1, 2, 1, mismatched(2, at(0, 0)));
@@ -309,7 +309,7 @@ mod refusals {
 
     /// A hint says what may match, not what does match.
     #[test]
-    fn a_hint_is_no_acknowledgement() {
+    fn a_rejection_hint_does_not_advance_the_match_index() {
         let mut cluster = Cluster::with_logs(1, &[&[1, 1, 1], &[], &[]], plain);
         cluster.campaign(1);
         cluster.tell(1, 3, 2, vote(true));
@@ -319,7 +319,7 @@ mod refusals {
 
     /// A hint after the probe, or beyond the log, does not move the next probe forward.
     #[test]
-    fn a_probe_only_goes_back() {
+    fn a_rejection_never_moves_a_probe_forward() {
         let mut cluster = Cluster::with_logs(1, &[&[1, 1, 1], &[], &[]], plain);
         cluster.campaign(1);
         cluster.tell(1, 3, 2, vote(true));
@@ -332,7 +332,7 @@ mod acknowledgements {
     use super::*;
 
     #[test]
-    fn what_is_acknowledged_only_grows() {
+    fn the_match_index_never_decreases() {
         let mut cluster = settled_leader(|_| ());
         cluster.propose(1, "a");
         cluster.propose(1, "b");
@@ -345,7 +345,7 @@ mod acknowledgements {
     /// It may answer an empty message. It says that the follower is reachable, and that its log
     /// matches so far.
     #[test]
-    fn an_acknowledgement_of_what_is_known_ends_a_probe() {
+    fn an_acknowledgement_of_the_match_index_ends_a_probe() {
         let mut cluster = settled_leader(|_| ());
         cluster.propose(1, "1@2");
         cluster.tell(1, 2, 1, mismatched(2, at(1, 1)));
@@ -357,7 +357,7 @@ mod acknowledgements {
 
     /// An acknowledgement of an old probe may be higher than what was sent since.
     #[test]
-    fn an_acknowledgement_moves_the_stream_forward() {
+    fn an_acknowledgement_advances_the_next_index() {
         let mut cluster = settled_leader(|_| ());
         cluster.propose(1, "a");
         cluster.propose(1, "b");
@@ -371,7 +371,7 @@ mod commits {
     use super::*;
 
     #[test]
-    fn a_commit_is_told_at_once() {
+    fn a_new_commit_index_is_sent_immediately() {
         let mut cluster = settled_leader(|_| ());
         cluster.propose(1, "a");
         cluster.mail.clear();
@@ -380,7 +380,7 @@ mod commits {
     }
 
     #[test]
-    fn a_follower_that_could_not_be_told_learns_it_with_its_next_answer() {
+    fn a_paused_follower_gets_the_commit_index_after_its_next_reply() {
         let mut cluster = new_leader(|_| ());
         cluster.tell(1, 3, 1, matched(1));
         assert_eq!(cluster.commit(1), 1);

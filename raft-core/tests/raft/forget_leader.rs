@@ -5,7 +5,7 @@ use raft_core::{ForgetLeaderError, Raft, ReadMode, RoleKind, Term};
 use crate::cluster::{Cluster, at, envelope, knowing, node, pre_vote, request_pre_vote};
 
 #[test]
-fn a_forgotten_leader_is_not_protected() {
+fn forgetting_the_leader_ends_leader_stickiness() {
     let mut cluster = Cluster::new(3);
     cluster.elect(1);
     assert_eq!(cluster.tell(2, 3, 2, request_pre_vote(at(1, 1))), []);
@@ -28,7 +28,7 @@ fn forgetting_does_not_touch_the_timer() {
 }
 
 #[test]
-fn a_leader_that_lives_is_remembered() {
+fn a_heartbeat_restores_a_forgotten_leader() {
     let mut cluster = Cluster::new(3);
     cluster.elect(1);
     cluster.act(2, Raft::forget_leader).expect("it follows");
@@ -49,7 +49,7 @@ fn there_must_be_a_leader_to_forget() {
 }
 
 #[test]
-fn under_etcds_leases_nobody_forgets() {
+fn forgetting_the_leader_is_refused_with_etcds_leases() {
     let mut cluster = Cluster::configured(3, |config| config.read_mode = ReadMode::EtcdLease);
     cluster.elect(1);
     let error = ForgetLeaderError::LeaseMayHold { leader: node(1) };

@@ -24,7 +24,7 @@ fn command(command: &'static str) -> Payload {
 }
 
 #[test]
-fn a_proposal_is_passed_on_and_appended_by_the_leader() {
+fn a_proposal_is_forwarded_and_appended_by_the_leader() {
     let mut cluster = cluster();
     let proposed = cluster.act(2, |raft| raft.propose("x".into()));
     assert_eq!(proposed, Ok(Proposed::Forwarded { to: node(1) }));
@@ -34,7 +34,7 @@ fn a_proposal_is_passed_on_and_appended_by_the_leader() {
 }
 
 #[test]
-fn without_a_leader_there_is_nobody_to_pass_it_on_to() {
+fn a_proposal_is_not_forwarded_without_a_known_leader() {
     let mut cluster = Cluster::configured(3, forwarding);
     let not_leader = ProposeError::NotLeader { leader: None };
     assert_eq!(cluster.act(2, |raft| raft.propose("x".into())), Err(not_leader));
@@ -45,7 +45,7 @@ fn without_a_leader_there_is_nobody_to_pass_it_on_to() {
 
 /// The default: the error names the leader at once.
 #[test]
-fn nothing_is_passed_on_unless_the_settings_allow_it() {
+fn nothing_is_forwarded_unless_the_settings_allow_it() {
     let mut cluster = Cluster::new(3);
     cluster.elect(1);
     let leader = Some(node(1));
@@ -62,7 +62,7 @@ fn nothing_is_passed_on_unless_the_settings_allow_it() {
 /// A proposal does not belong to the term of the server that forwards it. A lower term is no reason
 /// to refuse it, and a higher one deposes no leader.
 #[test]
-fn a_proposal_is_taken_in_whatever_term() {
+fn a_forwarded_proposal_is_accepted_regardless_of_its_term() {
     let mut cluster = cluster();
     cluster.elect(2);
     cluster.elect(1);
@@ -76,7 +76,7 @@ fn a_proposal_is_taken_in_whatever_term() {
 }
 
 #[test]
-fn a_leader_refuses_what_it_would_refuse_its_own_driver() {
+fn a_leader_validates_forwarded_proposals_like_local_ones() {
     let mut cluster = cluster();
     cluster.act(1, |raft| raft.transfer_leadership(node(3))).expect("it leads");
     let passed_on = envelope(2, 1, 1, Message::Propose { payload: command("x") });
@@ -86,7 +86,7 @@ fn a_leader_refuses_what_it_would_refuse_its_own_driver() {
 
 /// The sender believes that this server leads. It does not, but it may know the leader.
 #[test]
-fn a_proposal_is_passed_on_once_more_in_the_name_of_whoever_made_it() {
+fn a_proposal_that_is_forwarded_again_keeps_its_origin() {
     let mut cluster = cluster();
     let proposal = Message::Propose { payload: command("x") };
     let sent = cluster.tell(2, 3, 1, proposal.clone());
@@ -102,7 +102,7 @@ fn reply(incarnation: u64, id: u64, index: u64) -> Message {
 }
 
 #[test]
-fn a_read_is_passed_on_and_answered_once_a_quorum_has_confirmed_the_leader() {
+fn a_forwarded_read_is_answered_once_a_quorum_has_confirmed_the_leader() {
     let mut cluster = cluster();
     let id = cluster.act(2, Raft::read_index).expect("it is passed on");
     let request = cluster.take(2, 1, "ReadIndex");
@@ -116,7 +116,7 @@ fn a_read_is_passed_on_and_answered_once_a_quorum_has_confirmed_the_leader() {
 
 /// Like a proposal, it belongs to no term.
 #[test]
-fn a_read_is_taken_in_whatever_term() {
+fn a_forwarded_read_is_accepted_regardless_of_its_term() {
     let mut cluster = cluster();
     cluster.elect(2);
     cluster.elect(1);
@@ -132,7 +132,7 @@ fn a_read_is_taken_in_whatever_term() {
 
 /// The network may repeat an answer, and a restarted server numbers its reads from the beginning.
 #[test]
-fn a_read_is_answered_once_and_in_the_life_that_asked() {
+fn a_read_is_answered_once_and_only_in_the_incarnation_that_requested_it() {
     let mut cluster = cluster();
     let id = cluster.act(2, Raft::read_index).expect("it is passed on");
     cluster.mail.clear();
@@ -154,7 +154,7 @@ fn a_read_is_answered_once_and_in_the_life_that_asked() {
 
 /// The network may lose the request or the answer while the same leader stays in office.
 #[test]
-fn a_read_that_nobody_answers_is_given_up_after_an_election_timeout() {
+fn an_unanswered_read_fails_after_an_election_timeout() {
     let mut cluster = cluster();
     let timeout = cluster.raft(2).config().election_timeout;
     let id = cluster.act(2, Raft::read_index).expect("it is passed on");
@@ -169,7 +169,7 @@ fn a_read_that_nobody_answers_is_given_up_after_an_election_timeout() {
 }
 
 #[test]
-fn a_read_that_was_passed_on_is_lost_when_the_leader_changes() {
+fn a_forwarded_read_is_lost_when_the_leader_changes() {
     let loss = |cluster: &mut Cluster, id| {
         let lost = ReadState::Lost { id, reason: ReadLoss::LeaderChanged };
         assert_eq!(cluster.take_reads(2), [lost]);
@@ -206,7 +206,7 @@ fn a_leader_that_steps_down_answers_no_follower() {
 }
 
 #[test]
-fn a_transfer_is_passed_on() {
+fn a_transfer_request_is_forwarded() {
     let mut cluster = cluster();
     cluster.act(2, |raft| raft.transfer_leadership(node(3))).expect("it is passed on");
     cluster.settle();

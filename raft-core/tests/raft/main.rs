@@ -11,7 +11,7 @@ mod refusals;
 mod timers;
 mod events;
 mod etcd_preset;
-mod told_in_elections;
+mod commit_in_votes;
 mod hostile;
 mod no_panic;
 #[cfg(feature = "serde")]

@@ -15,7 +15,7 @@ const CASES: u32 = 300;
 const THREADS: u64 = 4;
 
 #[test]
-fn nothing_that_happens_makes_a_replica_panic() {
+fn no_sequence_of_inputs_makes_a_replica_panic() {
     let reached = Reached::default();
     thread::scope(|scope| {
         for seed in 1..=THREADS {

@@ -17,7 +17,7 @@ fn propose(cluster: &mut Cluster, size: usize) -> Result<(), ProposeError> {
 }
 
 #[test]
-fn a_leader_refuses_more_than_its_quota_of_what_is_not_committed() {
+fn a_leader_refuses_proposals_beyond_its_uncommitted_quota() {
     let mut cluster = lonely_leader(10);
     assert_eq!(propose(&mut cluster, 6), Ok(()));
     assert_eq!(propose(&mut cluster, 4), Ok(()));
@@ -50,7 +50,7 @@ fn a_first_proposal_may_be_of_any_size() {
 }
 
 #[test]
-fn what_is_applied_makes_room() {
+fn applied_entries_free_the_quota() {
     let mut cluster = lonely_leader(10);
     assert_eq!(propose(&mut cluster, 6), Ok(()));
     assert_eq!(propose(&mut cluster, 4), Ok(()));
@@ -74,7 +74,7 @@ fn a_leadership_begins_with_its_whole_quota() {
 
 /// The size in protobuf: two tags and two numbers, and for a command one more tag and a length.
 #[test]
-fn the_size_of_an_entry_is_what_it_takes_to_write_it_down() {
+fn the_size_of_an_entry_is_its_encoded_length() {
     let size = |term, index, payload| Entry { term: Term(term), payload }.encoded_size(LogIndex(index)).0;
     assert_eq!(size(1, 1, Payload::Noop), 4);
     assert_eq!(size(127, 128, Payload::Noop), 5);
@@ -120,7 +120,7 @@ fn committed_entries_are_handed_out_within_a_quota() {
 
 /// Entries that are being applied still count. Each one that is done makes room for another.
 #[test]
-fn the_quota_counts_what_is_under_way() {
+fn the_quota_counts_entries_that_are_being_applied() {
     let mut raft = with_five_to_apply(2 * 7);
     let page = raft.ready().and_then(|ready| ready.committed).expect("entries");
     assert_eq!((page.len(), page.last()), (2, at(1, 3)));

@@ -21,7 +21,7 @@ fn refused(cluster: &mut Cluster, envelope: Envelope) -> StepError {
 }
 
 #[test]
-fn addresses_must_be_right() {
+fn misaddressed_messages_are_refused() {
     let mut raft = Cluster::new(3).raft(1).clone();
     let error = raft.step(envelope(2, 3, 1, heartbeat(0, None)));
     assert_eq!(error, Err(StepError::WrongAddress { to: node(3), this: node(1) }));
@@ -30,7 +30,7 @@ fn addresses_must_be_right() {
 }
 
 #[test]
-fn replies_come_from_members() {
+fn replies_from_non_members_are_refused() {
     for reply in [vote(true), pre_vote(true), matched(0), heartbeat_reply(None)] {
         let error = refused(&mut Cluster::new(3), envelope(4, 1, 9, reply));
         assert_eq!(error, StepError::UnknownPeer { from: node(4) });
@@ -38,7 +38,7 @@ fn replies_come_from_members() {
 }
 
 #[test]
-fn no_server_is_in_term_zero_or_beyond_the_last() {
+fn term_zero_and_terms_beyond_the_maximum_are_refused() {
     for term in [0, Term::MAX.0 + 1, u64::MAX] {
         let error = refused(&mut Cluster::new(3), envelope(2, 1, term, request_vote(at(0, 0))));
         assert_eq!(error, StepError::ImpossibleTerm { term: Term(term) });
@@ -52,13 +52,13 @@ fn no_server_is_in_term_zero_or_beyond_the_last() {
 }
 
 #[test]
-fn a_leader_has_no_entries_of_later_terms() {
+fn entries_with_a_higher_term_than_their_message_are_refused() {
     let error = refused(&mut Cluster::new(3), envelope(2, 1, 3, append(at(0, 0), &[4], 0)));
     assert_eq!(error, StepError::EntriesFromTheFuture { last: at(4, 1), term: Term(3) });
 }
 
 #[test]
-fn a_term_has_one_leader() {
+fn a_second_leader_of_a_term_is_refused() {
     let expected = StepError::SecondLeader { from: node(3), term: Term(1) };
     for message in [append(at(0, 0), &[1], 0), heartbeat(0, None)] {
         let mut cluster = Cluster::new(3);
@@ -71,7 +71,7 @@ fn a_term_has_one_leader() {
 }
 
 #[test]
-fn what_is_committed_stands() {
+fn an_append_that_conflicts_with_committed_entries_is_refused() {
     for message in [append(at(0, 0), &[2], 0), append(at(1, 1), &[2], 0), append(at(2, 2), &[2], 0)] {
         let mut cluster = Cluster::with_logs(1, &[&[1, 1, 1], &[], &[]], |_| ());
         cluster.tell(1, 2, 1, append(at(1, 2), &[], 2));
@@ -86,7 +86,7 @@ fn what_is_committed_stands() {
 /// A message cannot claim another entry at a committed index, an entry without a term, or one of a
 /// later term than its own.
 #[test]
-fn what_is_told_in_elections_to_be_committed_can_be() {
+fn an_impossible_commit_in_a_vote_request_is_refused() {
     for question in [request_pre_vote, request_vote] {
         for impossible in [at(0, 1), at(1, 0), at(3, 3)] {
             let mut cluster = Cluster::with_logs(1, &[&[1, 1, 1], &[], &[]], |_| ());
@@ -114,7 +114,7 @@ fn a_heartbeat_commits_only_what_was_acknowledged() {
 }
 
 #[test]
-fn an_acknowledgement_answers_what_was_sent() {
+fn an_acknowledgement_of_something_never_sent_is_refused() {
     let mut cluster = Cluster::new(3);
     cluster.elect(1);
     let error = refused(&mut cluster, envelope(2, 1, 1, matched(2)));
@@ -136,14 +136,14 @@ fn only_the_leader_takes_commands() {
 }
 
 #[test]
-fn a_leader_has_nothing_to_campaign_for() {
+fn a_leader_refuses_to_campaign() {
     let mut cluster = Cluster::new(3);
     cluster.elect(1);
     assert_eq!(cluster.act(1, Raft::campaign), Err(CampaignError::AlreadyLeader { term: Term(1) }));
 }
 
 #[test]
-fn a_start_needs_a_log_with_its_commit_index_and_a_term_as_late_as_the_log() {
+fn a_start_is_refused_if_commit_index_or_term_contradict_the_log() {
     let start = |term, commit, log: LogSlice| {
         let recovered = Recovered {
             hard_state: HardState::recovered(Term(term), None),
@@ -197,7 +197,7 @@ fn a_start_needs_a_log_that_fits_the_snapshot() {
 }
 
 #[test]
-fn settings_must_make_sense() {
+fn invalid_settings_are_refused() {
     let start = |change: &dyn Fn(&mut Config)| {
         let mut config = Config::new(node(1));
         change(&mut config);
@@ -241,7 +241,7 @@ fn the_largest_numbers_do_no_harm() {
 }
 
 #[test]
-fn entries_stand_in_order() {
+fn entries_out_of_order_are_refused() {
     let entry = |term| Entry { term: Term(term), payload: Payload::Noop };
     let slice = |prev, terms: &[u64]| LogSlice::new(prev, terms.iter().map(|&term| entry(term)).collect());
     assert!(slice(at(2, 5), &[2, 3]).is_ok());
@@ -259,7 +259,7 @@ fn entries_stand_in_order() {
 /// A term is always written before an entry of that term. The only exception is the snapshot with
 /// which a cluster is founded.
 #[test]
-fn a_start_needs_the_term_of_its_log() {
+fn a_start_is_refused_if_the_log_has_a_higher_term_than_the_hard_state() {
     let start = |snapshot: Option<EntryId>, log: LogSlice| {
         let configuration = Configuration::of_voters([1, 2, 3].map(node));
         let snapshot = snapshot.map(|last| SnapshotMeta { last, configuration, handle: SnapshotHandle(0) });

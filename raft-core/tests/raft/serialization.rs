@@ -20,7 +20,7 @@ fn majority(numbers: [u64; 3]) -> Majority {
 }
 
 #[test]
-fn configurations_come_back_and_are_checked() {
+fn configurations_round_trip_and_are_validated() {
     let set = |numbers: &[u64]| numbers.iter().copied().map(node).collect::<BTreeSet<NodeId>>();
     let voters = Voters::joint(majority([1, 2, 3]), majority([3, 4, 5]));
     let joint = Configuration::new(voters, set(&[6]), set(&[4]), Some(Leave::Explicit)).expect("valid");
@@ -35,7 +35,7 @@ fn configurations_come_back_and_are_checked() {
 }
 
 #[test]
-fn entries_come_back_and_are_checked() {
+fn entries_round_trip_and_are_validated() {
     let entries = slice(at(2, 7), &[2, 3]);
     let text = written(&entries);
     assert_eq!(read(&text), Ok(entries), "{text}");

@@ -37,7 +37,7 @@ fn an_election_begins_a_new_timeout() {
 
 /// A pre-vote is not an election yet.
 #[test]
-fn a_survey_leaves_the_timer_running() {
+fn a_pre_vote_does_not_reset_the_election_timer() {
     let mut cluster = Cluster::new(3);
     cluster.tick(1, 5);
     cluster.campaign(1);
@@ -85,7 +85,7 @@ fn the_end_of_an_election_timeout_is_a_leaders_next_timeout_too() {
 /// A replica without a vote never starts an election, even if it is asked to. Its driver need not
 /// wake it.
 #[test]
-fn who_has_no_vote_has_no_timeout() {
+fn a_non_voter_has_no_election_timeout() {
     let recovered = Recovered::founding([2, 3].map(node));
     let mut raft = Raft::new(Config::new(node(1)), recovered, Incarnation(1)).unwrap();
     raft.set_election_timeout(ticks(10)).unwrap();
@@ -100,7 +100,7 @@ fn who_has_no_vote_has_no_timeout() {
 /// To advance by several ticks at once has the same effect as the same number of single ticks, for
 /// each role and over several timeouts. Only the heartbeats in between are left out.
 #[test]
-fn a_jump_equals_as_many_ticks() {
+fn advancing_by_many_ticks_equals_single_ticks() {
     for jump in 1..40 {
         for leads in [false, true] {
             let mut cluster = Cluster::configured(3, |config| {
@@ -131,7 +131,7 @@ fn a_jump_equals_as_many_ticks() {
 
 /// A timer that is not in use may run for any length of time.
 #[test]
-fn time_does_not_run_out() {
+fn the_tick_count_does_not_overflow() {
     let mut cluster = Cluster::plain(3);
     cluster.act(1, |raft| raft.advance(ticks(u64::MAX)));
     cluster.act(1, |raft| raft.advance(ticks(u64::MAX)));
@@ -158,7 +158,7 @@ fn the_election_timer_runs_from_when_its_timeout_is_supplied() {
 
 /// After a pause there is one pre-vote, whose answers have a full timeout.
 #[test]
-fn a_pause_ends_with_one_survey() {
+fn a_long_pause_causes_only_one_pre_vote() {
     let mut cluster = Cluster::new(3);
     cluster.act(1, |raft| raft.set_election_timeout(ticks(12))).unwrap();
     cluster.act(1, |raft| raft.advance(ticks(1000)));

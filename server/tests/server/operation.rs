@@ -91,7 +91,7 @@ fn a_backup_founds_a_new_cluster() {
 }
 
 #[test]
-fn a_new_member_needs_an_address_at_which_it_is() {
+fn a_new_member_must_be_reachable_at_its_address() {
     let cluster = Cluster::start(1);
     let add = |address: &str| {
         let body = format!("{{\"id\": 2, \"address\": {address:?}}}");
@@ -117,7 +117,7 @@ fn a_new_member_needs_an_address_at_which_it_is() {
 /// Clients take all the open files that they can get. The log still has to create new files when it
 /// grows so long that it is compacted.
 #[test]
-fn clients_leave_files_for_the_log() {
+fn clients_cannot_use_up_the_file_descriptors_of_the_log() {
     let [listen, http] = [free_address(), free_address()];
     let data = tempfile::tempdir().unwrap();
     let folder = data.path().display();

@@ -544,7 +544,7 @@ mod tests {
     }
 
     #[test]
-    fn what_stood_idle_is_no_success() {
+    fn unexercised_faults_and_checks_fail_verification() {
         let struck = FaultCounters { armed: 1, fired: 1, effective: 1 };
         let decided = CheckCounters { evaluations: 1, non_trivial: 1 };
         let mut summary = Summary { passed: 1, ..Summary::default() };

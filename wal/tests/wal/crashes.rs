@@ -254,7 +254,7 @@ fn run(ops: Vec<Op>) -> Server {
 /// What is durable survives, and what is lost stays lost. Snapshots are saved and named, the log
 /// moves from file to file, and power losses and kills happen between any two requests.
 #[test]
-fn what_is_durable_survives_and_what_is_lost_stays_lost() {
+fn durable_records_survive_and_lost_ones_never_return() {
     // The runs are always the same, so a failure can be repeated. `WAL_SEED` selects others.
     let seed = env::var("WAL_SEED").map_or(1, |seed| seed.parse().expect("WAL_SEED is a number"));
     let config = ProptestConfig { cases: 2000, rng_seed: RngSeed::Fixed(seed), ..ProptestConfig::default() };
@@ -279,7 +279,7 @@ fn what_is_durable_survives_and_what_is_lost_stays_lost() {
 /// A vote whose sync fails is still read by the next process, as Linux leaves it. What that process
 /// reports must survive a power loss.
 #[test]
-fn what_is_reported_after_a_failed_sync_is_durable() {
+fn records_reported_after_a_failed_sync_are_durable() {
     for unwritten in [Unwritten::Forgotten, Unwritten::Reverted] {
         let mut server = Server::new().settle();
         server.append_record(&in_term(4));

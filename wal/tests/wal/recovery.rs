@@ -32,7 +32,7 @@ fn raw_frame(body: &[u8], chain: u32, number: u64, durable_before: u64) -> Vec<u
 
 proptest! {
     #[test]
-    fn what_was_written_is_read(picks in picks(0..12)) {
+    fn written_records_are_recovered(picks in picks(0..12)) {
         let (file, states, _) = synced_file(&picks);
         let contents = recover_first(&file).unwrap();
         prop_assert_eq!(State::from(&contents), states.last().unwrap().clone());
@@ -213,7 +213,7 @@ fn a_frame_of_another_number_does_not_follow() {
 }
 
 #[test]
-fn what_no_encoder_writes_is_refused() {
+fn frames_that_no_encoder_writes_are_refused() {
     let empty = [0, 0, 0, 0, 0];
     let first = raw_frame(&empty, 0, 1, 0);
     let chain = u32::from_le_bytes(first[4..8].try_into().unwrap());
@@ -234,7 +234,7 @@ fn what_no_encoder_writes_is_refused() {
 }
 
 #[test]
-fn what_recovery_refuses_is_not_written() {
+fn a_record_that_recovery_would_refuse_is_not_written() {
     let mut encoder = Encoder::default();
     let unchanged = encoder.clone();
     let beyond = Record { commit: LogIndex(1), ..in_term(1) };
@@ -246,7 +246,7 @@ fn what_recovery_refuses_is_not_written() {
 
 #[test]
 #[should_panic(expected = "512 bytes are durable, but the file has only 0")]
-fn what_is_not_written_yet_is_not_durable() {
+fn an_unwritten_record_is_not_durable() {
     let _ = Encoder::default().encode(&in_term(1), 512);
 }
 
@@ -290,7 +290,7 @@ fn a_log_is_read_from_the_file_it_was_moved_to_last() {
 
 /// The file that the log is leaving counts until the first frame in the other one is whole.
 #[test]
-fn a_torn_beginning_of_the_other_file_is_no_beginning() {
+fn a_torn_start_of_the_other_file_is_ignored() {
     let (_, first, second) = compacted();
     for len in 0..40 {
         let contents = recover([&first, &second[..len]]).unwrap();

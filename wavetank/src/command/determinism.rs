@@ -144,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn what_processes_log_decides_nothing() {
+    fn log_lines_do_not_affect_the_comparison() {
         let line = Line { level: Level::Info, target: "raft".to_owned(), message: "at 0x7ffe".to_owned() };
         let server = NodeId::new(1).expect("it is not 0");
         let refused = What::Refused { server, from: None, reason: r#""kind":"logged""#.to_owned() };
@@ -160,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn equal_runs_do_not_part() {
+    fn equal_runs_do_not_diverge() {
         assert_eq!(difference(&record("a", &["x", "y"]), &record("a", &["x", "y"]), "elsewhere"), None);
     }
 
@@ -182,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn a_difference_that_no_trace_shows_is_one() {
+    fn a_difference_outside_the_trace_is_reported() {
         let (event, message) = part(&record("a", &["x"]), &record("b", &["x"]));
         assert_eq!(event, 1);
         assert!(message.contains("the traces match, but the hashes differ"), "{message}");

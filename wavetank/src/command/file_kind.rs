@@ -60,7 +60,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_kind_of_a_file_is_told_by_what_nothing_else_has() {
+    fn the_kind_of_a_file_is_detected_by_its_unique_features() {
         let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../scenarios");
         for path in crate::files::scenario::files_in(folder.as_ref()).unwrap() {
             let text = std::fs::read_to_string(path).unwrap();

@@ -52,7 +52,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn formats_are_told_by_text_and_then_by_name() {
+    fn formats_are_detected_by_content_and_then_by_name() {
         use Format::{Etcd, Jepsen, JsonLines};
         let cases = [
             ("a.txt", "{:process 0}", Some(Jepsen)),

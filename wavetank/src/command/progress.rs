@@ -90,14 +90,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_limit_is_no_forecast() {
+    fn no_remaining_time_is_estimated_from_an_upper_limit() {
         let words = |progress: Progress| progress.words(250, "no failure", Duration::from_secs(5));
         assert_eq!(words(Progress::new(1_000, "seeds")), "250 of 1,000 seeds, no failure, 15.0s left");
         assert_eq!(words(Progress::up_to(1_000, "runs")), "250 of at most 1,000 runs, no failure");
     }
 
     #[test]
-    fn the_rest_takes_as_long_as_what_is_done() {
+    fn the_remaining_time_is_extrapolated_linearly() {
         assert_eq!(time_left(250, 1_000, Duration::from_secs(5)), Duration::from_secs(15));
         assert_eq!(time_left(1_000, 1_000, Duration::from_secs(5)), Duration::ZERO);
         assert_eq!(time_left(0, 10, Duration::from_secs(1)), Duration::from_secs(10));

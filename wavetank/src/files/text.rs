@@ -86,7 +86,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_text_is_named() {
+    fn a_file_that_is_not_text_is_reported_as_such() {
         for (bytes, problem) in [
             (b"{\n\xe9".as_slice(), "invalid UTF-8 at byte 3 (line 2)"),
             (b"\x1f\x8b\x08", "the file is compressed with gzip: decompress it first"),

@@ -138,7 +138,7 @@ fn a_log_is_read_whatever_else_it_says() {
 }
 
 #[test]
-fn a_check_is_told_what_a_history_is_about_and_how_long_to_search() {
+fn check_takes_a_specification_and_a_search_limit() {
     let read = file("read.txt", "3 :invoke :read nil\n3 :ok :read []\n");
     wavetank(&["check", &read]).exited(2).complains("a value that is a number or a string");
     wavetank(&["check", &read, "--model", "set", "--until", "1h"]).exited(0);
@@ -343,7 +343,7 @@ fn a_page_has_every_remark_that_the_terminal_has() {
 }
 
 #[test]
-fn what_is_no_history_is_refused_with_its_cause() {
+fn a_file_that_is_not_a_history_is_refused_with_the_reason() {
     fs::create_dir_all(path("store/latest")).expect("a folder can be made");
     wavetank(&["check", &path("store")]).exited(2).complains("no history found in");
     file("store/latest/history.txt", "0 :INVOKE :READ nil\n0 :OK :READ nil\n");

@@ -5,27 +5,27 @@ mod needs;
 #[path = "../common/examples.rs"]
 mod examples;
 
-mod examined;
+mod exam;
 mod histories;
 mod installed;
-mod kept;
+mod resuming;
 mod known;
 mod limits;
 #[cfg(feature = "raft-rs")]
 mod other_rafts;
 mod pages;
 mod programs;
-mod reported;
+mod reports;
 mod sandbox;
 mod screen;
-mod searched;
+mod model_checking;
 mod shells;
-mod shrunk;
+mod shrinking;
 mod stuck;
 mod surroundings;
-mod told;
-mod warned;
-mod written;
+mod messages;
+mod warnings;
+mod output_files;
 
 use std::{
     fs,
@@ -154,7 +154,7 @@ fn wrong_usage_exits_with_2_and_says_what_would_be_right() {
 }
 
 #[test]
-fn a_file_given_to_the_wrong_subcommand_is_told_where_it_belongs() {
+fn a_file_given_to_the_wrong_subcommand_gets_a_hint() {
     let folder = std::path::Path::new(env!("CARGO_TARGET_TMPDIR"));
     let written = |name: &str, text: &str| {
         let path = folder.join(name);
@@ -232,7 +232,7 @@ fn a_saved_scenario_keeps_messages_that_arrive_again() {
 }
 
 #[test]
-fn exploring_sums_up() {
+fn explore_prints_a_summary() {
     let explore = ["explore", "--seeds", "4", "--first-seed", "10"];
     let told = wavetank(&explore).exited(0);
     told.says("passed: 4 seeds of raft-core: 4 passed, 0 failed, 0 inconclusive");
@@ -297,14 +297,14 @@ fn a_replay_tells_how_the_run_came_out() {
 }
 
 #[test]
-fn what_does_not_fail_needs_no_shrinking() {
+fn a_passing_run_is_not_shrunk() {
     wavetank(&["shrink", "3"]).exited(0).says("nothing to shrink: seed 3 of raft-core does not fail");
     assert_eq!(wavetank(&["shrink", "3", "--json"]).exited(0).last_json()["verdict"], "pass");
     wavetank(&["shrink", "no.ron"]).exited(2).complains("neither a seed nor an existing file");
 }
 
 #[test]
-fn what_does_not_fail_needs_no_explanation() {
+fn a_passing_run_is_not_explained() {
     wavetank(&["explain", "3"]).exited(0).says("nothing to explain: seed 3 of raft-core does not fail");
     assert_eq!(wavetank(&["explain", "3", "--json"]).exited(0).last_json()["verdict"], "pass");
 }
@@ -382,7 +382,7 @@ fn a_saved_run_is_the_same_run() {
 }
 
 #[test]
-fn what_clients_saw_can_be_written_down_and_judged() {
+fn the_client_history_can_be_saved_and_checked() {
     let history = path("history.jsonl");
     let run = wavetank(&["replay", "5", "--json", "--history", &history]).exited(0).last_json();
     let judged = wavetank(&["check", &history, "--json"]).exited(0).last_json();
@@ -409,7 +409,7 @@ fn runs_and_scenarios_are_drawn_as_pages() {
 }
 
 #[test]
-fn a_saved_run_that_is_another_one_now_proves_nothing() {
+fn a_saved_run_that_diverges_proves_nothing() {
     let saved = path("tampered.ron");
     let hash = wavetank(&["replay", "5", "--json", "--save", &saved]).exited(0).last_json()["hash"].clone();
     let hash = hash.as_str().expect("a text");
@@ -425,7 +425,7 @@ fn a_saved_run_that_is_another_one_now_proves_nothing() {
 }
 
 #[test]
-fn the_last_seed_is_one() {
+fn the_largest_seed_can_be_explored() {
     let last = u64::MAX.to_string();
     wavetank(&["explore", "--seeds", "1", "--first-seed", &last]).exited(0).says("passed: 1 seed of");
 }
@@ -506,7 +506,7 @@ const PASSES: &str = "Scenario(story: \"It leads.\", cluster: (pre_vote: false),
                       expect(leader(n1))])";
 
 #[test]
-fn scenarios_pass_fail_or_are_mistaken() {
+fn scenarios_pass_fail_or_are_invalid() {
     let fails = PASSES.replace("expect(leader(n1))", "expect(leader(n2))");
     let passes = file("passes.ron", PASSES);
     let fails = file("fails.ron", &fails);
@@ -541,7 +541,7 @@ fn a_step_that_cannot_be_taken_is_bad_input_and_no_violation() {
 }
 
 #[test]
-fn of_a_directory_all_scenarios_are_played_by_name() {
+fn all_scenarios_of_a_directory_are_played_in_name_order() {
     let directory = path("scenarios");
     // What a failed test left behind.
     let _ = fs::remove_dir_all(&directory);
@@ -564,7 +564,7 @@ fn history(read: &str) -> String {
 }
 
 #[test]
-fn what_is_in_a_file_is_shown_and_not_obeyed() {
+fn control_characters_from_files_are_escaped() {
     let key = "x\\u001b[31m\\n\\u009b1mlinearizable  forged";
     let evil = file("evil.jsonl", &history("null").replace("\"key\":\"x\"", &format!("\"key\":\"{key}\"")));
     let shown = "sent `get x\\u{1b}[31m\\n\\u{9b}1mlinearizable  forged`";
@@ -579,7 +579,7 @@ fn what_is_in_a_file_is_shown_and_not_obeyed() {
 
 #[test]
 #[ignore = "needs large files"]
-fn what_is_too_much_is_refused_at_once_and_in_a_few_words() {
+fn oversized_input_is_refused_immediately_and_briefly() {
     let long = "x".repeat(1_000_000);
     let name = PASSES.replace("campaign", &long);
     let check = PASSES.replace("cluster:", &format!("breaks: {long}, cluster:"));
@@ -618,7 +618,7 @@ fn colours_are_for_terminals() {
 }
 
 #[test]
-fn a_reader_that_goes_away_is_no_reason_to_complain() {
+fn a_closed_output_pipe_is_not_an_error() {
     let mut replay = command(&["replay", "3", "--trace"])
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
@@ -631,7 +631,7 @@ fn a_reader_that_goes_away_is_no_reason_to_complain() {
 }
 
 #[test]
-fn shells_are_told_what_can_be_completed() {
+fn shell_completions_are_generated() {
     for (shell, says) in
         [("bash", "complete -F _wavetank"), ("zsh", "#compdef wavetank"), ("fish", "-c wavetank")]
     {

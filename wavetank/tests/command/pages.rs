@@ -105,7 +105,7 @@ tell([`${bars < 100 ? "few" : "too many"} bars, ${chosen.id} of ${document.query
 
 #[test]
 #[ignore = "needs chromium"]
-fn of_ten_thousand_operations_only_those_in_sight_are_drawn() {
+fn only_the_visible_ones_of_ten_thousand_operations_are_drawn() {
     let browser = browser();
     let (page, _) = drawn("long-history", &history(5_000));
     for (fragment, shown) in [

@@ -73,7 +73,7 @@ fn a_file_that_a_pattern_has_named_is_not_started() {
 }
 
 #[test]
-fn every_subcommand_and_kind_of_file_is_held_to_that() {
+fn no_subcommand_or_kind_of_file_starts_a_forbidden_program() {
     let sandbox = Sandbox::new("every-file");
     sandbox.write("bug.ron", &naming("touch ./marked"));
     sandbox.wavetank(&["replay", "3", "--save", "run.ron"]).exited(0);
@@ -217,7 +217,7 @@ fn a_program_that_is_named_wrongly_gets_a_hint_that_works() {
 
 #[test]
 #[ignore = "needs python3"]
-fn no_other_program_is_needed_to_end_one() {
+fn ending_a_subprocess_needs_no_external_tool() {
     let sandbox = Sandbox::with_python("without-kill");
     let python = Command::new("python3").args(["-c", "import sys; print(sys.executable)"]).output().unwrap();
     symlink(String::from_utf8(python.stdout).unwrap().trim(), sandbox.0.join("python3")).unwrap();

@@ -302,14 +302,14 @@ const QUESTIONS: &[(&str, Proof)] = &[
 /// What was found in it is still there, and the core survives it.
 #[test]
 #[ignore = "needs go, and etcd's library"]
-fn what_was_found_in_etcds_raft_is_not_in_the_core() {
+fn the_core_lacks_the_bugs_found_in_etcds_raft() {
     let program = old_etcd_raft();
     found::assert_only_in(implementation::piped(&program), "etcd-raft");
 }
 
 #[test]
 #[ignore = "needs python3"]
-fn a_program_that_does_not_answer_as_it_should_is_told_so() {
+fn protocol_violations_of_a_program_are_reported() {
     let raft = examples::python(&[]);
     for (name, source, reason) in [
         ("ends.py", "import sys; sys.exit('I have had enough')", "I have had enough"),

@@ -10,7 +10,7 @@ use crate::{
 /// The same faults show with the library alone.
 #[test]
 #[ignore = "needs go, and etcd's library"]
-fn what_was_found_in_etcds_raft_needs_no_simulator() {
+fn the_bugs_of_etcds_raft_reproduce_without_the_simulator() {
     let mut go = go("docs/found/etcd-raft");
     let output = go.args(["run", "main.go"]).output().expect("there is Go");
     let shown = String::from_utf8_lossy(&output.stdout);
@@ -29,7 +29,7 @@ fn what_was_found_in_etcds_raft_needs_no_simulator() {
 /// Servers that should agree have applied different commands.
 #[test]
 #[ignore = "needs gcc and libraft"]
-fn what_was_found_in_canonicals_raft_needs_no_simulator() {
+fn the_bugs_of_canonicals_raft_reproduce_without_the_simulator() {
     needs::program("gcc");
     let program = Path::new(env!("CARGO_TARGET_TMPDIR")).join("c-raft");
     let mut gcc = Command::new("gcc");
@@ -49,7 +49,7 @@ fn what_was_found_in_canonicals_raft_needs_no_simulator() {
 
 #[test]
 #[ignore = "needs python3"]
-fn what_was_found_in_pysyncobj_needs_no_simulator() {
+fn the_bugs_of_pysyncobj_reproduce_without_the_simulator() {
     let version = "from pysyncobj.version import VERSION; assert VERSION == '0.3.17'";
     assert!(runs("python3", &["-c", version]), "this test needs PySyncObj 0.3.17");
     assert_shows(
@@ -65,7 +65,7 @@ fn what_was_found_in_pysyncobj_needs_no_simulator() {
 
 #[test]
 #[ignore = "needs go, etcd's source, python3 and strace"]
-fn what_was_found_in_raftexample_needs_no_simulator() {
+fn the_bugs_of_raftexample_reproduce_without_the_simulator() {
     let program = Path::new(env!("CARGO_TARGET_TMPDIR")).join("raftexample");
     let mut go = go("docs/found/raftexample");
     go.args(["build", "-o"]).arg(&program).arg("go.etcd.io/etcd/contrib/raftexample");

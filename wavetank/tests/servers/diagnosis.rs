@@ -141,7 +141,7 @@ fn separate_clusters_are_recognised() {
 }
 
 #[test]
-fn a_cluster_that_nobody_creates_is_recognised() {
+fn a_cluster_that_is_never_bootstrapped_is_recognised() {
     store("").without("first").is_diagnosed(&["none was seen to lead", "`first`"]);
 }
 

@@ -38,7 +38,7 @@ fn a_correct_service_passes_with_everything_checked() {
 }
 
 #[test]
-fn what_never_worked_is_not_called_checked() {
+fn an_operation_that_never_succeeded_is_not_reported_as_checked() {
     for (bug, warning, property) in [
         (Bug::ConstantStatus, "State in Status never changed", "equal states (the State never changed)"),
         (Bug::NoSnapshots, "no snapshot was taken", "snapshots (none was taken)"),

@@ -21,12 +21,12 @@ fn assert_tidy(rule: fn(&[File]) -> Vec<String>) {
 }
 
 #[test]
-fn nothing_is_left_over() {
+fn sources_have_no_leftover_markers() {
     assert_tidy(sources::leftovers);
 }
 
 #[test]
-fn every_source_file_begins_with_a_page() {
+fn every_source_file_begins_with_a_module_comment() {
     assert_tidy(sources::missing_pages);
 }
 

@@ -225,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn a_missing_page_is_found() {
+    fn a_missing_module_comment_is_found() {
         for text in ["", "use a::b;\n//! late\n", "// no page\n", "/// an item's\nfn f() {}\n"] {
             assert_eq!(missing_pages(&[File::new("a/tests/b.rs", text)]).len(), 1, "{text:?}");
         }

@@ -298,7 +298,7 @@ mod tests {
 
     /// openraft's own tests for storage.
     #[test]
-    fn it_is_storage_for_openraft() {
+    fn the_store_passes_the_storage_suite_of_openraft() {
         simulated::enter(&Rc::default(), || {
             let tested = Runtime::new(1).block_on(Suite::test_all(Builder::default()));
             assert_eq!(tested, Ok(()));

@@ -160,7 +160,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn both_ends_of_the_last_words_are_kept() {
+    fn both_ends_of_a_long_error_output_are_kept() {
         let mut errors = StandardError::default();
         errors.add("a log\n".repeat(5_000).as_bytes());
         errors.begin_anew();

@@ -146,7 +146,7 @@ fn writes_may_become_durable_together() {
 }
 
 #[test]
-fn a_minority_s_entries_are_replaced_on_disk() {
+fn the_entries_of_a_minority_are_replaced_on_disk() {
     let mut cluster = Cluster::new(3);
     cluster.elect(1);
     cluster.propose(1, "lost");
@@ -321,7 +321,7 @@ fn reads_are_lost_with_the_leadership() {
 }
 
 #[test]
-fn leadership_is_handed_over() {
+fn leadership_is_transferred() {
     let mut cluster = Cluster::new(3);
     assert_eq!(cluster.raft(1).transfer(id(2)), Err(Refusal::NotLeader { leader: None }));
     cluster.elect(1);
@@ -372,7 +372,7 @@ fn the_timeout_that_was_supplied_is_the_one_that_fires() {
 }
 
 #[test]
-fn what_a_pause_has_made_due_is_done_once() {
+fn timers_that_expire_during_a_pause_fire_once() {
     let mut cluster = Cluster::new(3);
     cluster.tick(1, 1000);
     assert_eq!(kinds(&cluster.mail), ["RequestPreVote"; 2]);
@@ -383,7 +383,7 @@ fn what_a_pause_has_made_due_is_done_once() {
 }
 
 #[test]
-fn a_leader_s_next_deadline_is_a_heartbeat_or_a_count_of_its_quorum() {
+fn a_leaders_next_deadline_is_a_heartbeat_or_check_quorum() {
     let options = RaftOptions { election_timeout_ticks: ELECTION_TIMEOUT, heartbeat_ticks: 4, ..options() };
     let mut cluster = Cluster::with_options(3, options);
     cluster.elect(1);
@@ -416,7 +416,7 @@ fn busy_run() -> Vec<String> {
 }
 
 #[test]
-fn the_crate_s_own_draws_do_not_show() {
+fn the_random_numbers_of_raft_rs_do_not_affect_a_run() {
     let first = busy_run();
     let elections = first.iter().filter(|line| line.contains(" RequestVote t")).count();
     assert!(6 <= elections, "{elections} requests for a vote");
@@ -476,7 +476,7 @@ fn the_digest_tells_states_apart() {
 }
 
 #[test]
-fn senseless_settings_and_logs_are_refused() {
+fn invalid_settings_and_logs_are_refused() {
     let refused = |boot: Boot, recovered: Recovered| match RaftRs::start(&boot, recovered) {
         Ok(_) => panic!("{boot:?} was taken"),
         Err(reason) => assert!(!reason.is_empty()),

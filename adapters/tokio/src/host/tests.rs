@@ -261,7 +261,7 @@ fn threads_end_with_their_server() {
 }
 
 #[test]
-fn what_a_thread_logs_is_collected() {
+fn log_lines_of_threads_are_collected() {
     let ((), lines) = logging::collect(|| {
         start(1).run(LocalTime(0), || {
             thread::spawn(|| {

@@ -271,7 +271,7 @@ mod tests {
         ["{:process 5, :type :invoke, :f :read}", "{:process 5, :type :ok, :f :read, :value 7}"];
 
     #[test]
-    fn no_event_is_lost_to_what_stands_before_it() {
+    fn an_event_is_read_whatever_precedes_it() {
         for (prefix, events_of_read) in [
             ("INFO node db.test - jepsen.util ", READ_IN_WORDS),
             ("WARN my.db - no answerINFO jepsen.util - ", READ_IN_WORDS),
@@ -323,7 +323,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_nemesis_says_need_not_be_readable() {
+    fn nemesis_events_need_not_be_parsable() {
         let text = "INFO jepsen.util - :nemesis :info :kill {\"n1\" #<Process 12>\n\
                     INFO jepsen.util - 4 :invoke :read nil\n";
         assert_eq!(read(text).unwrap().history.notes()[0].text, "kill {\"n1\" #<Process 12>");

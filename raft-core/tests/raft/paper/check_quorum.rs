@@ -19,7 +19,7 @@ fn a_leader_that_hears_from_no_quorum_steps_down() {
 }
 
 #[test]
-fn any_sign_of_a_quorum_keeps_a_leader() {
+fn any_message_counts_towards_check_quorum() {
     for sign in [heartbeat_reply(None), matched(1), matched(0), mismatched(9, at(0, 0))] {
         let mut cluster = Cluster::new(3);
         cluster.elect(1);
@@ -32,7 +32,7 @@ fn any_sign_of_a_quorum_keeps_a_leader() {
 }
 
 #[test]
-fn without_check_quorum_a_leader_that_is_cut_off_goes_on() {
+fn without_check_quorum_an_isolated_leader_does_not_step_down() {
     let mut cluster = Cluster::plain(3);
     cluster.elect(1);
     cluster.tick(1, 100);

@@ -74,7 +74,7 @@ fn a_snapshot_holds_the_latest_configuration() {
 /// §5: a follower is so far behind that the leader "has already discarded the next log entry that
 /// it needs to send". It gets a snapshot, and then the entries after it.
 #[test]
-fn a_follower_that_needs_what_is_discarded_gets_the_snapshot() {
+fn a_follower_that_needs_compacted_entries_gets_the_snapshot() {
     let mut cluster = compacted_without(3);
     probe(&mut cluster);
     assert_eq!(pending_snapshot(&cluster), Some(3));
@@ -107,7 +107,7 @@ fn a_follower_that_lags_a_little_gets_entries() {
 /// §5, at its end: a snapshot of a prefix removes no entries after it, but says that the prefix is
 /// committed.
 #[test]
-fn a_snapshot_of_what_a_follower_holds_commits_it_and_removes_nothing() {
+fn a_snapshot_that_matches_the_log_only_advances_the_commit_index() {
     let mut cluster = compacted_without(3);
     let snapshot = cluster.raft(1).snapshot().expect("it was taken").clone();
     cluster.heal();
@@ -151,7 +151,7 @@ fn a_stale_snapshot_does_not_bring_a_compacted_log_back() {
 /// A snapshot cannot cover entries that are applied but not yet durable here: after a restart, the
 /// log would end before the snapshot does.
 #[test]
-fn a_snapshot_holds_what_is_durable() {
+fn a_snapshot_covers_only_durable_entries() {
     let mut cluster = Cluster::configured(3, |config| config.apply_before_durable = true);
     cluster.slow_disk(3);
     cluster.tell(3, 1, 1, append(at(0, 0), &[1, 1], 2));
@@ -169,7 +169,7 @@ fn a_snapshot_holds_what_is_durable() {
 /// A server that is not a member in a snapshot would lose its place in the cluster if it accepted
 /// it.
 #[test]
-fn a_snapshot_without_oneself_is_ignored() {
+fn a_snapshot_whose_configuration_lacks_the_receiver_is_ignored() {
     let mut cluster = Cluster::plain(3);
     let snapshot = SnapshotMeta {
         last: at(1, 5),
@@ -231,7 +231,7 @@ fn a_snapshot_survives_a_crash_if_it_was_durable() {
 /// Entries that were being written when the snapshot came say nothing about the snapshot when they
 /// are durable.
 #[test]
-fn a_late_write_of_entries_does_not_vouch_for_a_snapshot() {
+fn a_late_write_of_entries_does_not_make_a_snapshot_durable() {
     let mut cluster = compacted_without(3);
     cluster.slow_disk(3);
     cluster.heal();
@@ -250,7 +250,7 @@ fn a_late_write_of_entries_does_not_vouch_for_a_snapshot() {
 
 /// A follower that is being sent a snapshot gets nothing else until its leader hears of the result.
 #[test]
-fn nothing_is_sent_behind_a_snapshot() {
+fn replication_pauses_while_a_snapshot_is_in_flight() {
     let mut cluster = compacted_without(3);
     probe(&mut cluster);
     let _lost = cluster.take(1, 3, "InstallSnapshot");
@@ -324,7 +324,7 @@ fn a_silent_follower_is_sent_no_snapshot() {
 }
 
 #[test]
-fn what_makes_no_sense_is_refused() {
+fn invalid_snapshots_and_compactions_are_refused() {
     let mut cluster = compacted_without(3);
     let known = cluster.raft(1).snapshot().expect("it was taken").clone();
     cluster.act(1, |raft| {

@@ -29,7 +29,7 @@ const NOT_A_JOINT_QUORUM: [&[u64]; 4] = [&[1, 2, 3], &[1, 3, 4], &[3, 4, 5], &[1
 
 /// §4.2.1: a server that has no vote receives the log.
 #[test]
-fn a_learner_receives_what_everybody_does() {
+fn a_learner_receives_the_same_entries_as_voters() {
     let mut cluster = with_learner();
     cluster.elect(1);
     cluster.propose(1, "x");
@@ -65,7 +65,7 @@ fn a_learner_does_not_count_in_an_election() {
 
 /// ... nor for a read, nor for the quorum check.
 #[test]
-fn a_learner_does_not_count_for_a_read_or_as_a_sign_of_a_quorum() {
+fn a_learner_does_not_count_for_reads_or_check_quorum() {
     let mut cluster = with_learner();
     cluster.elect(1);
     let id = cluster.act(1, Raft::read_index).expect("it leads");
@@ -83,7 +83,7 @@ fn a_learner_does_not_count_for_a_read_or_as_a_sign_of_a_quorum() {
 }
 
 #[test]
-fn a_learner_does_not_stand_and_cannot_be_handed_the_leadership() {
+fn a_learner_neither_campaigns_nor_is_a_transfer_target() {
     let mut cluster = with_learner();
     cluster.elect(1);
     assert_eq!(cluster.act(4, Raft::campaign), Err(CampaignError::NotVoter { id: node(4) }));
@@ -97,7 +97,7 @@ fn a_learner_does_not_stand_and_cannot_be_handed_the_leadership() {
 /// The learner may be a voter already without knowing it. It must not block an election (etcd
 /// #10998).
 #[test]
-fn a_learner_that_is_asked_votes() {
+fn a_learner_grants_a_requested_vote() {
     let mut cluster = with_learner();
     assert_eq!(cluster.tell(4, 9, 1, request_vote(at(0, 0))), [envelope(4, 9, 1, vote(true))]);
 }

@@ -32,14 +32,14 @@ fn a_server_that_has_heard_no_leader_for_the_shortest_timeout_answers() {
 }
 
 #[test]
-fn without_a_known_leader_nobody_is_protected() {
+fn a_server_without_a_known_leader_answers_candidates() {
     let mut cluster = Cluster::new(3);
     assert_eq!(cluster.tell(1, 3, 5, request_vote(at(9, 9))), [envelope(1, 3, 5, vote(true))]);
 }
 
 /// A leader counts as hearing from itself.
 #[test]
-fn a_leader_protects_itself() {
+fn a_leader_ignores_disruptive_candidates() {
     let mut cluster = Cluster::new(3);
     cluster.elect(1);
     assert_eq!(cluster.tell(1, 3, 5, request_vote(at(9, 9))), []);

@@ -12,7 +12,7 @@ fn a_server_starts_as_a_follower_without_a_leader() {
 
 /// A leader must send heartbeats regularly to stay in office.
 #[test]
-fn a_leader_sends_heartbeats_to_everybody_at_each_interval() {
+fn a_leader_sends_heartbeats_to_all_followers_at_each_interval() {
     let mut cluster = Cluster::plain(3);
     cluster.elect(1);
     cluster.tick(1, 1);
@@ -42,7 +42,7 @@ fn a_follower_that_hears_nothing_starts_an_election() {
 /// An election starts only if the server hears nothing. Messages of a leader restart its timer, and
 /// so does a vote that it grants.
 #[test]
-fn a_leaders_messages_and_a_granted_vote_keep_a_follower_quiet() {
+fn leader_messages_and_granted_votes_reset_the_election_timer() {
     for message in [heartbeat(0, None), append(at(0, 0), &[], 0), request_vote(at(0, 0))] {
         let mut cluster = Cluster::plain(3);
         cluster.tell(1, 3, 1, pre_vote(false)); // enters the term here, because that resets the timer
@@ -57,7 +57,7 @@ fn a_leaders_messages_and_a_granted_vote_keep_a_follower_quiet() {
 
 /// Otherwise candidates that cannot win would keep other servers from campaigning.
 #[test]
-fn a_refused_vote_does_not_keep_a_follower_quiet() {
+fn a_rejected_vote_does_not_reset_the_election_timer() {
     let mut cluster = Cluster::with_logs(1, &[&[1], &[], &[]], plain);
     cluster.tick(1, 9);
     assert_eq!(cluster.tell(1, 2, 1, request_vote(at(0, 0))), [envelope(1, 2, 1, vote(false))]);
@@ -67,7 +67,7 @@ fn a_refused_vote_does_not_keep_a_follower_quiet() {
 
 /// A majority is more than half of all servers, including those that do not answer.
 #[test]
-fn a_majority_of_votes_and_nothing_less_wins() {
+fn a_candidate_wins_only_with_a_majority_of_votes() {
     for (size, needed) in [(1, 0), (2, 1), (3, 1), (4, 2), (5, 2), (6, 3), (7, 3)] {
         let mut cluster = Cluster::plain(size);
         cluster.campaign(1);
@@ -80,7 +80,7 @@ fn a_majority_of_votes_and_nothing_less_wins() {
 }
 
 #[test]
-fn a_majority_of_refusals_and_nothing_less_loses() {
+fn a_candidate_loses_only_with_a_majority_of_rejections() {
     for (size, needed) in [(2, 1), (3, 2), (4, 2), (5, 3), (6, 3), (7, 4)] {
         let mut cluster = Cluster::plain(size);
         cluster.campaign(1);
@@ -115,7 +115,7 @@ fn a_vote_of_an_earlier_election_counts_for_nothing() {
 
 /// The first candidate that asks gets the vote.
 #[test]
-fn a_server_votes_once_a_term_and_repeats_itself() {
+fn a_server_votes_for_one_candidate_per_term_and_may_repeat_that_vote() {
     let mut cluster = Cluster::plain(3);
     assert_eq!(cluster.tell(1, 2, 1, request_vote(at(0, 0))), [envelope(1, 2, 1, vote(true))]);
     assert_eq!(cluster.tell(1, 3, 1, request_vote(at(0, 0))), [envelope(1, 3, 1, vote(false))]);
@@ -135,7 +135,7 @@ fn a_candidate_and_a_leader_have_given_their_vote_to_themselves() {
 
 /// The majority that elected the winner cannot vote again in this term.
 #[test]
-fn a_server_that_knows_the_leader_of_the_term_gives_nobody_else_its_vote() {
+fn a_server_that_knows_the_leader_of_the_term_rejects_other_candidates() {
     let mut cluster = Cluster::plain(3);
     cluster.tell(1, 2, 1, heartbeat(0, None));
     assert_eq!(cluster.tell(1, 3, 1, request_vote(at(9, 9))), [envelope(1, 3, 1, vote(false))]);
@@ -143,7 +143,7 @@ fn a_server_that_knows_the_leader_of_the_term_gives_nobody_else_its_vote() {
 
 /// The first entries of the term tell the others of the new leader before they time out.
 #[test]
-fn a_new_leader_speaks_to_everybody_at_once() {
+fn a_new_leader_contacts_all_followers_immediately() {
     let mut cluster = Cluster::plain(3);
     cluster.campaign(1);
     let sent = cluster.tell(1, 2, 1, vote(true));
@@ -168,7 +168,7 @@ fn a_candidate_yields_to_the_leader_of_its_term() {
 
 /// After a split vote, a server campaigns again in a later term.
 #[test]
-fn a_candidate_whose_election_comes_to_nothing_starts_another() {
+fn a_candidate_starts_a_new_election_after_a_timeout() {
     let mut cluster = Cluster::plain(4);
     cluster.campaign(1);
     cluster.tell(1, 2, 1, vote(false));

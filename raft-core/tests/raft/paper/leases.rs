@@ -96,7 +96,7 @@ fn no_other_server_is_elected_while_the_lease_holds() {
 
 /// A voter withholds its vote in any term, because it may learn of a later one in the meantime.
 #[test]
-fn a_later_term_does_not_free_a_vote_that_is_withheld() {
+fn a_higher_term_does_not_release_a_vote_withheld_for_a_lease() {
     let mut cluster = leader_with_lease();
     round(&mut cluster);
     cluster.tell(2, 3, 7, vote(false));
@@ -117,7 +117,7 @@ fn a_later_term_does_not_free_a_vote_that_is_withheld() {
 
 /// A restarted server does not know which leader it had heard from.
 #[test]
-fn a_server_that_starts_again_withholds_its_vote() {
+fn a_restarted_server_withholds_its_vote() {
     let mut cluster = leader_with_lease();
     cluster.crash(2);
     cluster.restart(2);

@@ -104,7 +104,7 @@ fn a_new_configuration_decides_by_its_own_majority() {
 
 /// Entries that the old quorums had not agreed on may be committed by the new ones.
 #[test]
-fn a_new_configuration_looks_at_what_is_not_committed_yet() {
+fn a_new_configuration_reevaluates_the_commit_index() {
     let mut cluster = leader_of(4);
     cluster.propose_change(1, change(&[remove(4)]));
     cluster.propose(1, "x");
@@ -118,7 +118,7 @@ fn a_new_configuration_looks_at_what_is_not_committed_yet() {
 
 /// When a server is removed, the remaining ones may already have confirmed a read.
 #[test]
-fn a_new_configuration_looks_at_the_reads_that_wait() {
+fn a_new_configuration_reevaluates_pending_reads() {
     let mut cluster = leader_of(2);
     cluster.propose_change(1, change(&[remove(2)]));
     let id = cluster.act(1, Raft::read_index).expect("it leads");
@@ -142,7 +142,7 @@ fn one_change_at_a_time() {
 
 /// Any entry that a new leader has not applied yet may be a change.
 #[test]
-fn a_new_leader_takes_no_change_before_it_has_applied_what_it_found() {
+fn a_new_leader_refuses_changes_until_it_has_applied_its_inherited_log() {
     let mut cluster = Cluster::plain(3);
     cluster.elect(1);
     cluster.propose_change(1, change(&[add(4)]));
@@ -182,7 +182,7 @@ fn a_change_must_fit_the_configuration_in_force() {
 
 /// etcd appends an empty entry in place of a change that it refuses, and reports nothing.
 #[test]
-fn a_change_that_does_not_fit_is_replaced_if_the_settings_say_so() {
+fn an_invalid_change_is_replaced_if_configured() {
     let replace = |config: &mut Config| config.conf_change_validation = ConfChangeValidation::Replace;
     let mut cluster = Cluster::configured(3, replace);
     cluster.elect(1);
@@ -194,7 +194,7 @@ fn a_change_that_does_not_fit_is_replaced_if_the_settings_say_so() {
 /// Without validation, a committed change may not fit the configuration. It then has no effect on
 /// any replica.
 #[test]
-fn a_change_that_does_not_fit_has_no_effect() {
+fn an_invalid_change_has_no_effect() {
     let off = |config: &mut Config| config.conf_change_validation = ConfChangeValidation::Off;
     let mut cluster = Cluster::configured(3, off);
     cluster.elect(1);
@@ -220,7 +220,7 @@ fn a_leader_that_is_removed_steps_down() {
 
 /// In etcd such a leader stays in office, without counting itself, until another server is elected.
 #[test]
-fn a_leader_that_is_removed_goes_on_if_the_settings_say_so() {
+fn a_removed_leader_keeps_leading_if_configured() {
     let mut cluster = Cluster::configured(3, |config| config.step_down_on_removal = false);
     cluster.elect(1);
     cluster.propose_change(1, change(&[remove(1)]));
@@ -334,7 +334,7 @@ fn a_joint_configuration_is_left_once() {
 
 /// As above, but here nothing else would keep a second attempt out of the log.
 #[test]
-fn a_new_leader_waits_for_what_may_leave_already() {
+fn a_new_leader_applies_its_log_before_it_proposes_to_leave_a_joint_configuration() {
     let mut cluster = Cluster::configured(3, |config| {
         plain(config);
         config.conf_change_validation = ConfChangeValidation::Off;
@@ -377,14 +377,14 @@ fn joint_after_a_failed_transfer(retry_automatic_leave: bool) -> Cluster {
 }
 
 #[test]
-fn leaving_is_tried_again_after_an_election_timeout() {
+fn auto_leave_is_retried_after_an_election_timeout() {
     let cluster = joint_after_a_failed_transfer(true);
     assert_configured(&cluster, &voters(&[1, 2]), &[1, 2]);
 }
 
 /// As etcd does.
 #[test]
-fn leaving_is_otherwise_tried_again_when_an_entry_is_applied() {
+fn auto_leave_is_otherwise_retried_when_an_entry_is_applied() {
     let mut cluster = joint_after_a_failed_transfer(false);
     assert!(cluster.raft(1).configuration().is_joint());
     cluster.propose(1, "x");
@@ -394,7 +394,7 @@ fn leaving_is_otherwise_tried_again_when_an_entry_is_applied() {
 
 /// The leadership cannot be transferred to a server that has lost its vote.
 #[test]
-fn a_transfer_to_a_server_that_is_removed_is_given_up() {
+fn a_transfer_to_a_removed_server_is_aborted() {
     let mut cluster = leader_of(3);
     cluster.propose_change(1, change(&[remove(3)]));
     cluster.act(1, |raft| raft.transfer_leadership(node(3))).expect("it leads");
@@ -420,7 +420,7 @@ fn a_learner_is_promoted() {
 /// A voter that will become a learner votes in the outgoing half until the joint configuration is
 /// left.
 #[test]
-fn a_voter_that_is_demoted_learns_when_the_joint_configuration_is_left() {
+fn a_demoted_voter_becomes_a_learner_when_the_joint_configuration_is_left() {
     let mut cluster = leader_of(3);
     cluster.propose_change(1, through_joint(Transition::JointExplicit, &[learn(3)]));
     cluster.settle();
@@ -451,7 +451,7 @@ fn a_server_that_joins_has_time_to_answer() {
 /// The change may take the server's own vote, so it does not campaign while a committed change is
 /// not applied.
 #[test]
-fn a_server_with_a_change_to_apply_does_not_stand() {
+fn a_server_with_an_unapplied_change_does_not_campaign() {
     let mut raft = Cluster::plain(3).raft(2).clone();
     let entry = Entry { term: Term(1), payload: Payload::ConfChange(change(&[remove(2)]).into()) };
     let entries = LogSlice::new(at(0, 0), vec![entry]).expect("one entry");
@@ -464,7 +464,7 @@ fn a_server_with_a_change_to_apply_does_not_stand() {
 
 /// Mistakes that a driver can make when it applies a change.
 #[test]
-fn a_change_is_applied_in_its_turn_and_once() {
+fn a_change_is_applied_once_and_in_log_order() {
     let mut raft = Cluster::plain(3).raft(2).clone();
     let entries = [
         Payload::Noop,

@@ -15,7 +15,7 @@ fn a_pre_vote_changes_neither_term_nor_vote() {
 }
 
 #[test]
-fn a_majority_of_willing_voters_starts_the_election() {
+fn a_majority_of_pre_votes_starts_the_election() {
     for (size, needed) in [(2, 1), (3, 1), (4, 2), (5, 2)] {
         let mut cluster = Cluster::new(size);
         cluster.campaign(1);
@@ -31,7 +31,7 @@ fn a_majority_of_willing_voters_starts_the_election() {
 }
 
 #[test]
-fn a_voter_that_is_willing_promises_nothing() {
+fn granting_a_pre_vote_changes_no_state() {
     let mut cluster = Cluster::with_logs(2, &[&[], &[], &[]], |_| ());
     cluster.tick(1, 5);
     let before = cluster.raft(1).clone();
@@ -63,7 +63,7 @@ fn a_grant_counts_only_for_the_election_it_names() {
 }
 
 #[test]
-fn a_grant_for_another_election_does_not_use_up_the_answer() {
+fn a_grant_for_another_term_does_not_mask_the_voters_real_reply() {
     let mut cluster = Cluster::with_logs(2, &[&[], &[], &[]], |_| ());
     cluster.campaign(1);
     cluster.tell(1, 2, 2, pre_vote(false));
@@ -122,7 +122,7 @@ fn a_server_that_was_cut_off_does_not_depose_the_leader() {
 /// A candidate with a longer log but an earlier term could not win without learning the current
 /// term.
 #[test]
-fn a_pre_vote_from_the_past_is_refused_in_the_current_term() {
+fn a_stale_pre_vote_request_is_rejected_with_the_current_term() {
     let mut cluster = Cluster::with_logs(5, &[&[1], &[1, 1], &[1]], |_| ());
     let refusal = envelope(1, 2, 5, pre_vote(false));
     assert_eq!(cluster.tell(1, 2, 3, request_pre_vote(at(1, 2))), [refusal]);

@@ -29,7 +29,7 @@ fn a_read_waits_until_a_quorum_confirms_the_leadership() {
 
 /// The client can have seen only what was committed when it requested the read.
 #[test]
-fn the_answer_is_the_commit_index_of_the_moment_of_the_request() {
+fn the_read_index_is_the_commit_index_at_the_time_of_the_request() {
     let mut cluster = Cluster::new(3);
     cluster.elect(1);
     read(&mut cluster);
@@ -41,7 +41,7 @@ fn the_answer_is_the_commit_index_of_the_moment_of_the_request() {
 }
 
 #[test]
-fn one_round_answers_every_read_before_it_and_none_behind_it() {
+fn a_heartbeat_round_confirms_only_earlier_reads() {
     let mut cluster = Cluster::new(3);
     cluster.elect(1);
     for _ in 0..3 {
@@ -54,7 +54,7 @@ fn one_round_answers_every_read_before_it_and_none_behind_it() {
 }
 
 #[test]
-fn an_answer_that_was_overtaken_takes_nothing_back() {
+fn a_reordered_reply_does_not_undo_a_confirmation() {
     let mut cluster = Cluster::new(5);
     cluster.elect(1);
     read(&mut cluster);
@@ -137,7 +137,7 @@ fn the_answer_to_an_earlier_leadership_confirms_nothing() {
 }
 
 #[test]
-fn alone_it_is_a_quorum() {
+fn a_single_voter_confirms_reads_by_itself() {
     let mut cluster = Cluster::new(1);
     cluster.elect(1);
     read(&mut cluster);
@@ -145,7 +145,7 @@ fn alone_it_is_a_quorum() {
 }
 
 #[test]
-fn a_follower_says_who_leads() {
+fn a_follower_refuses_a_read_with_a_leader_hint() {
     let mut cluster = Cluster::new(3);
     let read = |raft: &mut Raft| raft.read_index();
     assert_eq!(cluster.act(2, read), Err(ReadError::NotLeader { leader: None }));

@@ -5,7 +5,7 @@ use raft_core::Message;
 
 /// The leader sends entries to all followers in parallel.
 #[test]
-fn a_command_is_sent_to_everybody_at_once() {
+fn a_command_is_sent_to_all_followers_immediately() {
     let mut cluster = Cluster::new(3);
     cluster.elect(1);
     assert_eq!(cluster.propose(1, "1@2"), at(1, 2));
@@ -16,7 +16,7 @@ fn a_command_is_sent_to_everybody_at_once() {
 /// An entry is committed when more than half of all servers hold it, together with everything
 /// before it.
 #[test]
-fn an_entry_commits_once_a_majority_holds_it_and_those_before_it_with_it() {
+fn an_entry_on_a_majority_commits_along_with_all_earlier_entries() {
     for (size, needed) in [(1, 0), (2, 1), (3, 1), (4, 2), (5, 2)] {
         let mut cluster = Cluster::plain(size);
         cluster.elect(1);
@@ -70,7 +70,7 @@ fn a_follower_that_missed_everything_catches_up() {
 /// By induction, a follower that accepts entries in this way holds the same log as the leader up to
 /// them.
 #[test]
-fn entries_are_taken_only_behind_an_entry_that_is_held() {
+fn entries_are_accepted_only_if_the_previous_entry_matches() {
     let takes = [at(0, 0), at(1, 1), at(2, 2)];
     let refuses = [(at(1, 2), at(1, 1)), (at(3, 2), at(2, 2)), (at(2, 3), at(2, 2)), (at(3, 9), at(2, 2))];
     for prev in takes {
@@ -89,7 +89,7 @@ fn entries_are_taken_only_behind_an_entry_that_is_held() {
 /// Where logs differ, the leader's log wins. The conflicting entry is removed with all entries
 /// after it, and none before it.
 #[test]
-fn a_conflict_removes_the_entry_and_all_behind_it() {
+fn a_conflict_truncates_the_entry_and_all_that_follow_it() {
     let cases: [(_, &[u64], &[u64]); 6] = [
         (at(0, 0), &[3], &[3]),
         (at(1, 1), &[3], &[1, 3]),
@@ -114,7 +114,7 @@ fn a_conflict_removes_the_entry_and_all_behind_it() {
 /// Figure 2 removes entries only on a conflict. A late or repeated message must not cut off what a
 /// later one has added, because that may be acknowledged and committed.
 #[test]
-fn entries_that_are_held_already_remove_nothing() {
+fn duplicate_entries_do_not_truncate_the_log() {
     for (prev, terms) in
         [(at(0, 0), &[][..]), (at(0, 0), &[1]), (at(0, 0), &[1, 2]), (at(1, 1), &[2]), (at(2, 2), &[])]
     {
@@ -129,7 +129,7 @@ fn entries_that_are_held_already_remove_nothing() {
 /// Figure 2: the follower commits up to the leader's commit index, but not beyond the entries in
 /// the message.
 #[test]
-fn a_follower_commits_only_what_the_message_vouches_for() {
+fn a_follower_commits_only_up_to_the_last_entry_of_the_append() {
     for (prev, terms, leader_commit, commit) in [
         (at(0, 0), &[1][..], 3, 1),
         (at(1, 1), &[], 3, 1),
@@ -157,7 +157,7 @@ fn a_commit_index_never_goes_back() {
 
 /// The message is older than the follower's commit index. Everything up to there is known to match.
 #[test]
-fn entries_before_the_commit_index_are_answered_with_it() {
+fn an_append_below_the_commit_index_is_answered_with_the_commit_index() {
     let mut cluster = Cluster::with_logs(1, &[&[1, 1, 1], &[], &[]], |_| ());
     cluster.tell(1, 2, 1, append(at(1, 2), &[], 2));
     assert_eq!(cluster.tell(1, 2, 1, append(at(0, 0), &[1], 0)), [envelope(1, 2, 1, matched(2))]);

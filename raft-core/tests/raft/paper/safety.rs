@@ -5,7 +5,7 @@ use super::*;
 /// §3.6.1: the log with the later term in its last entry is more up to date. If the terms are
 /// equal, the longer log is.
 #[test]
-fn a_vote_goes_only_to_a_log_that_is_at_least_as_complete() {
+fn a_vote_goes_only_to_a_log_that_is_at_least_as_up_to_date() {
     for (last, granted) in [
         (at(0, 0), false),
         (at(1, 1), false),
@@ -29,7 +29,7 @@ fn a_vote_goes_only_to_a_log_that_is_at_least_as_complete() {
 /// The server has voted for this candidate before. That is no reason to vote for it when its log is
 /// outdated now.
 #[test]
-fn a_repeated_request_is_held_to_the_same_standard() {
+fn a_repeated_vote_request_also_needs_an_up_to_date_log() {
     let mut cluster = Cluster::with_logs(3, &[&[1, 2], &[], &[]], |_| ());
     assert_eq!(cluster.tell(1, 2, 4, request_vote(at(2, 2))), [envelope(1, 2, 4, vote(true))]);
     assert_eq!(cluster.tell(1, 2, 4, request_vote(at(2, 1))), [envelope(1, 2, 4, vote(false))]);
@@ -78,7 +78,7 @@ fn figure_8_loses_nothing_that_was_committed() {
 
 /// Figure 3, Leader Append-Only: a leader only appends to its log.
 #[test]
-fn a_new_leader_keeps_what_it_holds() {
+fn a_new_leader_keeps_its_log() {
     let mut cluster = Cluster::with_logs(2, &[&[1, 1, 2], &[1], &[1]], plain);
     cluster.elect(1);
     assert_eq!(cluster.log(1), [1, 1, 2, 3]);

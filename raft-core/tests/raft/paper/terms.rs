@@ -5,7 +5,7 @@ use raft_core::Message;
 
 /// A server that learns of a later term becomes a follower in that term, whatever its role was.
 #[test]
-fn whoever_sees_a_later_term_enters_it_as_a_follower() {
+fn a_server_that_sees_a_higher_term_becomes_a_follower() {
     let carriers = [
         append(at(0, 0), &[], 0),
         heartbeat(0, None),
@@ -47,7 +47,7 @@ fn in_role(role: RoleKind) -> Cluster {
 
 /// The request to campaign comes from the leader of a term. The server enters that term first.
 #[test]
-fn a_later_term_in_a_request_to_lead_is_entered_before_the_election() {
+fn timeout_now_with_a_higher_term_updates_the_term_before_the_election() {
     let mut cluster = Cluster::new(3);
     cluster.tell(1, 2, 9, Message::TimeoutNow);
     assert_eq!(cluster.raft(1).term(), Term(10));
@@ -81,7 +81,7 @@ fn a_message_of_an_earlier_term_changes_nothing() {
 /// §9.6: with pre-vote or check-quorum, no other server raises the term so that a deposed leader
 /// notices. So the follower has to tell it.
 #[test]
-fn a_leader_of_the_past_is_told_the_term() {
+fn a_stale_leader_is_sent_the_current_term() {
     for (pre_vote, check_quorum, tells) in
         [(false, false, false), (true, false, true), (false, true, true), (true, true, true)]
     {
@@ -98,7 +98,7 @@ fn a_leader_of_the_past_is_told_the_term() {
 /// Figure 2: a server refuses a vote that is requested in an earlier term. The refusal carries the
 /// current term, so the candidate learns of it. (etcd does not answer.)
 #[test]
-fn a_candidate_of_the_past_is_told_the_term() {
+fn a_stale_candidate_is_sent_the_current_term() {
     for refuses in [true, false] {
         let mut cluster = Cluster::with_logs(3, &[&[], &[], &[]], |config| {
             config.refuse_stale_candidates = refuses;

@@ -5,7 +5,7 @@ use raft_core::{Message, ProposeError, TransferError};
 
 /// A target with the whole log can campaign at once.
 #[test]
-fn a_follower_with_the_whole_log_is_told_at_once() {
+fn an_up_to_date_target_gets_timeout_now_immediately() {
     let mut cluster = Cluster::new(3);
     cluster.elect(1);
     cluster.act(1, |raft| raft.transfer_leadership(node(3))).unwrap();
@@ -45,7 +45,7 @@ fn a_follower_that_is_behind_is_brought_up_to_date_first() {
 /// New commands would keep the target behind. The leader refuses them until an election timeout has
 /// passed without success.
 #[test]
-fn no_command_is_taken_until_the_handover_is_given_up() {
+fn proposals_are_refused_until_the_transfer_is_aborted() {
     let mut cluster = Cluster::plain(3);
     cluster.elect(1);
     cluster.tick(1, 5);
@@ -73,7 +73,7 @@ fn another_target_replaces_the_first() {
 
 /// A leader aborts a transfer by transferring the leadership to itself.
 #[test]
-fn a_handover_is_given_up_on_request() {
+fn a_transfer_is_aborted_on_request() {
     let mut cluster = Cluster::new(3);
     cluster.elect(1);
     cluster.act(1, |raft| raft.transfer_leadership(node(2))).expect("it leads");
@@ -110,7 +110,7 @@ fn a_refused_transfer_says_why() {
 }
 
 #[test]
-fn only_a_follower_obeys() {
+fn only_a_follower_acts_on_timeout_now() {
     let mut cluster = Cluster::plain(3);
     cluster.campaign(1);
     cluster.mail.clear();

@@ -231,7 +231,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_a_sender_had_heard_is_found_also_when_the_numbers_of_events_go_down() {
+    fn a_senders_received_messages_are_found_even_if_event_numbers_decrease() {
         let mut answers = Answers::of(2);
         let [one, other] = [1, 2].map(|number| NodeId::new(number).unwrap());
         for event in [1 << 40, (1 << 40) + 9, 210] {

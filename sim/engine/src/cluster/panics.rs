@@ -240,7 +240,7 @@ mod tests {
     use super::ProgramMistake;
 
     #[test]
-    fn a_panic_comes_back_with_its_words_and_its_place() {
+    fn a_caught_panic_has_its_message_and_location() {
         let panic = super::catch(|| panic!("no room for {}", 7)).unwrap_err();
         let told = panic.told_of("n1");
         assert!(told.starts_with("no room for 7 (n1 panicked at ") && told.contains("panics.rs:"), "{told}");
@@ -256,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn a_panic_that_the_hook_has_not_seen_keeps_its_words() {
+    fn a_panic_that_the_hook_has_not_seen_keeps_its_message() {
         let panic = super::catch(|| resume_unwind(Box::new("no room"))).unwrap_err();
         assert_eq!(panic.told_of("n1"), "no room (n1 panicked at an unknown location)");
     }

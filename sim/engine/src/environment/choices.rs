@@ -351,7 +351,7 @@ mod tests {
     }
 
     #[test]
-    fn a_choice_of_one_is_not_asked() {
+    fn a_choice_with_one_option_is_not_drawn() {
         let asked = Largest::default();
         let mut choices = Choices::new(asked.clone());
         assert_eq!(choices.choose(SITE, 5), 4);
@@ -397,7 +397,7 @@ mod tests {
     }
 
     #[test]
-    fn a_chance_is_as_large_as_it_says() {
+    fn a_chance_has_its_stated_probability() {
         /// Answers 0, 1, 2 and so on.
         struct Counting(u64);
         impl Source for Counting {
@@ -412,7 +412,7 @@ mod tests {
     }
 
     #[test]
-    fn a_certainty_is_no_choice() {
+    fn a_certain_outcome_draws_no_choice() {
         let asked = Largest::default();
         let mut choices = Choices::new(asked.clone());
         assert!(!choices.chance(SITE, 0, 1_000));
@@ -446,7 +446,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_noted_within_servers_repeats() {
+    fn choices_recorded_within_servers_replay() {
         let run = |choices: &mut Choices| {
             let site = |i: usize| Site {
                 label: [labels::DISK_UNSYNCED, labels::NET_LATENCY][i % 2],

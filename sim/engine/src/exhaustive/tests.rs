@@ -72,7 +72,7 @@ fn scope(elections: u8, writes: u8, power_losses: u8) -> Scope {
 
 /// A digest that lacks something would make two states one, and what only the second leads to would never be tried.
 #[test]
-fn states_with_the_same_digest_go_on_alike() {
+fn states_with_the_same_digest_behave_the_same() {
     let mut hasher = StateHasher::default();
     let slow = Scope { slow_disks: 2, ..scope(1, 1, 0) };
     for (scope, depth) in [(scope(2, 0, 0), 6), (scope(1, 1, 0), 8), (scope(1, 0, 1), 5), (slow, 5)] {

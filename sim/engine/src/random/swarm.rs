@@ -387,7 +387,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_fixed_is_drawn_so() {
+    fn fixed_amounts_are_the_same_in_every_run() {
         let model = FaultModel {
             voters: Amount::exactly(5),
             pre_vote: Amount::OFF,

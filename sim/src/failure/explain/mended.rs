@@ -90,7 +90,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_more_often_it_was_found_the_fewer_seeds_must_pass() {
+    fn a_more_frequent_failure_needs_fewer_seeds_to_confirm_its_fix() {
         let cases = [
             // 100 times as many in all.
             ((1, 500), 49_500),

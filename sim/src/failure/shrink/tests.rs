@@ -136,7 +136,7 @@ impl Implementation for OwnLease {
 }
 
 #[test]
-fn a_lease_that_no_setting_tells_of_is_respected_too() {
+fn a_lease_without_a_setting_is_respected_too() {
     assert_stays_whole(Arc::new(OwnLease(core())), &script(&CLOCKS_BREAK_A_LEASE), names::LINEARIZABILITY);
 }
 
@@ -304,7 +304,7 @@ fn no_retelling_fails_on_a_correct_raft() {
 }
 
 #[test]
-fn usual_work_goes_on_while_it_gains() {
+fn the_default_budget_is_extended_while_shrinking_progresses() {
     let runs_with = |most_events, steps_after: fn(u64) -> usize| {
         let go_on = &mut |_: Progress<'_>| ControlFlow::Continue(());
         let mut budget = Budget::new(Work::Events(most_events), go_on);

@@ -75,7 +75,7 @@ fn violation(about: About) -> Violation {
 }
 
 #[test]
-fn a_violation_rests_on_what_reached_its_servers_and_what_led_to_that() {
+fn a_violation_depends_on_the_events_of_its_servers_and_their_causes() {
     let caused = |number, cause, what| Event { cause: Some(cause), ..event(number, what) };
     let campaigns = |number| {
         let now = observation(Role::Candidate, 4);
@@ -95,7 +95,7 @@ fn a_violation_rests_on_what_reached_its_servers_and_what_led_to_that() {
 }
 
 #[test]
-fn lines_tell_steps_and_what_comes_of_them_and_what_a_server_has_lost() {
+fn lines_show_steps_their_effects_and_lost_data() {
     let before = Observation { vote: Some(server(2)), ..observation(Role::Follower, 4) };
     let now = observation(Role::Follower, 3);
     let crashed = CrashReport { bytes_lost: 512, ..CrashReport::default() };
@@ -127,7 +127,7 @@ fn lines_tell_steps_and_what_comes_of_them_and_what_a_server_has_lost() {
 
 /// A message may arrive while the server still writes.
 #[test]
-fn what_was_written_before_a_crash_is_told() {
+fn writes_before_a_crash_are_shown() {
     let words = "writes index".to_owned();
     let written = What::File { server: server(3), operation: "write", file: "index".to_owned(), words };
     let crashed = Effect::Crashed(CrashReport::default());
@@ -167,7 +167,7 @@ fn the_last_line_says_what_a_server_did_wrong() {
 }
 
 #[test]
-fn warnings_are_told_where_there_is_room() {
+fn warnings_are_shown_if_there_is_room() {
     let logged = |level| {
         let line = Line { level, target: "raft".to_owned(), message: "x".to_owned() };
         What::Logged { server: server(3), line }
@@ -210,7 +210,7 @@ fn repeated_lines_do_not_hide_why_a_service_removes_a_folder() {
 }
 
 #[test]
-fn what_recover_does_is_told_and_who_leads_by_then() {
+fn the_recover_step_shows_its_actions_and_the_resulting_leader() {
     let done = |action| What::Done { action, effect: Effect::Done };
     let leads = What::State {
         server: server(1),
@@ -229,7 +229,7 @@ fn what_recover_does_is_told_and_who_leads_by_then() {
 }
 
 #[test]
-fn what_a_cluster_repeats_is_one_line_and_silence_is_told() {
+fn repeated_events_become_one_line_and_silence_is_shown() {
     let begin = event(1, What::Step { words: "recover".to_owned() });
     let messages = (2..700).map(|number| event(number, message(3, number)));
     let trace = iter::once(begin).chain(messages).collect::<Vec<_>>();
@@ -254,7 +254,7 @@ fn the_earliest_lines_are_omitted_where_room_is_short() {
 }
 
 #[test]
-fn an_answer_stands_where_it_was_sent() {
+fn a_reply_is_shown_at_the_time_it_was_sent() {
     let reply = What::Message(Message {
         from: server(3).into(),
         to: ClientId(1).into(),
@@ -291,7 +291,7 @@ fn found() -> What {
 }
 
 #[test]
-fn what_happened_to_an_entry_is_told_however_long_ago() {
+fn all_events_of_the_violated_entry_are_shown_however_old() {
     let early = [
         step("put(to: n1)"),
         entries(1, 0, 1, &["no-op"], true),
@@ -387,7 +387,7 @@ fn long_ago(early: impl IntoIterator<Item = What>) -> Vec<Event> {
 }
 
 #[test]
-fn a_failed_sync_and_the_halt_after_it_are_told_however_long_ago() {
+fn a_failed_sync_and_the_halt_after_it_are_shown_however_old() {
     let file = |operation, words: &str| What::File {
         server: server(3),
         operation,
@@ -405,7 +405,7 @@ fn a_failed_sync_and_the_halt_after_it_are_told_however_long_ago() {
 }
 
 #[test]
-fn the_snapshots_that_hold_an_entry_are_told() {
+fn the_snapshots_that_hold_an_entry_are_shown() {
     let reached = |id, branch| What::Reached { server: server(id), branch };
     let early = [step("settle"), reached(4, branches::TAKEN), reached(3, branches::INSTALLED)];
     let about = About::default().servers([server(3), server(4)]).indexes([LogIndex(2)]);
@@ -414,7 +414,7 @@ fn the_snapshots_that_hold_an_entry_are_told() {
 }
 
 #[test]
-fn a_wrong_reply_is_told_with_the_message_that_it_answers() {
+fn a_wrong_reply_is_shown_with_its_request() {
     let mut violation = violation(About::default().servers([server(1), server(3)]));
     violation.add_sent("n3 → n1  AppendEntriesReply t1".to_owned());
     let told = report(&violation, &long_ago([step("settle"), message(3, 1)]));
@@ -422,7 +422,7 @@ fn a_wrong_reply_is_told_with_the_message_that_it_answers() {
 }
 
 #[test]
-fn a_missing_quorum_is_told_with_the_replies_that_were_counted() {
+fn a_missing_quorum_is_shown_with_the_counted_replies() {
     let reply = What::Message(Message {
         from: server(4).into(),
         to: server(3).into(),

@@ -62,7 +62,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_entry_is_told_once_and_as_it_was_committed() {
+    fn each_entry_is_reported_once_as_it_was_committed() {
         let mut committed = Committed::default();
         let entries = |server: u64, kept: u64, words: &[&str]| {
             let entries = words.iter().map(|words| json!({"term": 1, "words": words})).collect::<Vec<_>>();

@@ -172,7 +172,7 @@ tell([...before, "then", ...log()]);
 
 #[test]
 #[ignore = "needs chromium"]
-fn what_was_not_on_the_disk_falls_off_when_the_power_fails() {
+fn unsynced_entries_disappear_at_a_power_loss() {
     let browser = browser();
     let page = drawn(LOSS_OF_POWER, implementation::built_in().remove(0));
     let found = probe(browser, "loss-of-power", &page, "", LOSE_POWER, SIGHTS[0]);

@@ -109,7 +109,7 @@ fn only_a_program_that_asks_gets_the_limits() {
 
 #[test]
 #[ignore = "needs node"]
-fn moments_are_counted_and_have_to_be_declared() {
+fn coverage_points_are_counted_and_must_be_declared() {
     let elected =
         ("    this.role = 'leader';", "    this.role = 'leader';\nthis.emit('reached', 'elected');");
     let raft = starting("moments", "", "moments: ['elected'],", &[elected]);

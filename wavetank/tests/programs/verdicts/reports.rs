@@ -42,7 +42,7 @@ fn a_member_that_is_stuck_after_a_change_is_named() {
 
 #[test]
 #[ignore = "needs node"]
-fn a_winner_that_clears_its_vote_is_told_that_it_took_it_back() {
+fn a_leader_that_clears_its_vote_is_reported_as_withdrawing_it() {
     let wins = ("    this.role = 'leader';\n", "    this.role = 'leader';\n    this.vote = null;\n");
     let found = violation(&raft("winner_forgets", &[wins], ""), "voters: 3", "campaign(n1), settle").unwrap();
     assert!(found.to_string().contains("n1: it withdrew its vote"), "{found}");

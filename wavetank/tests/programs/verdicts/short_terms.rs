@@ -35,7 +35,7 @@ fn most_terms_have_a_leader_even_without_campaign() {
 
 #[test]
 #[ignore = "needs node"]
-fn they_find_members_that_are_not_rolled_back_with_the_log() {
+fn short_terms_find_a_configuration_that_is_not_rolled_back_with_the_log() {
     let keeps = (
         "after, after);\n    this.findMembers();",
         "after, after);\n    if (entries.some((entry) => entry.change)) this.findMembers();",

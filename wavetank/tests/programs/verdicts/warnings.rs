@@ -187,7 +187,7 @@ fn assert_watched(rule: &str, design: &[Edit], bug: &[Edit], cluster: &str, step
 
 #[test]
 #[ignore = "needs node"]
-fn a_read_that_a_learner_confirms_is_watched() {
+fn a_read_that_a_learner_confirms_gets_a_warning() {
     let learners_count = (CONFIRMS, "[...this.peers.values()].some((p) => p.round >= read.round)");
     let steps = r#"campaign(n1), settle, get(key: "x"), settle_among([n1, n4])"#;
     assert_watched("answer-confirmed", &[], &[learners_count], "learners: 1", steps);
@@ -195,7 +195,7 @@ fn a_read_that_a_learner_confirms_is_watched() {
 
 #[test]
 #[ignore = "needs node"]
-fn a_refused_write_that_is_committed_is_watched() {
+fn a_refused_write_that_is_committed_gets_a_warning() {
     let bug = ("    this.append({ command });\n", "    this.append({ command });\n    return 'too late';\n");
     let steps = r#"campaign(n1), settle, put(key: "x", value: "1"), settle"#;
     assert_watched("refusal-final", &[], &[bug], "voters: 3", steps);
@@ -203,7 +203,7 @@ fn a_refused_write_that_is_committed_is_watched() {
 
 #[test]
 #[ignore = "needs node"]
-fn a_lease_without_an_end_is_watched() {
+fn a_lease_without_an_end_gets_a_warning() {
     let design = [&CLOCK[..], &LEASE_FOLLOWERS, &[HALF_A_TIMEOUT]].concat();
     let bug = (HALF_A_TIMEOUT.1, FOR_EVER.1);
     let steps = r#"run_for("300ms"), partition([[leader], [follower]]), put(client: c2, key: "y", value: "1"),
@@ -213,7 +213,7 @@ fn a_lease_without_an_end_is_watched() {
 
 #[test]
 #[ignore = "needs node"]
-fn a_read_that_lacks_what_an_earlier_leader_applied_is_watched() {
+fn a_read_that_lacks_what_an_earlier_leader_applied_gets_a_warning() {
     let bug = ("    if (this.termAt(this.commit) !== this.term) return;\n    while", "    while");
     // The read is of another key, so the history of the clients is right.
     let steps = r#"campaign(n1), settle, put(key: "y", value: "1"), settle_among([n1, n2]), crash(n1),
@@ -224,7 +224,7 @@ fn a_read_that_lacks_what_an_earlier_leader_applied_is_watched() {
 
 #[test]
 #[ignore = "needs node"]
-fn a_follower_that_ignores_heartbeats_is_watched() {
+fn a_follower_that_ignores_heartbeats_gets_a_warning() {
     let bug = ("    this.resetTimer();\n    if (prev <", "    if (prev <");
     let steps = r#"campaign(n1), run_for("1s")"#;
     assert_watched("heard-leader-followed", &[], &[bug], "heartbeat_ticks: 1", steps);
@@ -241,7 +241,7 @@ fn a_follower_that_ignores_heartbeats_is_watched() {
 
 #[test]
 #[ignore = "needs node"]
-fn a_leader_that_steps_down_although_it_is_heard_is_watched() {
+fn a_leader_that_steps_down_although_it_is_heard_gets_a_warning() {
     let design = [&CLOCK[..], &LEASE_FOLLOWERS[..2], &[CHECK_QUORUM]].concat();
     let bug = ("Math.max(p.since, p.heard ?? 0) < this.electionTicks", "p.since < 3 * this.electionTicks");
     let steps = r#"campaign(n1), run_for("1s")"#;
@@ -250,7 +250,7 @@ fn a_leader_that_steps_down_although_it_is_heard_is_watched() {
 
 #[test]
 #[ignore = "needs node"]
-fn a_leader_that_counts_learners_for_its_quorum_is_watched() {
+fn a_leader_that_counts_learners_for_its_quorum_gets_a_warning() {
     let design = [&CLOCK[..], &LEASE_FOLLOWERS[..2], &[CHECK_QUORUM]].concat();
     let bug = (
         "this.majority((v) => v === this.id || isHeard(this.peers.get(v)))",
@@ -262,7 +262,7 @@ fn a_leader_that_counts_learners_for_its_quorum_is_watched() {
 
 #[test]
 #[ignore = "needs node"]
-fn a_pre_vote_for_a_shorter_log_is_watched() {
+fn a_pre_vote_for_a_shorter_log_gets_a_warning() {
     let bug = ("hearsLeader || isBehind", "hearsLeader");
     let steps = r#"campaign(n1), settle, put(key: "x", value: "1"), settle_among([n1, n2]), crash(n1), drop(),
         crash(n2), run_for("100ms"), restart(n2), cut(from: n2, to: n3), run_for("1s")"#;
@@ -271,14 +271,14 @@ fn a_pre_vote_for_a_shorter_log_is_watched() {
 
 #[test]
 #[ignore = "needs node"]
-fn a_pre_vote_against_a_working_leader_is_watched() {
+fn a_pre_vote_against_a_working_leader_gets_a_warning() {
     let bug = ("hearsLeader || isBehind", "isBehind");
     assert_watched("pre-vote-withheld", &PRE_VOTES, &[bug], "heartbeat_ticks: 1", FOLLOWER_CUT_OFF);
 }
 
 #[test]
 #[ignore = "needs node"]
-fn a_vote_request_against_a_working_leader_is_watched() {
+fn a_vote_request_against_a_working_leader_gets_a_warning() {
     assert_watched("vote-request-ignored", &[], &[NO_STICKINESS], "heartbeat_ticks: 1", FOLLOWER_CUT_OFF);
 }
 
@@ -313,7 +313,7 @@ fn only_a_raft_with_leader_stickiness_is_warned_of_a_vote_request() {
 
 #[test]
 #[ignore = "needs node"]
-fn a_reply_of_an_earlier_term_that_commits_is_watched() {
+fn a_reply_of_an_earlier_term_that_commits_gets_a_warning() {
     let bug = ("reply.term !== this.term || !peer) return;", "!peer) return;");
     // n2 acknowledges index 3 in the first term. Three others hold the entry of the last term there, so
     // the wrong count commits nothing that is not on a majority.
@@ -328,7 +328,7 @@ fn a_reply_of_an_earlier_term_that_commits_is_watched() {
 
 #[test]
 #[ignore = "needs node"]
-fn a_leader_that_drops_requests_is_watched() {
+fn a_leader_that_drops_requests_gets_a_warning() {
     let bug = ("    this.round += 1;\n", "    if (this.reads.length) return;\n    this.round += 1;\n");
     assert_watched("request-answered", &[], &[bug], "voters: 3", "campaign(n1), recover");
 }

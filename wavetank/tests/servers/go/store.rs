@@ -134,7 +134,7 @@ fn the_exam_proceeds_to_random_runs() {
 }
 
 #[test]
-fn nothing_escapes() {
+fn a_service_cannot_escape_the_simulation() {
     let outside = store("");
     outside.write("real/secret", "");
     store(&format!("escapes '{}'", outside.path("real").display())).explore(4).passes();

@@ -374,7 +374,7 @@ mod tests {
     }
 
     #[test]
-    fn whatever_else_is_sent_begins_the_count_anew() {
+    fn an_append_or_a_snapshot_chunk_resets_the_heartbeat_count() {
         let (mut check, mut cluster) = (CatchUp::default(), lagging(3));
         for kind in ["AppendEntries", "SnapshotChunk", "AppendEntries"] {
             let finding = heartbeats_after(&mut check, &mut cluster, kind, MAX_HEARTBEATS - 1);
@@ -383,7 +383,7 @@ mod tests {
     }
 
     #[test]
-    fn replies_that_come_at_once_count_as_one_and_none_as_none() {
+    fn a_heartbeat_counts_once_if_it_has_any_replies() {
         let (mut check, cluster) = (CatchUp::default(), lagging(3));
         assert_eq!(exchange(&mut check, &cluster, "Heartbeat", 2 * MAX_HEARTBEATS), Finding::Holds);
         for _ in 0..2 * MAX_HEARTBEATS {
@@ -439,7 +439,7 @@ mod tests {
     }
 
     #[test]
-    fn snapshots_without_end_that_nobody_needs_are_a_violation() {
+    fn endless_unneeded_snapshots_are_a_violation() {
         let timeout = cluster(1)[0].election_timeout;
         assert!(matches!(chunks(3, timeout), Finding::Violated(_)));
         assert_eq!(chunks(2, timeout), Finding::Unconcerned, "it is needed");
@@ -472,7 +472,7 @@ mod tests {
     }
 
     #[test]
-    fn where_no_log_can_be_read_every_snapshot_may_be_needed() {
+    fn any_snapshot_counts_as_needed_if_logs_are_unreadable() {
         let (mut check, mut cluster) = (CatchUp::default(), lagging(5));
         cluster[0].written = None;
         let sent = Fact::Sent { to: node(2), message: &message("SnapshotChunk") };
@@ -480,7 +480,7 @@ mod tests {
     }
 
     #[test]
-    fn who_lacks_nothing_or_is_no_member_need_not_be_sent_anything() {
+    fn up_to_date_servers_and_non_members_need_not_be_sent_entries() {
         let mut removed = lagging(3);
         reconfigured(&mut removed[0], &[(1, change(&[MemberChange::Remove(node(2))]))], 1);
         for mut cluster in [lagging(5), removed] {

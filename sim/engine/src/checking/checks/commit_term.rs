@@ -111,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn a_follower_commits_what_it_is_told() {
+    fn a_follower_may_adopt_the_commit_index_of_its_leader() {
         assert_eq!(moved(Role::Follower, 1, 2), Finding::Unconcerned);
     }
 }

@@ -289,7 +289,7 @@ mod tests {
     }
 
     #[test]
-    fn taking_others_for_the_members_than_the_log_says_is_a_violation() {
+    fn a_configuration_that_differs_from_the_log_is_a_violation() {
         let finding = |reported: &[u64]| {
             let mut cluster = cluster(3);
             reconfigured(&mut cluster[0], &[(2, add(4))], 2);
@@ -425,7 +425,7 @@ mod tests {
     }
 
     #[test]
-    fn configurations_that_need_not_meet_are_a_violation() {
+    fn configurations_with_disjoint_quorums_are_a_violation() {
         let mut cluster = cluster(3);
         let members = Members::founding([3, 4, 5].map(node), []);
         cluster[0].configurations.enter(LogIndex(2), Arc::new(members));

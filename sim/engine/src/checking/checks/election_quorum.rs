@@ -181,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn whose_messages_cannot_be_read_may_have_voted() {
+    fn a_server_with_undecodable_messages_may_have_voted() {
         assert_eq!(elected(&[(2, 3, 1)], 4), Finding::Trivial, "n5 was not understood");
         assert_eq!(elected(&[], 0), Finding::Trivial);
     }

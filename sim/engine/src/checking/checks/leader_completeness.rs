@@ -140,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_committed_and_forgotten_at_once_must_be_held_all_the_same() {
+    fn a_leader_must_hold_entries_that_were_committed_and_compacted_in_one_step() {
         let mut check = LeaderCompleteness::default();
         let mut cluster = cluster(3);
         compacted(&mut cluster[0], EntryId::new(2, 2), true, &[]);
@@ -155,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn a_leader_of_the_past_need_not_hold_what_was_committed_after_it() {
+    fn a_stale_leader_need_not_hold_entries_committed_in_later_terms() {
         let mut check = LeaderCompleteness::default();
         let mut cluster = cluster(2);
         durable(&mut cluster[0], 5, None, &[1, 5]);

@@ -184,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn an_entry_that_a_crash_took_before_anybody_else_had_it_was_never_there() {
+    fn an_unreplicated_entry_that_a_crash_loses_is_forgotten() {
         let again = |also_written_by_n2: bool| {
             let mut check = LogMatching::default();
             let mut cluster = cluster(2);
@@ -206,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn a_log_begins_behind_an_entry_that_somebody_wrote() {
+    fn a_compacted_log_must_start_after_an_entry_that_was_written() {
         let finding = |base: EntryId, terms: &[u64]| {
             let mut check = LogMatching::default();
             let mut cluster = cluster(2);

@@ -233,7 +233,7 @@ mod tests {
 
     /// The report then shows how the server got there, however long ago.
     #[test]
-    fn a_regression_is_about_what_was_lost() {
+    fn a_regression_names_the_lost_state() {
         let base =
             Observation { last: EntryId::new(3, 7), commit: LogIndex(5), ..observation(Role::Follower, 3) };
         let about = |now| match finding(&base, &now) {
@@ -257,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_acknowledged_stays_until_the_term_ends() {
+    fn acknowledged_entries_stay_until_the_term_ends() {
         let cut = |leader: u64, term: u64, terms: &[u64]| {
             let (mut cluster, mut check) = (cluster(3), Monotonic::default());
             cluster[1].led.insert(Term(3));

@@ -330,13 +330,13 @@ mod tests {
     }
 
     #[test]
-    fn who_did_not_answer_may_be_asked_again() {
+    fn a_pre_vote_request_may_be_resent_to_a_silent_voter() {
         assert_eq!(stands(&[Asks, Hears(2), AsksAgain(3), Hears(3)]), Finding::Holds);
         assert!(matches!(stands(&[Asks, Hears(2), AsksAgain(2), Hears(3)]), Finding::Violated(_)));
     }
 
     #[test]
-    fn an_answer_may_name_the_voters_own_term_where_all_do() {
+    fn grants_may_carry_the_voters_own_term_if_all_grants_do() {
         let heard = [Asks, Hears(2), Hears(3)];
         assert_eq!(campaigns(&heard, 6, false), Finding::Holds);
         assert!(matches!(campaigns(&heard[..2], 6, false), Finding::Violated(_)));
@@ -344,7 +344,7 @@ mod tests {
     }
 
     #[test]
-    fn one_answer_shows_that_they_name_the_term_that_would_be_entered() {
+    fn one_grant_shows_that_grants_carry_the_next_term() {
         for (own, shown) in [(6, true), (7, false)] {
             let mut check = PreVoteQuorum::default();
             let (cluster, voter) = (cluster(5), observation(Role::Follower, own));
@@ -446,12 +446,12 @@ mod tests {
     }
 
     #[test]
-    fn who_is_told_to_take_over_needs_no_answer() {
+    fn a_transfer_target_needs_no_pre_votes() {
         assert_eq!(stands(&[Asks, IsToldToTakeOver(6)]), Finding::Unconcerned);
     }
 
     #[test]
-    fn a_question_that_waited_for_a_write_may_be_older_than_the_answers() {
+    fn a_request_that_waited_for_a_write_may_be_older_than_the_grants() {
         assert_eq!(stands(&[Asks, Hears(2), Writes, Asks, Hears(3)]), Finding::Holds);
     }
 
@@ -462,13 +462,13 @@ mod tests {
     }
 
     #[test]
-    fn of_a_pre_vote_that_was_not_seen_nothing_is_said() {
+    fn an_unobserved_pre_vote_is_not_checked() {
         assert_eq!(stands(&[]), Finding::Unconcerned);
         assert_eq!(stands(&[Hears(2)]), Finding::Unconcerned);
     }
 
     #[test]
-    fn a_follower_may_be_told_to_stand() {
+    fn a_follower_may_campaign_directly_on_request() {
         let now = Observation { vote: Some(node(1)), ..observation(Role::Candidate, 7) };
         let before = observation(Role::Follower, 6);
         let finding =

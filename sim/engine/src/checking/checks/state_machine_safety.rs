@@ -284,7 +284,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_committed_and_forgotten_at_once_is_compared_all_the_same() {
+    fn entries_committed_and_compacted_in_one_step_are_still_compared() {
         let told = |terms: &[u64], others: &[u64]| {
             let mut check = StateMachineSafety::default();
             let mut cluster = cluster(3);

@@ -88,7 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn a_term_in_which_nobody_stood_is_a_violation() {
+    fn a_term_without_a_candidate_is_a_violation() {
         let mut check = TermOrigin::default();
         assert_eq!(enters(&mut check, 0, 4, Some(1)), Finding::Trivial);
         assert_eq!(enters(&mut check, 1, 4, None), Finding::Holds);
@@ -124,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn a_request_for_votes_says_that_somebody_stands() {
+    fn a_vote_request_is_evidence_of_a_campaign() {
         let mut check = TermOrigin::default();
         check.check(&Fact::Sent { to: node(2), message: &vote(7, 1) }, 0, &cluster(3));
         assert_eq!(enters(&mut check, 1, 7, None), Finding::Holds);

@@ -57,7 +57,7 @@ fn a_check_can_do_without_idle_servers() {
 }
 
 #[test]
-fn no_check_forgoes_a_fact_that_changes_what_it_finds() {
+fn no_check_skips_a_fact_that_affects_its_findings() {
     let servers = || {
         let mut servers = cluster(3);
         for server in &mut servers {

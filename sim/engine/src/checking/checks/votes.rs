@@ -94,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn a_late_vote_for_the_leader_of_the_term_is_none() {
+    fn a_late_vote_for_the_leader_of_the_term_is_not_a_second_vote() {
         let (mut check, mut cluster) = (Votes::default(), cluster(3));
         cluster[2].led.insert(Term(4));
         let mut sent = |candidate| {

@@ -61,7 +61,7 @@ fn one_step_acts_at_once_and_several_through_a_joint_configuration() {
 }
 
 #[test]
-fn what_does_not_fit_is_passed_over() {
+fn an_invalid_change_is_skipped() {
     let one = founding(&[1], &[]);
     assert_eq!(told(&one, Transition::Automatic, &[]), "passed over");
     assert_eq!(told(&one, Transition::Automatic, &[remove(1)]), "passed over");
@@ -106,7 +106,7 @@ fn quorums(members: &Members) -> Vec<u64> {
 proptest! {
     /// Two independent implementations must agree: that of the core and that of the checks.
     #[test]
-    fn the_core_makes_the_same_of_every_change(changes in prop::collection::vec(any_change(), 1..8)) {
+    fn the_core_computes_the_same_configuration_for_every_change(changes in prop::collection::vec(any_change(), 1..8)) {
         let mut reported = Configuration::of_voters([1, 2, 3].map(node));
         let mut members = Members::from(&reported);
         for change in changes {
@@ -123,7 +123,7 @@ proptest! {
 
     /// Configurations that count as overlapping always do.
     #[test]
-    fn who_must_meet_does(left in any_change(), right in any_change()) {
+    fn configurations_that_count_as_overlapping_have_intersecting_quorums(left in any_change(), right in any_change()) {
         let before = founding(&[1, 2, 3], &[]);
         let (Some(left), Some(right)) = (before.after(&left), before.after(&right)) else { return Ok(()) };
         let meet = quorums(&left).iter().all(|one| quorums(&right).iter().all(|other| one & other != 0));

@@ -66,7 +66,7 @@ mod tests {
     use crate::checking::audit::LogAudit;
 
     #[test]
-    fn a_past_is_on_the_disk_as_an_independent_reader_finds_it() {
+    fn an_initial_log_on_disk_is_readable_by_the_audit() {
         let entries = [1, 1, 4].map(|term| Entry { term: Term(term), payload: Payload::Noop });
         let past = Recovered {
             snapshot: None,

@@ -217,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_is_new_is_told() {
+    fn only_new_entries_are_reported() {
         let (origin, first) = (EntryId::ORIGIN, EntryId { term: Term(1), index: LogIndex(1) });
         let mut told = TracedLog::default();
         let mut update = |base, terms: &[u64]| update(&mut told, base, &log(terms));
@@ -232,7 +232,7 @@ mod tests {
 
     /// The cost of a change does not grow with the log.
     #[test]
-    fn of_a_long_log_only_the_end_is_looked_at() {
+    fn only_the_end_of_a_long_log_is_compared() {
         let mut told = TracedLog::default();
         let mut terms = vec![1; 10_000];
         update(&mut told, EntryId::ORIGIN, &log(&terms));
@@ -246,7 +246,7 @@ mod tests {
 
     /// A change far back in a log is shown as if the whole log were compared.
     #[test]
-    fn changes_far_back_in_long_logs_are_told() {
+    fn changes_far_back_in_long_logs_are_reported() {
         let mut told = TracedLog::default();
         let (mut base, mut terms) = (EntryId::ORIGIN, vec![1; 1_000]);
         assert_eq!(update(&mut told, base, &log(&terms)), Some(LogIndex(0)));

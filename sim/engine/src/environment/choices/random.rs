@@ -124,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn one_more_draw_moves_nothing_elsewhere() {
+    fn an_extra_draw_does_not_affect_other_streams() {
         let back = Site { subject: [2, 1], ..LINK };
         let mut disturbed = Random::new(3);
         let interleaved: [u64; 4] = std::array::from_fn(|extra| {

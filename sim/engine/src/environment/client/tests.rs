@@ -118,7 +118,7 @@ fn a_client_stops_after_its_operations() {
 }
 
 #[test]
-fn a_stopped_client_ends_what_is_open_and_begins_nothing() {
+fn a_stopped_client_finishes_its_operation_and_starts_no_other() {
     let mut bench = Bench::new(options());
     bench.poll(at(0)).unwrap();
     bench.client.stop();
@@ -265,7 +265,7 @@ fn a_late_answer_to_an_abandoned_operation_is_ignored() {
 }
 
 #[test]
-fn an_answer_in_no_known_language_is_recorded_as_malformed() {
+fn an_undecodable_answer_is_recorded_as_malformed() {
     let mut bench = Bench::new(options());
     bench.poll(at(0)).unwrap();
     bench.reply(at(1), 1, Outcome::Done(Bytes::from_static(&[99, 1])));

@@ -165,7 +165,7 @@ fn requests_to_one_file_complete_in_order_and_files_are_independent() {
 
 #[test]
 #[should_panic(expected = "must wait for earlier requests to the same file")]
-fn nothing_overtakes_in_one_file() {
+fn requests_to_one_file_are_never_reordered() {
     let mut bench = Bench::new();
     bench.submit(write(0, vec![1]));
     let sync = bench.submit(sync());
@@ -275,7 +275,7 @@ fn a_lost_sector_that_was_rewritten_alike_costs_nothing() {
 }
 
 #[test]
-fn a_tear_that_nobody_can_see_has_mixed_nothing() {
+fn a_tear_without_visible_effect_is_not_counted() {
     let mut bench = Bench::new();
     bench.run(write(0, [vec![1; 256], vec![2; 256]].concat()));
     bench.run(sync());
@@ -306,7 +306,7 @@ fn a_write_under_way_may_be_there_in_part() {
 }
 
 #[test]
-fn what_is_switched_off_never_happens() {
+fn disabled_faults_never_happen() {
     struct Largest;
     impl Source for Largest {
         fn decide(&mut self, _: Site, bound: u64) -> u64 {
@@ -432,7 +432,7 @@ fn on(file_system: FileSystem) -> Bench {
 
 /// A later sync succeeds in any case. What it makes durable depends on the file system.
 #[test]
-fn a_failed_sync_leaves_what_the_file_system_leaves() {
+fn the_data_left_by_a_failed_sync_depends_on_the_file_system() {
     let (old, new, more) = (sectors(8, 1), sectors(1, 2), sectors(1, 3));
     let half = [new.clone(), sectors(7, 1)].concat();
     for (failed_syncs, read, durable) in [
@@ -457,7 +457,7 @@ fn a_failed_sync_leaves_what_the_file_system_leaves() {
 }
 
 #[test]
-fn what_was_forgotten_is_durable_once_it_is_written_again() {
+fn data_dropped_by_a_failed_sync_is_durable_once_rewritten() {
     let mut bench = on(FileSystem { failed_syncs: FailedSyncs::Forgotten, ..FileSystem::default() });
     bench.run(write(0, sectors(9, 1)));
     bench.disk.order(DiskFault::Fail(DiskOperation::Sync));
@@ -572,7 +572,7 @@ fn torn(tear: u64, prepare: impl FnOnce(&mut Bench)) -> (Vec<u8>, bool) {
 }
 
 #[test]
-fn of_a_torn_write_so_many_bytes_are_left() {
+fn a_torn_write_keeps_the_given_number_of_bytes() {
     let completed = |bench: &mut Bench| {
         bench.run(write(512, sectors(1, 2)));
         bench.run(write(1_024, sectors(3, 3)));

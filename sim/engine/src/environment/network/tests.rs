@@ -50,7 +50,7 @@ fn without_faults_it_delivers_everything_once_after_a_millisecond() {
 }
 
 #[test]
-fn a_cut_takes_one_direction_and_what_comes_due_while_it_lasts() {
+fn a_cut_drops_the_messages_of_one_direction_while_it_lasts() {
     let mut network = Network::new(NetworkOptions::default());
     let [early, late] = [1, 2].map(|payload| send(&mut network, 1, 2, payload));
     let back = send(&mut network, 2, 1, 3);
@@ -115,7 +115,7 @@ fn a_duplicate_counts_once_it_is_seen_twice() {
 }
 
 #[test]
-fn who_is_overtaken_is_counted_as_reordered() {
+fn an_overtaken_message_is_counted_as_reordered() {
     let mut network = Network::new(NetworkOptions::default());
     let [first, second, third] = [1, 2, 3].map(|payload| send(&mut network, 1, 2, payload));
     let elsewhere = send(&mut network, 1, 3, 4);

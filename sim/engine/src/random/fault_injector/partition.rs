@@ -87,14 +87,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_part_hears_itself_and_nobody_else() {
+    fn a_partition_cuts_exactly_the_links_between_its_sides() {
         let mut links = between(4, &[0, 1], None);
         links.sort_unstable();
         assert_eq!(links, [(0, 2), (0, 3), (1, 2), (1, 3), (2, 0), (2, 1), (3, 0), (3, 1)]);
     }
 
     #[test]
-    fn a_bridge_hears_both_parts() {
+    fn a_bridge_stays_connected_to_both_sides() {
         let links = between(5, &[0, 1], Some(4));
         assert!(links.iter().all(|&(from, to)| from != 4 && to != 4));
         assert_eq!(links.len(), 8);

@@ -98,7 +98,7 @@ fn the_messages_of_an_election_become_elect() {
 }
 
 #[test]
-fn early_snapshots_stand_for_requests() {
+fn earlier_snapshots_replace_client_requests() {
     let put = r#"put(key: "x", value: "1")"#;
     let before = with(script(&[put, put, "settle"]), |it| it.snapshots.keep_entries_behind_snapshot = 5);
     let after = with(script(&[put, "settle"]), |it| {
@@ -127,7 +127,7 @@ fn another_step_comes_before_a_part_or_replaces_its_first() {
 }
 
 #[test]
-fn a_step_is_said_in_a_simpler_way() {
+fn a_step_is_replaced_by_a_simpler_one() {
     for (before, after) in [
         ("deliver(to: n2, nth_last: 2)", &["deliver(to: n2)", "settle"][..]),
         ("redeliver(to: n2, nth_last: 2)", &["redeliver(to: n2)", "deliver(to: n2, nth_last: 2)"]),
@@ -147,7 +147,7 @@ fn a_step_is_said_in_a_simpler_way() {
 }
 
 #[test]
-fn one_long_value_stands_for_many_writes() {
+fn one_long_value_replaces_many_writes() {
     let before = script(&[r#"put(key: "x", value: "1")"#, "settle", r#"put(key: "y", value: "2")"#, "heal"]);
     let long = |bytes| script(&[&format!(r#"put(key: "x", value: "{}")"#, "x".repeat(bytes)), "heal"]);
     let after = [32, 64, 128, 256, 512, 1_024, 2_048].map(long);
@@ -171,7 +171,7 @@ fn a_client_asks_the_right_server_at_once() {
 }
 
 #[test]
-fn disks_and_timers_work_by_themselves() {
+fn manual_disks_and_timers_become_automatic() {
     let skew = r#"skew(server: n1, forward: "1s")"#;
     let before = with(script(&["choose([2])", skew, "settle"]), |cluster| cluster.by_hand = Some(vec![1]));
     let results = results(with_automatic_scheduling, &before, 2..3);
@@ -201,7 +201,7 @@ fn settings_go_back_to_their_defaults() {
 }
 
 #[test]
-fn timers_stand_for_an_order_to_campaign() {
+fn election_timeouts_replace_campaign_steps() {
     let before = script(&["campaign(n2)", "settle"]);
     assert_eq!(without_campaigns(before.clone()), script(&["elect(server: n2)", "settle"]));
     let by_hand = |script| with(script, |cluster| cluster.by_hand = Some(Vec::new()));

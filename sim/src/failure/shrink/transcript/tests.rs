@@ -17,7 +17,7 @@ fn as_scripted(cluster: &Cluster, entry: &Entry) -> Entry {
 }
 
 #[test]
-fn a_script_by_hand_goes_exactly_as_the_run() {
+fn a_manually_scheduled_script_replays_the_run_exactly() {
     let core = [implementation::built_in().remove(0)];
     let subject = || Subject::new(&core);
     let keep = Keep { recording: true, ..Keep::default() };
@@ -48,7 +48,7 @@ fn a_script_by_hand_goes_exactly_as_the_run() {
 }
 
 #[test]
-fn a_change_that_no_step_can_say_keeps_its_joint_configuration() {
+fn a_change_without_an_equivalent_step_keeps_its_joint_configuration() {
     let [n1, n2] = [1, 2].map(|number| NodeId::new(number).unwrap());
     for (first, transition, expected) in [
         (MemberChange::Remove(n2), Transition::Automatic, TransitionName::Implicit),

@@ -189,7 +189,7 @@ fn entries_replace_the_log_behind_the_one_they_follow() {
 }
 
 #[test]
-fn the_lowest_of_several_truncations_is_told() {
+fn the_lowest_of_several_truncations_is_reported() {
     let mut writer = Writer::default();
     writer.entries(0, 0, &[(1, None), (1, None), (1, None)]);
     let mut audit = LogAudit::of(&writer.image);
@@ -227,7 +227,7 @@ fn every_flipped_bit_ends_the_log() {
 }
 
 #[test]
-fn a_frame_that_was_written_whole_and_cannot_be_read_is_told() {
+fn a_complete_but_unreadable_frame_is_reported() {
     let file = FileName::from("log.0");
     let Writer { mut image, .. } = three_frames();
     let is_unreadable = |image: &[u8]| {
@@ -241,7 +241,7 @@ fn a_frame_that_was_written_whole_and_cannot_be_read_is_told() {
 }
 
 #[test]
-fn what_is_wrong_with_a_frame_is_named() {
+fn the_defect_of_a_frame_is_named() {
     let flaw = |write: fn(&mut Writer)| {
         let mut writer = Writer::default();
         writer.entries(0, 0, &[(1, None)]);
@@ -327,7 +327,7 @@ proptest! {
     // The same input in every run of the test.
     #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
     #[test]
-    fn arbitrary_bytes_are_never_more_than_no_log(image in vec(any::<u8>(), 0..2_000)) {
+    fn arbitrary_bytes_read_as_an_empty_log(image in vec(any::<u8>(), 0..2_000)) {
         let audit = LogAudit::of(&image);
         prop_assert_eq!(audit.state(), &DurableState::default());
     }
@@ -375,7 +375,7 @@ fn snapshot(last: EntryId, bytes: &[u8]) -> (Vec<u8>, u32) {
 }
 
 #[test]
-fn a_snapshot_stands_beside_the_log_and_is_looked_at() {
+fn a_snapshot_beside_the_log_is_audited() {
     let last = EntryId::new(1, 2);
     let (image, checksum) = snapshot(last, b"state");
     let mut log = three_frames();
@@ -412,7 +412,7 @@ fn change_body(index: u64, transition: u8, steps: &[[u8; 2]]) -> Vec<u8> {
 }
 
 #[test]
-fn changes_of_members_are_found_where_they_stand_and_go_with_their_entries() {
+fn membership_changes_are_found_and_truncated_with_their_entries() {
     let told = |audit: &LogAudit| {
         let changes = audit.state().changes.iter();
         changes.map(|(index, change)| format!("{index}: {change}")).collect::<Vec<_>>()

@@ -178,7 +178,7 @@ fn a_leader_that_hears_from_a_quorum_helps_no_candidate() {
 }
 
 #[test]
-fn a_leader_need_not_be_protected_if_anything_speaks_against_it() {
+fn leader_stickiness_is_not_required_in_doubtful_cases() {
     let helps = |change: fn(&mut Voter)| {
         let mut voter = Voter::new();
         change(&mut voter);

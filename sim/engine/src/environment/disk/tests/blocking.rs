@@ -58,7 +58,7 @@ fn a_file_is_there_after_a_loss_of_power_once_its_folder_is_synced() {
 }
 
 #[test]
-fn what_was_renamed_or_removed_may_come_back() {
+fn a_rename_or_removal_may_be_undone() {
     let mut bench = Bench::new();
     bench.call(|| {
         fs::write("old", "a").expect("there is room");
@@ -107,7 +107,7 @@ fn a_folder_that_takes_the_place_of_a_removed_one_keeps_its_own_files() {
 }
 
 #[test]
-fn what_comes_back_after_a_kill_and_a_loss_of_power_has_what_was_synced_into_it() {
+fn a_file_that_returns_after_a_kill_and_a_power_loss_has_its_synced_data() {
     let mut bench = Bench::new();
     bench.call(|| {
         for text in ["a", "b"] {
@@ -141,7 +141,7 @@ fn a_file_that_was_cut_off_may_have_its_old_length() {
 /// Blocking code gets its results at once. They must agree with the disk when its operations are
 /// carried out there.
 #[test]
-fn a_failed_sync_is_told_to_the_caller() {
+fn a_failed_sync_is_reported_to_the_caller() {
     for (failed_syncs, read, durable) in [
         (FailedSyncs::Retried, "new", "new"),
         (FailedSyncs::Forgotten, "new", "old"),

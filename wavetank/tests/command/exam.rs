@@ -12,7 +12,7 @@ const ANSWERS: &str = "    print(json.dumps(servers[event[\"server\"]].handle(ev
 
 #[test]
 #[ignore = "needs python3"]
-fn a_mistake_is_the_questions_own_also_if_a_related_check_finds_it() {
+fn a_bug_counts_for_its_question_even_if_a_related_check_finds_it() {
     let sandbox = Sandbox::with_python("own-mistake");
     let reads_at_once = r#"    server = servers[event["server"]]
     read = event.pop("read", None)
@@ -31,7 +31,7 @@ fn a_mistake_is_the_questions_own_also_if_a_related_check_finds_it() {
 
 #[test]
 #[ignore = "needs python3"]
-fn a_check_that_a_question_does_not_expect_is_not_told_as_its_rule() {
+fn an_unexpected_check_is_not_reported_as_the_rule_of_the_question() {
     let sandbox = Sandbox::with_python("unexpected-check");
     // Only the decisive steps have a command.
     let crashes = format!("{READS}    assert 'propose' not in event\n");
@@ -64,7 +64,7 @@ fn different_crashes_are_shown_each_and_their_questions_keep_their_rows() {
 
 #[test]
 #[ignore = "needs python3"]
-fn a_raft_that_elects_nobody_is_told_only_that() {
+fn a_raft_that_elects_no_leader_gets_only_that_message() {
     let sandbox = Sandbox::with_python("elects-nobody");
     let never = ("self.random.randrange(self.election_ticks, 2 * self.election_ticks)", "10**9");
     let told = sandbox.wavetank(&["exam", &sandbox.raft("raft.py", &[never])]).exited(1);
@@ -219,7 +219,7 @@ fn an_endless_exchange_is_named() {
 
 #[test]
 #[ignore = "needs python3"]
-fn a_refusal_and_another_course_are_told_apart_in_json() {
+fn json_distinguishes_a_refusal_from_an_unmet_precondition() {
     let sandbox = Sandbox::with_python("reasons");
     let program = sandbox.raft("raft.py", &[]);
     let only = ["--only", "pre-candidate-keeps-old-votes", "--only", "handover-never-given-up"];

@@ -47,7 +47,7 @@ fn voters(ids: &[u64]) -> Configuration {
 }
 
 #[test]
-fn a_candidate_tells_what_it_knows_to_be_committed() {
+fn a_vote_request_carries_the_last_committed_entry() {
     let mut candidate = cluster(|_| ());
     candidate.campaign(1);
     let asked = candidate.take(1, 2, "RequestPreVote").message;
@@ -58,7 +58,7 @@ fn a_candidate_tells_what_it_knows_to_be_committed() {
 }
 
 #[test]
-fn a_voter_tells_what_it_knows_to_be_committed_whatever_it_answers() {
+fn a_vote_reply_carries_the_last_committed_entry_whether_granted_or_not() {
     let answers = [
         (2, request_pre_vote(at(1, 3)), 2, pre_vote(true)),
         (2, request_pre_vote(at(1, 2)), 1, pre_vote(false)),
@@ -72,7 +72,7 @@ fn a_voter_tells_what_it_knows_to_be_committed_whatever_it_answers() {
 }
 
 #[test]
-fn so_does_who_refuses_a_candidate_of_the_past() {
+fn the_rejection_of_a_stale_candidate_carries_the_last_committed_entry() {
     let mut cluster = cluster(|_| ());
     cluster.tell(1, 3, 5, vote(false));
     for (question, answer) in
@@ -84,7 +84,7 @@ fn so_does_who_refuses_a_candidate_of_the_past() {
 
 /// Index 0 is never sent: a server that knows of no committed entry tells none.
 #[test]
-fn who_knows_nothing_to_be_committed_says_nothing() {
+fn a_server_without_committed_entries_sends_no_commit() {
     let mut cluster = Cluster::with_logs(1, &[&[1], &[], &[]], |_| ());
     assert_eq!(cluster.tell(1, 2, 2, request_vote(at(1, 1))), [envelope(1, 2, 2, vote(true))]);
     cluster.tick(1, 10);
@@ -105,7 +105,7 @@ fn tellers(committed: EntryId) -> [(u64, Message); 6] {
 }
 
 #[test]
-fn whoever_does_not_lead_believes_what_its_own_log_holds() {
+fn a_non_leader_adopts_a_commit_that_matches_its_log() {
     for (term, message) in tellers(at(1, 2)) {
         let mut follower = cluster(|_| ());
         follower.tell(1, 2, term, message.clone());
@@ -127,7 +127,7 @@ fn whoever_does_not_lead_believes_what_its_own_log_holds() {
 
 /// After its commit index, the server's log may differ from the committed one anywhere.
 #[test]
-fn an_entry_of_another_term_is_not_believed() {
+fn a_commit_whose_term_differs_from_the_log_is_ignored() {
     for (term, message) in tellers(at(2, 2)).into_iter().filter(|&(term, _)| term == 2) {
         let mut cluster = cluster(|_| ());
         cluster.tell(1, 2, term, message.clone());
@@ -136,7 +136,7 @@ fn an_entry_of_another_term_is_not_believed() {
 }
 
 #[test]
-fn neither_is_one_beyond_the_log() {
+fn a_commit_beyond_the_log_is_ignored() {
     for (term, message) in tellers(at(1, 4)) {
         let mut cluster = cluster(|_| ());
         cluster.tell(1, 2, term, message.clone());
@@ -145,7 +145,7 @@ fn neither_is_one_beyond_the_log() {
 }
 
 #[test]
-fn what_was_committed_stays_so() {
+fn an_older_commit_does_not_lower_the_commit_index() {
     let mut cluster = cluster(|_| ());
     cluster.tell(1, 2, 1, append(at(1, 2), &[1], 3));
     for (term, message) in tellers(at(1, 2)) {
@@ -156,7 +156,7 @@ fn what_was_committed_stays_so() {
 
 /// As in etcd, so the preset `etcd` has this setting.
 #[test]
-fn where_nothing_is_to_be_told_nothing_is_told_or_believed() {
+fn commits_are_neither_sent_nor_adopted_if_disabled() {
     let etcd = |config: &mut Config| *config = Config::etcd(config.id);
     assert!(!Config::etcd(node(1)).tell_commit_in_elections);
     for (term, message) in tellers(at(1, 2)) {
@@ -188,7 +188,7 @@ fn with_change_of_members(configure: impl Fn(&mut Config)) -> Cluster {
 /// The candidate asked the voters of a configuration that it now knows to be replaced, and would
 /// count their votes by it.
 #[test]
-fn a_candidacy_by_a_configuration_of_the_past_is_given_up() {
+fn a_candidate_steps_down_when_it_learns_that_its_configuration_is_stale() {
     let mut cluster = with_change_of_members(|_| ());
     cluster.campaign(1);
     cluster.tell(1, 3, 1, knowing(at(1, 2), pre_vote(false)));
@@ -209,7 +209,7 @@ fn a_candidacy_by_a_configuration_of_the_past_is_given_up() {
 
 /// An election that is won need not be abandoned.
 #[test]
-fn a_vote_that_wins_is_counted_first() {
+fn a_winning_vote_is_counted_before_its_commit_is_adopted() {
     let mut cluster = with_change_of_members(|_| ());
     cluster.campaign(1);
     cluster.tell(1, 3, 2, knowing(at(1, 2), pre_vote(true)));
@@ -246,7 +246,7 @@ fn replaced(configure: impl Fn(&mut Config)) -> Cluster {
 /// Server 2 asks server 1 for its vote and is refused. So the refusal has to tell what is
 /// committed.
 #[test]
-fn a_server_that_was_removed_and_has_the_longer_log_keeps_nobody_from_being_elected() {
+fn a_removed_server_with_a_longer_log_does_not_block_elections() {
     for (configure, elected) in [((|_| ()) as fn(&mut Config), true), (silent, false)] {
         let mut cluster = replaced(configure);
         cluster.act(2, Raft::forget_leader).expect("it follows");
@@ -263,7 +263,7 @@ fn a_server_that_was_removed_and_has_the_longer_log_keeps_nobody_from_being_elec
 /// A pre-vote does not raise the voter's term, so its refusal comes from an earlier one. What was
 /// committed then still is.
 #[test]
-fn neither_does_it_in_an_earlier_term() {
+fn a_removed_server_in_an_earlier_term_does_not_block_elections() {
     let mut cluster = replaced(|_| ());
     cluster.tell(2, 1, 5, vote(false));
     for _ in 0..3 {
@@ -303,7 +303,7 @@ fn added(configure: impl Fn(&mut Config)) -> Cluster {
 /// Server 1 could be elected by two of three servers, but does not know server 3 as a member. So
 /// the request of server 3 has to tell what is committed.
 #[test]
-fn who_knows_of_a_newcomer_is_only_the_newcomer_and_tells_it() {
+fn a_new_voter_spreads_the_commit_of_its_own_addition() {
     for (configure, elected) in [((|_| ()) as fn(&mut Config), true), (silent, false)] {
         let mut cluster = added(configure);
         for id in [1, 3] {

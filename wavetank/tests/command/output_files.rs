@@ -85,7 +85,7 @@ fn a_file_is_replaced_whole_or_not_at_all() {
 }
 
 #[test]
-fn no_file_takes_the_place_of_what_it_is_made_from() {
+fn no_output_file_replaces_its_input() {
     let (saved, history) = (path("own.ron"), path("own.jsonl"));
     wavetank(&["replay", "1", "--save", &saved, "--history", &history]).exited(0);
     let before = [&saved, &history].map(|path| fs::read(path).unwrap());

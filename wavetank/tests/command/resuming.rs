@@ -152,7 +152,7 @@ fn saved_runs_of_earlier_versions_are_read() {
 
 /// That its program is gone is no violation. In a folder, the other files are played all the same.
 #[test]
-fn a_saved_run_whose_program_is_gone_is_a_mistake() {
+fn a_saved_run_whose_program_is_gone_is_an_error() {
     let folder = path("kept-without-its-program");
     _ = fs::remove_dir_all(&folder);
     fs::create_dir_all(&folder).expect("it can be made");

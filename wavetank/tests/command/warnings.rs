@@ -70,7 +70,7 @@ fn missing(summary: &Value) -> Value {
 
 #[test]
 #[ignore = "needs python3"]
-fn explore_and_exam_warn_of_what_no_message_has_said() {
+fn explore_and_exam_warn_of_unrecognised_messages() {
     let sandbox = Sandbox::with_python("blind-spots");
     let explore = |program: &str, more: &[&str]| {
         sandbox.wavetank(&[&["explore", program, "--seeds", "1", "--shrink", "0"], more].concat())

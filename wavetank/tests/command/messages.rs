@@ -66,7 +66,7 @@ fn a_history_of_clients_is_no_run() {
 }
 
 #[test]
-fn with_json_a_mistake_is_a_line_on_standard_output() {
+fn with_json_an_error_is_a_line_on_standard_output() {
     let broken = file("broken-run.ron", "(\n    hash: None,\n    done: [},\n)\n");
     let empty = path("no-scenarios");
     fs::create_dir_all(&empty).expect("a folder can be made");
@@ -95,7 +95,7 @@ fn with_json_a_mistake_is_a_line_on_standard_output() {
 }
 
 #[test]
-fn mistakes_of_the_system_are_told_in_plain_words() {
+fn system_errors_are_reported_in_plain_words() {
     let folder = file("no-folder", "");
     let below = format!("{folder}/below");
     for (arguments, words) in [
@@ -128,7 +128,7 @@ fn a_server_that_is_to_join_needs_a_place() {
 /// A program that begins with something else than an answer. The violation shows what, in the first second, and nobody makes it short.
 #[test]
 #[ignore = "needs python3"]
-fn a_program_that_is_wrong_from_the_start_is_told_of_at_once() {
+fn a_program_that_fails_at_startup_is_reported_immediately() {
     let raft = examples::python(&[]);
     let greets = file("greets.py", &format!("print('listening on 7001', flush=True)\n{raft}"));
     let program = format!("python3 {greets}");
@@ -143,7 +143,7 @@ fn a_program_that_is_wrong_from_the_start_is_told_of_at_once() {
 }
 
 #[test]
-fn the_time_in_which_failures_are_made_short_can_be_set() {
+fn the_time_limit_for_shrinking_can_be_set() {
     for time in ["0", "5s", "1m30s"] {
         wavetank(&["explore", "--seeds", "1", "--shrink", time]).exited(0);
     }

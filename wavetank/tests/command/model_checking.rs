@@ -65,14 +65,14 @@ fn a_scope_whose_program_is_gone_is_still_a_scope() {
 }
 
 #[test]
-fn what_was_never_possible_leaves_the_result_open() {
+fn an_action_that_was_never_enabled_makes_the_search_inconclusive() {
     let scope = scope("no-leader.ron", "settle", "put: 1");
     let told = wavetank(&["exhaust", &scope, "--json"]).exited(3).last_json();
     assert_eq!(told["verdict"], "inconclusive", "{told}");
 }
 
 #[test]
-fn a_script_that_fails_is_told_as_when_it_is_run() {
+fn a_failing_script_is_reported_as_by_run() {
     let scope = scope("wrong-leader.ron", "campaign(n1), settle, expect(leader(n2))", "campaign: 1");
     let shown = "^^^^^^^^^^^^^^^^^^ the leader is n1\n";
     wavetank(&["run", &scope]).exited(1).says(shown);
@@ -82,7 +82,7 @@ fn a_script_that_fails_is_told_as_when_it_is_run() {
 }
 
 #[test]
-fn a_file_of_another_kind_is_told_what_a_scope_is() {
+fn a_file_of_another_kind_gets_an_explanation_of_scopes() {
     let page = file("no-scope.md", "# A page\n");
     wavetank(&["exhaust", &page])
         .exited(2)
