@@ -1,1 +1,1 @@
-../../wavetank/src/harness/cargo.rs
+../../wavetank/src/cargo.rs

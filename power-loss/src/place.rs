@@ -57,7 +57,7 @@ impl Place {
             return format!("{variables}{}", words.join(" "));
         };
         let executable = env::current_exe().unwrap_or_default();
-        match env::var("CARGO_PKG_NAME").ok().and_then(|package| cargo::test_command(&executable, &package)) {
+        match env::var("CARGO_PKG_NAME").ok().and_then(|package| cargo::command(&executable, &package)) {
             Some(cargo) => format!("{variables}{cargo} {test} -- --exact --include-ignored --nocapture"),
             None => format!(
                 "{variables}{} {test} --exact --include-ignored --nocapture",

@@ -17,6 +17,7 @@
 //! files, closed output streams and signals.
 
 mod exit;
+mod invocation;
 mod style;
 mod format;
 mod file_kind;
@@ -149,6 +150,7 @@ enum Subcommands {
 /// Runs the `wavetank` command with the built-in implementations and returns its exit code.
 pub fn main() -> ExitCode {
     wavetank_loader::take_over_if_asked();
+    invocation::detect_built_in();
     let words = std::env::args_os().collect::<Vec<_>>();
     let json = words.iter().any(|word| word == "--json");
     let arguments = usage::read(&words).unwrap_or_else(|error| {
@@ -173,6 +175,7 @@ pub fn main() -> ExitCode {
 /// The whole command, for an implementation of your own.
 /// [`Harness::command`](crate::harness::Harness::command) calls this.
 pub(crate) fn main_for(implementations: Implementations) -> ExitCode {
+    invocation::detect_custom();
     implementations::set(implementations);
     main()
 }

@@ -169,8 +169,8 @@
 //! and a client workload.
 
 mod directions;
-mod cargo;
 mod place;
+mod notes;
 mod failure;
 mod known;
 mod reduce;
@@ -189,7 +189,6 @@ mod application;
 use std::{
     collections::BTreeSet,
     env,
-    io::{self, Write as _},
     ops::Range,
     path::{Path, PathBuf},
     slice,
@@ -225,7 +224,7 @@ use crate::{
     minimize::Account,
     play::{self, Outcome},
     report,
-    warning::{Tested, Warning},
+    warning::Tested,
 };
 
 pub use cluster::TestCluster;
@@ -275,6 +274,7 @@ pub struct Harness {
     directory: Option<PathBuf>,
     /// The file of known failures.
     known_failures: Option<PathBuf>,
+    is_quiet: bool,
 }
 
 /// For implementations that block on their disk: keeps disk latencies at 3 ms or below, unless the
@@ -301,23 +301,6 @@ fn passed<T>(result: Result<T, Failure>) -> T {
         Ok(passed) => passed,
         Err(failure) => panic!("{failure}"),
     }
-}
-
-/// Prints a line that is seen even if the test passes. Test runners capture `println!` and `eprintln!`,
-/// but not direct writes to standard error.
-fn announce(line: &str) {
-    _ = writeln!(io::stderr(), "{line}");
-}
-
-fn announce_lines(lines: &[report::Line]) {
-    if !lines.is_empty() {
-        // In one write, since other tests print at the same time.
-        announce(&lines.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n"));
-    }
-}
-
-fn announce_warning(warning: &Warning) {
-    announce_lines(&warning.lines());
 }
 
 /// Prints a trace with the numbers of its events.
@@ -404,6 +387,7 @@ impl Harness {
             idle: BTreeSet::new(),
             directory: None,
             known_failures: None,
+            is_quiet: false,
         }
     }
 
@@ -592,7 +576,7 @@ impl Harness {
             }
         };
         let account = Account::of(violation, trace, events);
-        Err(self.broken_scenario(path.to_owned(), account, place))
+        Err(self.broken_scenario(&scenario, path.to_owned(), account, place))
     }
 
     fn is_accepted(&self, verdict: &Verdict, is_over_budget: bool) -> bool {
@@ -640,7 +624,10 @@ impl Harness {
         };
         tested.keep_warnings(summary);
         let effort = directions::shrink_effort().unwrap_or_default();
-        tested.explain(summary, effort, &Cutoff::NEVER).iter().for_each(announce_warning);
+        tested
+            .explain(summary, effort, &Cutoff::NEVER)
+            .iter()
+            .for_each(|warning| self.announce_lines(&warning.lines()));
     }
 
     /// The configuration that a seed stands for.

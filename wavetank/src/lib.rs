@@ -48,6 +48,7 @@
 //! `match` with a `_ =>` arm, use `..` in struct patterns, and build such structs with
 //! `..Default::default()`. Build a `raft_core::Config` with `..Config::new(id)`.
 
+mod cargo;
 mod precondition;
 mod service_report;
 mod files;

@@ -1,4 +1,5 @@
-//! Every scenario passes on the built-in core, its trace is the golden one, and every claim in it means something.
+//! Every expectation in a scenario can fail, and the exam reaches its questions. `quality/simulation` compares
+//! the golden traces and takes the exam.
 
 #[cfg(feature = "raft-rs")]
 #[path = "common/found.rs"]
@@ -32,18 +33,17 @@ fn core() -> [Arc<dyn Implementation>; 1] {
     [implementation::built_in().remove(0)]
 }
 
-#[test]
-fn every_scenario_passes_with_its_golden_trace() {
-    wavetank::assert_golden_traces!(
-        Harness::implementation(implementation::built_in().remove(0)),
-        scenario_folder()
-    );
+/// The scenarios, once they are known to pass. Otherwise a changed expectation would fail for another reason.
+fn passing_scenarios() -> Vec<Scenario> {
+    let [core] = core();
+    Harness::implementation(core).play_folder(scenario_folder());
+    scenarios()
 }
 
 #[test]
 fn the_contrary_of_every_expectation_fails() {
     let mut claims = 0;
-    for scenario in scenarios() {
+    for scenario in passing_scenarios() {
         for (position, step) in scenario.steps().enumerate() {
             if matches!(step, Step::Expect(_) | Step::RunUntil { .. }) {
                 let outcome = scenario::play_negated(&scenario, Subject::new(&core()), position);
@@ -119,7 +119,7 @@ fn other(server: Server) -> Server {
 #[test]
 fn expectations_that_are_not_quite_right_fail() {
     let mut claims = 0;
-    for scenario in scenarios() {
+    for scenario in passing_scenarios() {
         for (position, step) in scenario.steps().enumerate() {
             let Step::Expect(expectation) = step else { continue };
             for miss in near_misses(expectation) {
@@ -175,18 +175,21 @@ const NOT_REACHED: [&str; 6] = [
     "snapshot-of-a-deposed-leader-taken",
 ];
 
-/// The core can do everything that the exam asks, and has none of the bugs.
+/// An exam passes even if questions are not reached, so this pins their list.
 #[test]
-fn the_exam_is_passed() {
+fn the_core_reaches_every_question_that_its_design_allows() {
     let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("exam");
     let paths = scenario::files_in(&folder).expect("the folder can be read");
     assert!(40 <= paths.len(), "{} questions", paths.len());
     for path in paths {
         let scenario = scenario::load(&path).unwrap_or_else(|mistake| panic!("{mistake}"));
         assert!(scenario.breaks().is_some(), "{}", scenario.name());
-        let verdict = scenario::examine(&scenario, Subject::new(&core())).verdict;
-        let expected = (!NOT_REACHED.contains(&scenario.name())).then_some(&Verdict::Pass);
-        assert_eq!(verdict.as_ref().ok(), expected, "{}: {verdict:?}", scenario.name());
+        let is_listed = NOT_REACHED.contains(&scenario.name());
+        match scenario::examine(&scenario, Subject::new(&core())).verdict {
+            Ok(Verdict::Inconclusive(reason)) => panic!("{} is inconclusive: {reason}", scenario.name()),
+            Ok(_) => assert!(!is_listed, "{} is reached: remove it from NOT_REACHED", scenario.name()),
+            Err(reason) => assert!(is_listed, "{reason}"),
+        }
     }
 }
 
@@ -195,7 +198,7 @@ fn why_not_reached(question: &str) -> Option<String> {
     let question = scenario::parse("question.ron", question).unwrap_or_else(|mistake| panic!("{mistake}"));
     match scenario::examine(&question, Subject::new(&core())).verdict {
         Ok(verdict) => {
-            assert_eq!(verdict, Verdict::Pass);
+            assert!(verdict == Verdict::Pass, "{verdict}");
             None
         }
         Err(mistake) => Some(mistake.expected().to_owned()),

@@ -2,7 +2,7 @@
 //! reached.
 //!
 //! A process reports a branch by emitting an [`Output::Reached`](crate::Output::Reached) with its
-//! name. When you add a name, also add it to `wavetank/tests/seeds/random.rs`, which fails if no
+//! name. When you add a name, also add it to `wavetank/tests/common/richness.rs`, which fails if no
 //! run reaches the branch.
 
 use crate::{observation::Role, process::Control};

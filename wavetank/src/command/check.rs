@@ -226,7 +226,10 @@ fn check_file(arguments: &Arguments, path: &Path, output: &mut Output) -> Result
     let format = arguments.format.or_else(|| Format::recognise(&files[0], text)).ok_or_else(|| {
         let advice = FileKind::guess(text).map(FileKind::advice);
         let problem = format!("cannot detect the format of {}{}", path.display(), invisible(text));
-        Mistake::with_advice(problem, advice.unwrap_or("specify it with --format jepsen or json-lines"))
+        Mistake::with_advice(
+            problem,
+            advice.as_deref().unwrap_or("specify it with --format jepsen or json-lines"),
+        )
     })?;
     let seen = match format {
         Format::Jepsen => jepsen::subject(text),

@@ -315,7 +315,10 @@ fn is_step(line: &Value) -> bool {
 fn read_trace(path: &Path, text: &str) -> Result<Vec<Value>, Mistake> {
     let mistake = |line: usize, problem: &str| {
         let problem = format!("{}:{line}: {problem}", path.display());
-        Mistake::with_advice(problem, "create a trace with `wavetank replay SEED --trace --json`")
+        Mistake::with_advice(
+            problem,
+            format!("create a trace with `{} replay SEED --trace --json`", super::invocation::command()),
+        )
     };
     let lines = text.lines().zip(1..).map(|(line, number)| {
         serde_json::from_str(line).map_err(|error| mistake(number, &error.to_string()))

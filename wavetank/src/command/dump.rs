@@ -27,7 +27,9 @@ use wavetank_sim::{
     random::run::Report,
 };
 
-use super::{implementations, input::parse_count, mistake::Mistake, shell::quoted, target::Target};
+use super::{
+    implementations, input::parse_count, invocation, mistake::Mistake, shell::quoted, target::Target,
+};
 use crate::files::mistake::plainly;
 
 #[derive(Debug, Args)]
@@ -43,7 +45,7 @@ pub(super) struct DumpOptions {
 
 /// Returns a hint with the command that dumps a run. `run` is a seed or a file.
 pub(super) fn hint(run: &str, implementation: &str) -> String {
-    let command = implementations::command();
+    let command = invocation::command();
     let flag = implementations::flag(implementation);
     format!("to get the disks, logs, stacks and traffic: {command} replay {} {flag} --dump dump", quoted(run))
 }

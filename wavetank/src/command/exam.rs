@@ -22,6 +22,7 @@ use super::{
     implementations,
     input::Named,
     interrupt::Interrupt,
+    invocation,
     known::KnownOptions,
     mistake::Mistake,
     output::Output,
@@ -102,7 +103,7 @@ impl Arguments {
             0 => String::new(),
             seed => format!(" --timer-seed {seed}"),
         };
-        format!("{} exam {}{seed} {options}", implementations::command(), quoted(implementation))
+        format!("{} exam {}{seed} {options}", invocation::command(), quoted(implementation))
     }
 
     fn detail(&self) -> Detail {

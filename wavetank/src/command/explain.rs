@@ -19,6 +19,7 @@ use super::{
     implementations,
     input::parse_count,
     interrupt::Interrupt,
+    invocation,
     mistake::Mistake,
     output::Output,
     progress::Progress,
@@ -201,7 +202,7 @@ fn print_frequency(frequency: Frequency, target: &Target, output: &mut Output) {
         count(explored, "seed"),
         number(seeds)
     ));
-    let command = implementations::command();
+    let command = invocation::command();
     let implementation = implementations::flag(&target.implementation());
     output.line(format_args!("  {command} explore --seeds {seeds} --first-seed {explored} {implementation}"));
 }

@@ -48,6 +48,7 @@ use super::{
     implementations,
     input::{Named, parse_count, parse_seed, parse_shard},
     interrupt::Interrupt,
+    invocation,
     known::KnownOptions,
     mistake::Mistake,
     output::Output,
@@ -175,7 +176,7 @@ impl Arguments {
 }
 
 fn no_single_seed(seed: &str) -> Result<String, String> {
-    let command = implementations::command();
+    let command = invocation::command();
     Err(format!(
         "to run only this seed, use `{command} replay {seed}`; to start from it, use `--first-seed {seed}`"
     ))
@@ -222,7 +223,7 @@ pub(super) fn explore(arguments: &Arguments, output: &mut Output) -> Result<Exit
     let explored = run_seeds(arguments, &programs[0], gate, interrupt, output)?;
     if let Some(diagnosis) = &explored.diagnosis {
         diagnosis.print(output);
-        let (command, flag) = (implementations::command(), implementations::flag(explored.implementation));
+        let (command, flag) = (invocation::command(), implementations::flag(explored.implementation));
         output.hint(format_args!(
             "to see the full trace: {command} replay {} {flag} --without all --trace",
             diagnosis.seed

@@ -39,13 +39,17 @@ impl FileKind {
     }
 
     /// What to do with a file of this kind.
-    pub(super) fn advice(self) -> &'static str {
-        match self {
-            Self::Scenario => "this looks like a scenario: run it with `wavetank run FILE`",
-            Self::SavedRun => "this looks like a saved run: replay it with `wavetank replay FILE`",
-            Self::Service => "this looks like a service file: test it with `wavetank explore FILE`",
-            Self::History => "this looks like a history: check it with `wavetank check FILE`",
-        }
+    pub(super) fn advice(self) -> String {
+        let (kind, verb, subcommand) = match self {
+            Self::Scenario => ("scenario", "run", "run"),
+            Self::SavedRun => ("saved run", "replay", "replay"),
+            Self::Service => ("service file", "test", "explore"),
+            Self::History => ("history", "check", "check"),
+        };
+        format!(
+            "this looks like a {kind}: {verb} it with `{} {subcommand} FILE`",
+            super::invocation::command()
+        )
     }
 }
 

@@ -24,7 +24,9 @@ use wavetank_sim::{
 };
 
 use super::{
-    binaries, lab,
+    binaries,
+    invocation::command,
+    lab,
     mistake::Mistake,
     programs::{self, Obstacle},
     shell::quoted,
@@ -47,8 +49,6 @@ pub(crate) struct Implementations {
     pub(crate) known_failures: Option<std::path::PathBuf>,
     /// The user's own checks, beside the built-in ones.
     pub(crate) checks: Vec<MakeCheck>,
-    /// The name of this command.
-    pub(crate) command: String,
     /// Whether this process is the command itself, and not a test that runs a subcommand.
     pub(crate) is_program: bool,
 }
@@ -70,7 +70,6 @@ thread_local! {
         has_strict_disks: false,
         known_failures: None,
         checks: Vec::new(),
-        command: "wavetank".to_owned(),
         is_program: true,
     });
 }
@@ -114,11 +113,6 @@ pub(super) fn to_play(subcommand: &str, file: &str, implementation: &str) -> Str
         implementation::is_piped(implementation) && !known().can_play(Path::new(file), implementation);
     let flag = if is_needed { format!(" {}", flag(implementation)) } else { String::new() };
     format!("{} {subcommand} {}{flag} --trace", command(), quoted(file))
-}
-
-/// The name of this command.
-pub(super) fn command() -> String {
-    KNOWN.with_borrow(|known| known.command.clone())
 }
 
 impl Implementations {
@@ -178,7 +172,7 @@ impl Implementations {
             return format!("add {}", flag(name));
         }
         let given = env::args_os().skip(1).map(|word| quoted(&word.to_string_lossy()).into_owned());
-        let mut words = [self.command.clone()].into_iter().chain(given).collect::<Vec<_>>();
+        let mut words = [command().to_owned()].into_iter().chain(given).collect::<Vec<_>>();
         let end_of_options = words.iter().position(|word| word == "--").unwrap_or(words.len());
         words.insert(end_of_options, flag(name));
         words.join(" ")

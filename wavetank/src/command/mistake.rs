@@ -51,10 +51,12 @@ pub(super) enum Mistake {
 }
 
 /// Where files of runs come from.
-const SAVE: &str = "create a saved run with `wavetank replay SEED --save FILE`";
+fn how_to_save() -> String {
+    format!("create a saved run with `{} replay SEED --save FILE`", super::invocation::command())
+}
 
 /// What to do with a file that was taken for something else.
-fn other_kind(mistake: &saved::Mistake, taken_for: FileKind) -> Option<&'static str> {
+fn other_kind(mistake: &saved::Mistake, taken_for: FileKind) -> Option<String> {
     let kind = FileKind::guess(mistake.source())?;
     (kind != taken_for).then(|| kind.advice())
 }
@@ -112,19 +114,18 @@ impl Mistake {
 
     /// What to do next, unless the mistake itself says so.
     fn advice(&self) -> Option<String> {
-        let advice = match self {
+        match self {
             Self::NoScope { .. } => {
                 let scope = "a scope is a scenario with a section such as `may: (campaign: 2, put: 1)`";
-                return Some(format!("{scope}; see {}", manual::page("exhaustive.md")));
+                Some(format!("{scope}; see {}", manual::page("exhaustive.md")))
             }
             Self::Scenario(mistake) => other_kind(mistake, FileKind::Scenario),
-            Self::Saved(mistake) => other_kind(mistake, FileKind::SavedRun).or(Some(SAVE)),
+            Self::Saved(mistake) => other_kind(mistake, FileKind::SavedRun).or_else(|| Some(how_to_save())),
             Self::Service(mistake) => other_kind(mistake, FileKind::Service),
-            Self::Unrunnable(_) => Some(SAVE),
+            Self::Unrunnable(_) => Some(how_to_save()),
             Self::Known(_) | Self::Break(_) | Self::UnknownImplementation(_) => None,
-            Self::Other { advice, .. } => advice.as_deref(),
-        };
-        advice.map(str::to_owned)
+            Self::Other { advice, .. } => advice.clone(),
+        }
     }
 
     /// Prints the mistake on standard error. If that is closed, there is nowhere to report it.

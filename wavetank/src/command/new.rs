@@ -10,7 +10,7 @@ use clap::{Args, ValueEnum};
 
 use super::{
     exit::{Exit, exit_codes},
-    implementations, manual,
+    invocation, manual,
     mistake::Mistake,
     output::Output,
     shell::quoted,
@@ -79,7 +79,7 @@ fn new_raft(folder: &Path, interpreter: &str, file: Starter, output: &mut Output
     let path = write(folder, &[file])?;
     let program = format!("{interpreter} {}", quoted(&path));
     output.line(format_args!("wrote {path}. Test it now and after each change:"));
-    output.line(format_args!("  {} exam {}", implementations::command(), quoted(&program)));
+    output.line(format_args!("  {} exam {}", invocation::command(), quoted(&program)));
     output.line(format_args!(
         "For a description of its input and output, see {}",
         manual::page("any-language.md")
@@ -91,7 +91,7 @@ fn new_service(folder: &Path, output: &mut Output) -> Result<(), Mistake> {
     let path = write(folder, &SERVICE_FILES)?;
     output.line(format_args!("wrote {path}, client.py and its module wavetank_client.py"));
     output.line(format_args!("Adapt the first two to your server, and then run:"));
-    let command = implementations::command();
+    let command = invocation::command();
     let path = quoted(&path);
     output.line(format_args!("  {command} replay 0 {path} --without all --trace"));
     output.line(format_args!("  {command} explore {path} --seeds 100"));

@@ -227,8 +227,8 @@ pub(super) fn advice(line: &str) -> String {
             format!("include the script's interpreter in the command: {}", quoted(&line))
         }
         _ if lacks_right && Path::new(&first).extension().is_some_and(|ending| ending == "go") => {
-            "this is Go source. Build its package with `wavetank go build`, and pass the executable"
-                .to_owned()
+            let command = super::invocation::command();
+            format!("this is Go source. Build its package with `{command} go build`, and pass the executable")
         }
         _ if lacks_right && is_plain_text(Path::new(&first)) => {
             "this is a text file without a `#!` line. Pass an executable, or an interpreter followed by a \

@@ -33,6 +33,7 @@ use super::{
     files::{self, OutputKind},
     implementations,
     input::{files_and_implementation, implementation_parser, seed},
+    invocation,
     known::KnownOptions,
     lab, memory,
     mistake::Mistake,
@@ -146,7 +147,7 @@ fn refuse_seed(paths: &[PathBuf], implementation: Option<&str>) -> Result<(), Mi
     let flag = implementation.map(|name| format!(" {}", implementations::flag(name))).unwrap_or_default();
     Err(Mistake::with_advice(
         format!("file {} does not exist, and `run` does not accept seeds", path.display()),
-        format!("to run this seed: {} replay {seed}{flag}", implementations::command()),
+        format!("to run this seed: {} replay {seed}{flag}", invocation::command()),
     ))
 }
 
@@ -332,7 +333,7 @@ impl PlayedFile {
             scenario: self.scenario(),
             command: format!(
                 "{} run {} {} --trace",
-                implementations::command(),
+                invocation::command(),
                 quoted(&self.file),
                 implementations::flag(&target.implementation())
             ),
@@ -373,7 +374,7 @@ impl PlayedFile {
         let why = match verdict {
             Verdict::Fail(violation) if self.is_known => format!(": {}", violation.check),
             Verdict::Pass if passed_over.is_empty() && self.scenario().is_some_and(Scenario::is_scope) => {
-                let command = implementations::command();
+                let command = invocation::command();
                 format!(" (script only); to check every run, use `{command} model-check {}`", self.file)
             }
             // Another implementation may still break it, such as the one in which this was found.

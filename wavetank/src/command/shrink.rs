@@ -35,6 +35,7 @@ use super::{
     implementations,
     input::parse_count,
     interrupt::Interrupt,
+    invocation,
     mistake::Mistake,
     output::Output,
     progress::Progress,
@@ -390,7 +391,7 @@ fn preview(Script { cluster, steps }: &Script) -> String {
 
 /// The command that shrinks a seed or a file for longer than this effort has.
 pub(super) fn longer_command(run: &str, implementation: &str, effort: Effort) -> String {
-    let command = implementations::command();
+    let command = invocation::command();
     let flag = implementations::flag(implementation);
     format!("{command} shrink {run} {flag} --until {}m", effort.longer().as_secs().div_ceil(60))
 }

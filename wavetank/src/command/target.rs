@@ -31,6 +31,7 @@ use super::{
     files,
     implementations::{self, Implementations, Unstarted},
     input::{self, Named},
+    invocation,
     mistake::Mistake,
 };
 
@@ -68,7 +69,7 @@ impl GivenRun {
         let Self { target, implementation } = self;
         let flag = |name: &str| format!(" {}", implementations::flag(name));
         let flag = implementation.given().map_or_else(implementations::without_flag, flag);
-        format!("{} {subcommand} {target}{flag}", implementations::command())
+        format!("{} {subcommand} {target}{flag}", invocation::command())
     }
 }
 
@@ -244,7 +245,7 @@ impl Target {
     }
 
     fn unlisted(&self, problem: &str) -> Mistake {
-        let advice = "to see what happens, use `wavetank run FILE --trace`";
+        let advice = format!("to see what happens, use `{} run FILE --trace`", invocation::command());
         Mistake::with_advice(format!("{} {problem}", self.name), advice)
     }
 
@@ -338,8 +339,11 @@ fn read(text: &str) -> Result<String, Mistake> {
     if text != "-" && !path.exists() {
         return Err(Mistake::with_advice(
             format!("`{text}` is neither a seed nor an existing file"),
-            "expected a seed from 0 to 18446744073709551615, in decimal or hex (0x1F), a scenario file, \
-             or a run saved with `wavetank replay SEED --save FILE`",
+            format!(
+                "expected a seed from 0 to 18446744073709551615, in decimal or hex (0x1F), a scenario file, \
+             or a run saved with `{} replay SEED --save FILE`",
+                invocation::command()
+            ),
         ));
     }
     files::read_text(path, MAX_RUN_BYTES)

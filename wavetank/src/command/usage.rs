@@ -7,7 +7,7 @@ use clap::{
     error::{ContextKind, ContextValue, ErrorKind},
 };
 
-use super::{binaries, implementations, input, programs, shell::quoted};
+use super::{binaries, input, invocation, programs, shell::quoted};
 
 /// If an argument has more possible values than this, a mistake names only the one that was probably meant.
 const MANY_VALUES: usize = 12;
@@ -82,7 +82,7 @@ fn tip(command: &Command, words: &[OsString], error: &Error) -> Option<String> {
     match error.kind() {
         ErrorKind::InvalidValue if option == "only" => Some(format!(
             "the exam prints the names of failing questions. To list all questions: {} exam --until 0 --json",
-            implementations::command()
+            invocation::command()
         )),
         ErrorKind::UnknownArgument if error.get(ContextKind::SuggestedArg).is_none() => {
             Some(for_unknown_option(command, subcommand, option))
@@ -108,7 +108,7 @@ fn for_missing_word(words: &[OsString], error: &Error) -> Option<String> {
     let words = words.iter().skip(1).map(|word| word.to_str()).collect::<Option<Vec<_>>>()?;
     let line = |words: &[&[&str]]| {
         let words = words.concat().into_iter().map(quoted).collect::<Vec<_>>();
-        format!("{} {}", implementations::command(), words.join(" "))
+        format!("{} {}", invocation::command(), words.join(" "))
     };
     let invalid = match error.get(ContextKind::InvalidValue) {
         Some(ContextValue::String(value)) => value.as_str(),
@@ -199,7 +199,7 @@ fn with_quoted_program<A: Parser>(words: &[OsString], error: &Error) -> Option<S
     }
     (first + 2..=words.len().min(first + MAX_WORDS)).find_map(|end| {
         let program = programs::with_slash(&shlex::try_join(words[first..end].iter().copied()).ok()?)?;
-        let command = implementations::command();
+        let command = invocation::command();
         let meant = [&[&*command], &words[1..first], &[&*program], &words[end..]].concat();
         A::try_parse_from(&meant).ok()?;
         // The command may have several words, so it is not quoted.

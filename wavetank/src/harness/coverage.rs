@@ -15,7 +15,7 @@ use wavetank_sim::{
     },
 };
 
-use super::{Failure, Harness, announce, announce_lines};
+use super::{Failure, Harness};
 use crate::{files::mistake, report, warning::blind_spot::BlindSpots};
 
 /// The idle checks and faults that a test does not allow, by their reason.
@@ -93,11 +93,11 @@ impl Harness {
 
     /// Says what these runs could not test. Fails if something else was idle.
     pub(super) fn check_coverage(&self, summary: &Summary, blind_spots: &BlindSpots) -> Result<(), Failure> {
-        self.unknown_names(summary).iter().for_each(|warning| announce(warning));
+        self.unknown_names(summary).iter().for_each(|warning| self.announce(warning));
         self.announce_evidence(summary);
         let coverage = self.coverage(summary, blind_spots);
         if let Some(left_out) = coverage.left_out() {
-            announce(&format!("not tested in {}: {left_out}", self.program.name()));
+            self.announce(&format!("not tested in {}: {left_out}", self.program.name()));
         }
         if coverage.is_enough() {
             return Ok(());
@@ -105,7 +105,7 @@ impl Harness {
         // If known failures end most runs, there is little room for anything else to happen.
         if summary.runs() < 2 * summary.known {
             let idle = [coverage.idle_checks, coverage.idle_faults].concat().join(", ");
-            announce(&format!(
+            self.announce(&format!(
                 "not tested in {}, where known failures ended runs early: {idle}",
                 self.program.name()
             ));
@@ -122,18 +122,20 @@ impl Harness {
     fn announce_evidence(&self, summary: &Summary) {
         let name = self.program.name();
         if summary.passed == 0 {
-            announce(&format!("warning: no run of {name} passed: each ended early"));
+            self.announce(&format!("warning: no run of {name} passed: each ended early"));
         }
         if self.idle.contains(names::LINEARIZABILITY)
             && summary.idle_checks().contains(&names::LINEARIZABILITY)
         {
-            announce(&format!("not tested in {name}: the replies, since no specification predicts them"));
+            self.announce(&format!(
+                "not tested in {name}: the replies, since no specification predicts them"
+            ));
         }
         // This check counts as exercised even if all the states that it has compared are one constant.
         let has_compared =
             summary.checks.get(names::STATE_MACHINE_SAFETY).is_some_and(|check| 0 < check.non_trivial);
         if self.is_application && has_compared && !summary.has_state_changed {
-            announce_lines(&report::warning(&format!(
+            self.announce_lines(&report::warning(&format!(
                 "the `state` of {name} never changed, so replicas that differ are not noticed. Return the \
                  data itself from `state`, and generate commands that change it"
             )));
@@ -144,7 +146,9 @@ impl Harness {
                 .iter()
                 .chain(&evidence.own_warning)
                 .flat_map(|warning| report::warning(warning));
-            announce_lines(&warnings.chain(report::paragraph(&evidence.paragraph())).collect::<Vec<_>>());
+            self.announce_lines(
+                &warnings.chain(report::paragraph(&evidence.paragraph())).collect::<Vec<_>>(),
+            );
         }
     }
 

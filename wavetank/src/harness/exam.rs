@@ -1,7 +1,5 @@
 //! Runs the exam from a test.
 
-use std::io::{self, Write as _};
-
 use linearizability::printable::printable;
 
 use super::{Directions, Failure, Harness, Place, known, passed};
@@ -43,11 +41,8 @@ impl Harness {
             scenario_file: None,
         };
         let lines = [table.lines(), ending.lines()].concat();
-        // Test runners capture `println!`, but the table is worth seeing even if the test passes.
-        let mut stdout = io::stdout().lock();
-        for line in lines {
-            _ = writeln!(stdout, "{}", printable(&line.to_string()));
-        }
+        let lines = lines.iter().map(|line| printable(&line.to_string()).to_string());
+        self.print_result(&lines.collect::<Vec<_>>().join("\n"));
         match ending.outcome() {
             ExamOutcome::Passed => Ok(()),
             ExamOutcome::Inconclusive | ExamOutcome::Failed => {

@@ -10,7 +10,7 @@ use wavetank_sim::{
     random::run::{self, Verdict},
 };
 
-use super::{Failure, Harness, PROGRESS_SECONDS, Place, WrittenFile, announce, directions, passed, place};
+use super::{Failure, Harness, PROGRESS_SECONDS, Place, WrittenFile, directions, passed, place};
 use crate::{
     files::scenario::{self, Scenario},
     minimize::{Account, Found, ShrunkFailure},
@@ -65,7 +65,7 @@ impl Harness {
                     told = periods;
                     let Searched { states, depth, .. } = searched;
                     // Test runners capture `eprintln!`, but not direct writes.
-                    announce(&format!("{name}: {states} states, up to {depth} steps deep"));
+                    self.announce(&format!("{name}: {states} states, up to {depth} steps deep"));
                 }
                 memory.excess().map_or(ControlFlow::Continue(()), ControlFlow::Break)
             },
@@ -99,7 +99,8 @@ impl Harness {
             let report = run::play(&options, self.subject(), &recording, keep);
             Account::of(violation, report.trace, report.events)
         };
-        let account = short.map_or_else(whole, |shrunk_failure| shrunk_failure.account);
-        self.broken_scenario(path, account, &place)
+        let (scenario, account) =
+            short.map_or_else(|| (None, whole()), |short| (short.found.scenario, short.account));
+        self.broken_scenario(scenario.as_ref().unwrap_or(scope), path, account, &place)
     }
 }

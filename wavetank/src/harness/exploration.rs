@@ -11,7 +11,7 @@ use wavetank_sim::{
     random::explore::{self, Summary},
 };
 
-use super::{Failure, Harness, PROGRESS_SECONDS, Place, announce, announce_lines};
+use super::{Failure, Harness, PROGRESS_SECONDS, Place};
 use crate::{
     known::{self, Gate},
     warning::blind_spot::BlindSpots,
@@ -31,7 +31,7 @@ impl Harness {
         self.assert_repeatable(seeds.start)?;
         // Print the blind spots before the runs, since one of them may be why the runs fail.
         let blind_spots = BlindSpots::of(self.subject(), &self.options(seeds.start).tank);
-        announce_lines(&blind_spots.lines());
+        self.announce_lines(&blind_spots.lines());
         if gate.has_file() {
             let name = format!("{} in {}", self.program.name(), place.test.as_deref().unwrap_or_default());
             gate.note_search(&known::fingerprint(&name, &*self.program, &|seed| self.options(seed)));
@@ -55,7 +55,11 @@ impl Harness {
         );
         if let Some(first) = summary.inconclusive.first() {
             let share = format!("{} of {} runs", summary.inconclusive.len(), summary.runs());
-            announce(&format!("{}: {share} were allowed to end as {}", self.program.name(), first.verdict));
+            self.announce(&format!(
+                "{}: {share} were allowed to end as {}",
+                self.program.name(),
+                first.verdict
+            ));
         }
         for (rule, reason) in self.program.declared().semantics.deviations {
             let times = allowed.get(&rule).copied().unwrap_or(0);
@@ -87,7 +91,7 @@ impl Harness {
                     let name = self.program.name();
                     let runs = summary.runs();
                     let failed = summary.failed.len();
-                    announce(&format!("{name}: ran {runs} of {all} seeds, {failed} failed"));
+                    self.announce(&format!("{name}: ran {runs} of {all} seeds, {failed} failed"));
                 }
                 if summary.has_seen_enough() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
             },

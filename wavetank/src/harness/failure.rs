@@ -26,6 +26,7 @@ use crate::{
         generated, io,
         mistake::Mistake,
         page::{self, Drawing},
+        scenario::Scenario,
     },
     minimize::{Account, Found},
     report,
@@ -254,14 +255,41 @@ pub struct BrokenScenario {
     pub place: Place,
 }
 
+impl BrokenScenario {
+    fn command(&self) -> String {
+        self.place.scenario_command(from_here(&self.path))
+    }
+
+    fn page_path(&self) -> PathBuf {
+        place::usual_directory().join(self.place.script_file_name()).with_extension("html")
+    }
+
+    /// Writes the HTML trace. If that fails, the report leaves it out.
+    pub(super) fn write_page(&self, scenario: &Scenario) {
+        let drawing = Drawing {
+            name: scenario.name().to_owned(),
+            verdict: Verdict::Fail(self.account.violation.clone()),
+            members: scenario.founding_members(),
+            trace: &self.account.trace,
+            scenario: Some(scenario),
+            command: self.command(),
+        };
+        let title = format!("{} on {}", scenario.name(), self.program);
+        WrittenFile::write(self.page_path(), &page::page(&title, &[drawing]));
+    }
+}
+
 impl fmt::Display for BrokenScenario {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { program, path, account, place } = self;
-        let path = from_here(path);
-        writeln!(f, "{program} violates {} in {}", account.violation.check, path.display())?;
+        let Self { program, path, account, .. } = self;
+        writeln!(f, "{program} violates {} in {}", account.violation.check, from_here(path).display())?;
         write_lines(f, &report::steps(account, None))?;
+        writeln!(f)?;
+        if self.page_path().is_file() {
+            WrittenFile::Written(self.page_path()).tell(f, "HTML trace")?;
+        }
         // proptest puts a full stop after the message, which must not become part of the command.
-        writeln!(f, "\nto reproduce   {}", place.scenario_command(path))
+        writeln!(f, "to reproduce   {}", self.command())
     }
 }
 
@@ -322,7 +350,7 @@ impl WrittenFile {
     fn tell(&self, f: &mut fmt::Formatter<'_>, what: &str) -> fmt::Result {
         match self {
             Self::None => Ok(()),
-            Self::Written(path) => writeln!(f, "{what:<14} {}", from_here(path).display()),
+            Self::Written(path) => writeln!(f, "{what:<14} {}", for_shell(path).display()),
             Self::Failed { path, reason } => {
                 writeln!(f, "{what:<14} could not be written to {}: {reason}", path.display())
             }
@@ -443,6 +471,17 @@ impl fmt::Display for FailedRun {
         };
         write_lines(f, &report)?;
         self.write_next(f)
+    }
+}
+
+/// A path that the user can open. Cargo runs a test in its package's directory, but in a workspace the
+/// user's shell may be in another one.
+fn for_shell(path: &Path) -> PathBuf {
+    let is_shell_here = env::var_os("PWD").map(PathBuf::from) == env::current_dir().ok();
+    if is_shell_here {
+        from_here(path).to_owned()
+    } else {
+        std::path::absolute(path).unwrap_or_else(|_| path.to_owned())
     }
 }
 

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use wavetank_sim::{cluster::Keep, random::explore::Summary};
 
-use super::{Failure, Harness, announce, announce_lines};
+use super::{Failure, Harness};
 use crate::{
     exam::catalogue,
     known::{Gate, Objection, is_enabled},
@@ -37,9 +37,9 @@ impl Harness {
             let options = self.options_from(&self.supported_model().without(faults), seed);
             Some(self.report(&options, seed, Keep::default()).verdict)
         };
-        gate.find_needs(summary, &run_without, &announce);
+        gate.find_needs(summary, &run_without, &|note| self.announce(note));
         let conclusion = gate.finish().map_err(invalid_file)?;
-        announce_lines(&conclusion.lines());
+        self.announce_lines(&conclusion.lines());
         match conclusion.objection {
             None => Ok(()),
             Some(Objection::NothingTested(reason) | Objection::MissingRate(reason)) => {

@@ -9,10 +9,8 @@ use std::{
     thread,
 };
 
-use super::{
-    cargo,
-    directions::{COMMAND, SCENARIO, SEED},
-};
+use super::directions::{COMMAND, SCENARIO, SEED};
+use crate::cargo;
 
 /// The source location of a test, and its name if known.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -44,7 +42,7 @@ impl Place {
 
     /// Returns the command that runs a scenario in this test and prints the trace.
     pub fn scenario_command(&self, path: &Path) -> String {
-        format!("{SCENARIO}={} {}", path.display(), self.command())
+        format!("{SCENARIO}={} {}", quoted(&path.to_string_lossy()), self.command())
     }
 
     /// The command that runs a subcommand of `wavetank` in this test.
@@ -60,7 +58,7 @@ impl Place {
         let ignored = ignored.map(|word| format!(" {word}")).unwrap_or_default();
         let (name, exact) = self.filter().map(|name| (format!(" {name}"), " --exact")).unwrap_or_default();
         let options = format!("{exact}{ignored} --nocapture");
-        match self.package.as_ref().and_then(|package| cargo::test_command(&executable, package)) {
+        match self.package.as_ref().and_then(|package| cargo::command(&executable, package)) {
             Some(cargo) => format!("{}{cargo}{name} --{options}", rustflags()),
             // This does not rebuild the test, but it cannot miss it.
             None => format!("{}{name}{options}", quoted(&executable.to_string_lossy())),
@@ -111,7 +109,8 @@ fn rustflags() -> String {
 }
 
 fn quoted(word: &str) -> String {
-    format!("'{}'", word.replace('\'', r"'\''"))
+    // Only a zero byte cannot be quoted, and neither a path nor a variable can contain one.
+    shlex::try_quote(word).unwrap_or_default().into_owned()
 }
 
 fn plain(name: &str) -> String {
@@ -156,7 +155,15 @@ mod tests {
         assert_eq!(place.file_name(7), file);
         let unnamed = Place { test: None, package: None, ..place };
         let executable = env::current_exe().unwrap();
-        assert_eq!(unnamed.command(), format!("'{}'{ignored} --nocapture", executable.display()));
+        assert_eq!(
+            unnamed.command(),
+            format!("{}{ignored} --nocapture", quoted(executable.to_str().unwrap()))
+        );
+        assert!(
+            unnamed
+                .scenario_command(Path::new("my raft/a.ron"))
+                .starts_with("WAVETANK_SCENARIO='my raft/a.ron' ")
+        );
         assert_eq!(unnamed.file_name(7), "unknown-test-seed-7");
     }
 

@@ -22,11 +22,12 @@ use wavetank_sim::{
 };
 
 use super::{
-    BrokenScenario, FailedRun, Failure, Harness, MinimalScenario, Origin, Place, WrittenFile, announce,
-    directions, place,
+    BrokenScenario, FailedRun, Failure, Harness, MinimalScenario, Origin, Place, WrittenFile, directions,
+    place,
 };
 use crate::{
     determinism,
+    files::scenario::Scenario,
     minimize::{ACCOUNT_LINES, Account, Effort, FailingRun, Limit, ShrunkFailure, minimize},
 };
 
@@ -184,7 +185,7 @@ impl Harness {
             if next_line <= stopwatch.elapsed() {
                 next_line += PROGRESS_INTERVAL;
                 let name = self.program.name();
-                announce(&format!(
+                self.announce(&format!(
                     "{name} violates {}; shrunk to {left} steps after {runs} runs",
                     violation.check
                 ));
@@ -196,9 +197,17 @@ impl Harness {
         Some(shrunk_failure)
     }
 
-    /// The failure of the scenario in this file.
-    pub(super) fn broken_scenario(&self, path: PathBuf, account: Account, place: &Place) -> Failure {
+    /// The failure of a scenario, which is stored at `path`.
+    pub(super) fn broken_scenario(
+        &self,
+        scenario: &Scenario,
+        path: PathBuf,
+        account: Account,
+        place: &Place,
+    ) -> Failure {
         let program = self.program.name().to_owned();
-        Failure::Scenario(Box::new(BrokenScenario { program, path, account, place: place.clone() }))
+        let broken = BrokenScenario { program, path, account, place: place.clone() };
+        broken.write_page(scenario);
+        Failure::Scenario(Box::new(broken))
     }
 }

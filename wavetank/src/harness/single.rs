@@ -17,7 +17,7 @@ use wavetank_sim::{
 };
 
 use super::{
-    Failure, Harness, Origin, Place, Playable, Run, WrittenFile, announce, announce_warning,
+    Failure, Harness, Origin, Place, Playable, Run, WrittenFile,
     directions::{self, Directions},
     passed, place, skipped,
 };
@@ -187,7 +187,7 @@ impl Harness {
                 if script.skipping == Skipping::Impossible
                     && let Some(warning) = skipped::count(self.program.name(), &scenario, &skipped)
                 {
-                    announce(&warning);
+                    self.announce(&warning);
                 }
                 Ok(Run::of_scenario(&scenario, report.trace))
             }
@@ -204,16 +204,16 @@ impl Harness {
                 None => (scenario.skipping(&account.violation.check), account),
             },
         };
-        let source = runnable.as_ref().unwrap_or(scenario).source();
+        let runnable = runnable.as_ref().unwrap_or(scenario);
         let mut path = Path::new(scenario.path()).to_owned();
         if !scenario.has_file() {
             let folder = self.directory.clone().unwrap_or_else(place::usual_directory);
             let file = folder.join(place.script_file_name());
-            if let WrittenFile::Written(written) = WrittenFile::write_scenario(&file, source) {
+            if let WrittenFile::Written(written) = WrittenFile::write_scenario(&file, runnable.source()) {
                 path = written;
             }
         }
-        self.broken_scenario(path, account, place)
+        self.broken_scenario(runnable, path, account, place)
     }
 
     /// A shrunk scenario for a generated script, and its account.
@@ -236,6 +236,6 @@ impl Harness {
             |rule: &&'static str| WARNED.with_borrow_mut(|warned| warned.insert((name.to_owned(), *rule)));
         Warning::of_run(warnings.rules().filter(is_new), || self.subject(), like)
             .iter()
-            .for_each(announce_warning);
+            .for_each(|warning| self.announce_lines(&warning.lines()));
     }
 }

@@ -110,10 +110,10 @@ fn peers_notice_the_end_of_a_process_unless_the_power_is_lost() {
 
 #[test]
 fn random_runs_find_and_shrink_the_bug_and_pass_without_it() {
-    let correct = Harness::implementation(GroupCommit::Correct.implementation());
+    let correct = Harness::implementation(GroupCommit::Correct.implementation()).quiet();
     // A single server has no links.
     correct.allow_idle("one_way_cut").allow_idle("partition").seeds(0..20).run();
-    let broken = Harness::implementation(GroupCommit::AnswersLateArrivals.implementation());
+    let broken = Harness::implementation(GroupCommit::AnswersLateArrivals.implementation()).quiet();
     let failure = broken.directory(env!("CARGO_TARGET_TMPDIR")).seeds(0..200).try_run().unwrap_err();
     assert_in_order(&failure.to_string(), &["Linearizability", "lose_power("]);
 }

@@ -141,7 +141,7 @@ fn harness(wrong: Wrong) -> Harness {
     };
     let harness =
         Harness::implementation(Arc::new(Faulty { sound: implementation::built_in().remove(0), wrong }));
-    harness.faults(model).seeds(3..15)
+    harness.quiet().faults(model).seeds(3..15)
 }
 
 fn failure(harness: &Harness) -> String {

@@ -344,15 +344,19 @@ const CLIENTS: [Case; 5] = [
 
 fn play(cluster: &str, script: &str) {
     let source = format!("Scenario(story: \"s\", cluster: ({cluster}), script: [{script}])");
-    let scenario = scenario::parse("verb.ron", &source).unwrap_or_else(|mistake| panic!("{mistake}"));
-    let outcome = scenario::play(&scenario, Subject::new(&core()));
-    let trace: String =
-        outcome.trace.iter().filter(|event| event.what.has_line()).map(|line| format!("{line}\n")).collect();
-    match outcome.verdict {
-        Ok(Verdict::Pass) => (),
-        Ok(verdict) => panic!("{trace}{verdict}"),
-        Err(mistake) => panic!("{trace}{mistake}"),
+    play_on(&core(), &source);
+}
+
+/// Plays a scenario exactly as it is written. If it fails, a harness reports why.
+fn play_on(raft: &[Arc<dyn Implementation>], source: &str) -> scenario::Outcome {
+    let scenario = scenario::parse("steps.ron", source).unwrap_or_else(|mistake| panic!("{mistake}"));
+    let outcome = scenario::play(&scenario, Subject::new(raft));
+    let verdict = outcome.verdict.as_ref().unwrap_or_else(|mistake| panic!("{mistake}"));
+    if *verdict != Verdict::Pass {
+        wavetank::Harness::implementation(Arc::clone(&raft[0])).play(source);
+        panic!("the scenario passes only in a harness: {verdict}");
     }
+    outcome
 }
 
 #[test]
@@ -377,10 +381,11 @@ fn a_mistake_of_an_operator_may_lose_a_write() {
                     mistake(n2, empty_disk), restart(n2), restart(n3), campaign(n3), settle, recover"#;
     let source = format!("Scenario(story: \"s\", cluster: ({PLAIN}), script: [{script}])");
     let scenario = scenario::parse("mistake.ron", &source).unwrap_or_else(|mistake| panic!("{mistake}"));
-    let verdict = scenario::play(&scenario, Subject::new(&core())).verdict;
+    let verdict =
+        scenario::play(&scenario, Subject::new(&core())).verdict.unwrap_or_else(|error| panic!("{error}"));
     assert!(
-        matches!(&verdict, Ok(Verdict::Fail(violation)) if violation.check == "StateMachineSafety"),
-        "{verdict:?}"
+        verdict.violation().is_some_and(|violation| violation.check == "StateMachineSafety"),
+        "{verdict}"
     );
 }
 
@@ -428,9 +433,7 @@ fn a_step_whose_goal_is_reached_is_passed_over_and_named() {
     ] {
         let source =
             format!("Scenario(story: \"s\", cluster: ({PLAIN}), script: [{script}, expect(leader(n1))])");
-        let scenario = scenario::parse("old.ron", &source).unwrap_or_else(|mistake| panic!("{mistake}"));
-        let outcome = scenario::play(&scenario, Subject::new(&core()));
-        assert_eq!(outcome.verdict, Ok(Verdict::Pass), "{script}");
+        let outcome = play_on(&core(), &source);
         assert_eq!(outcome.passed_over, Vec::from_iter(named), "{script}");
     }
 }
@@ -442,8 +445,7 @@ fn a_past_is_where_a_server_begins() {
     let claims = "expect(term(n1, 5)), expect(vote(n1, n3)), expect(log(n1, [1, 1, 4])), expect(commit(n1, 2)), \
                   expect(durable_log(n1, [1, 1, 4])), expect(term(n2, 1)), expect(no_vote(n2)), expect(term(n3, 0))";
     let source = format!("Scenario(story: \"s\", {given} script: [{claims}])");
-    let scenario = scenario::parse("given.ron", &source).unwrap_or_else(|mistake| panic!("{mistake}"));
-    assert_eq!(scenario::play(&scenario, Subject::new(&core())).verdict, Ok(Verdict::Pass));
+    play_on(&core(), &source);
 }
 
 /// To the new version and no further, and not back.
@@ -480,8 +482,7 @@ fn settling_waits_for_replies_that_follow_several_writes() {
     for settle in ["settle", "settle_among([n1, n2])"] {
         let script = format!("campaign(n1), {settle}, expect(leader(n1)), expect(holds_log_of(n2, n1))");
         let source = format!("Scenario(story: \"s\", cluster: ({PLAIN}), script: [{script}])");
-        let scenario = scenario::parse("settle.ron", &source).unwrap_or_else(|error| panic!("{error}"));
-        assert_eq!(scenario::play(&scenario, Subject::new(&raft)).verdict, Ok(Verdict::Pass), "{settle}");
+        play_on(&raft, &source);
     }
 }
 

@@ -57,7 +57,8 @@ fn a_failing_configuration_shrinks_to_what_it_needs() {
 fn every_generated_script_can_be_played_and_most_do_something() {
     let harness = Harness::implementation(implementation::built_in().remove(0));
     let written = std::cell::Cell::new(0);
-    for voters in [1, 2, 3, 5] {
+    // `quality/simulation` has the scripts for three voters.
+    for voters in [1, 2, 4, 5] {
         let result = runner(25).run(&scripts(voters), |script| {
             let run = harness.try_play(script)?;
             written.set(written.get() + u32::from(run.messages().contains("written")));

@@ -50,7 +50,9 @@ pub(crate) fn assert_used(
 
 /// What follows `before` in the lines of a file, from the line `first` to the next line that is a brace.
 pub(crate) fn names(file: &str, first: &str, before: &str) -> BTreeSet<String> {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(file);
+    let mut folders = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors();
+    let root = folders.find(|folder| folder.join("Cargo.lock").exists()).expect("this is a workspace");
+    let path = root.join(file);
     let source = fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
     let lines = source.lines().skip_while(|line| !line.starts_with(first)).take_while(|line| *line != "}");
     let name = |line: &str| {

@@ -4,14 +4,12 @@ use std::sync::Arc;
 
 use wavetank::{
     implementation::{self, Audit, Implementation},
-    run::{Keep, Verdict, run_seed_of},
     time::Span,
 };
 use wavetank_process::{Boot, Declaration, Description, Process};
 
 fn takes_effect(fault: &str, program: &Arc<dyn Implementation>, seed: u64) -> bool {
-    let report = run_seed_of(program, seed, Keep::default());
-    assert_eq!(report.verdict, Verdict::Pass, "seed {seed}");
+    let report = crate::passing::seed(program, seed);
     report.faults.get(fault).is_some_and(|counters| 0 < counters.effective)
 }
 

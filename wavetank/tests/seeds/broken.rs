@@ -17,7 +17,7 @@ use std::{collections::BTreeSet, env, ops::ControlFlow, process::Command, sync::
 use planted::{adapter, adapters, messages, state_machines, store, stores};
 use rayon::prelude::*;
 use wavetank::{
-    checks,
+    Harness, checks,
     explore::explore_implementation,
     implementation::Implementation,
     kv::{self, KeyValue, Reply},
@@ -206,7 +206,7 @@ fn a_leader_that_is_never_replaced_violates_liveness() {
         ..FaultModel::without_faults()
     };
     let end = |program| hunt::run_from(&model, &program, 1).verdict;
-    assert_eq!(end(adapter::<adapters::Untwisted>()), Verdict::Pass);
+    Harness::implementation(adapter::<adapters::Untwisted>()).faults(model.clone()).replay(1);
     let violation = |program| match end(program) {
         Verdict::Fail(violation) => violation.to_string(),
         verdict => panic!("{verdict}"),
@@ -274,17 +274,17 @@ fn a_run_that_never_ends_or_takes_all_memory_is_named() {
 #[test]
 fn what_an_adapter_promises_leaves_when_it_is_written() {
     let model = FaultModel { transfers: Amount::NONE, changes: Amount::NONE, ..FaultModel::default() };
-    let program = adapter::<adapters::AsksWithItsVote>();
+    let harness = Harness::implementation(adapter::<adapters::AsksWithItsVote>()).faults(model);
     for seed in 0..8 {
-        assert_eq!(hunt::run_from(&model, &program, seed).verdict, Verdict::Pass, "seed {seed}");
+        harness.replay(seed);
     }
 }
 
 #[test]
 fn a_moment_that_no_run_reaches_is_named() {
-    let summary =
-        explore_implementation(&adapter::<adapters::NamesMoments>(), 0..4, |_| ControlFlow::Continue(()));
-    assert!(summary.failed.is_empty(), "{:?}", summary.failed.first());
+    let program = adapter::<adapters::NamesMoments>();
+    let mut summary = wavetank::explore::Summary::default();
+    (0..4).for_each(|seed| summary.add(seed, crate::passing::seed(&program, seed)));
     assert!(0 < summary.branches["a server leads"]);
     assert!(summary.idle_checks().contains(&"pigs fly"));
     assert!(!summary.idle_checks().contains(&"a server leads"));
@@ -294,9 +294,8 @@ fn a_moment_that_no_run_reaches_is_named() {
 #[test]
 fn the_wrapper_alone_changes_nothing() {
     for seed in 0..3 {
-        let wrapped = hunt::run(&adapter::<adapters::Untwisted>(), seed);
+        let wrapped = crate::passing::seed(&adapter::<adapters::Untwisted>(), seed);
         let plain = run_seed("raft-core", seed, Keep::default()).expect("it is built in");
-        assert_eq!(wrapped.verdict, Verdict::Pass, "seed {seed}");
         assert_eq!(wrapped.hash, plain.hash, "seed {seed}");
     }
 }

@@ -36,7 +36,7 @@ fn faults(design: Design) -> FaultModel {
 /// Runs a correct witness. Its members have to change, and every check and fault must have had something to do.
 fn is_never_accused(design: Design) {
     let harness = Harness::implementation(witness::program(Variant { design, bug: None }));
-    let harness = harness.faults(faults(design)).seeds(0..45);
+    let harness = harness.quiet().faults(faults(design)).seeds(0..45);
     let summary = harness.allow_idle("SnapshotDurability").run();
     assert!(summary.warnings.is_empty(), "{:?}", summary.warnings);
     assert!(20 < summary.changes, "the members changed only {} times", summary.changes);
@@ -159,7 +159,7 @@ fn the_exam_accuses_no_correct_design() {
         let mut passed = 0;
         for question in &questions {
             let Some(verdict) = ask(question, Variant { design, bug: None }) else { continue };
-            assert_eq!(verdict, Verdict::Pass, "{} in {design:?}", question.name());
+            assert!(verdict == Verdict::Pass, "{} in {design:?}: {verdict}", question.name());
             passed += 1;
         }
         assert!(PASSED <= passed, "{design:?} reaches only {passed} of {} questions", questions.len());

@@ -86,7 +86,7 @@ fn restarts(changes: u64) -> FaultModel {
 
 /// Upgrades to these members, and checks that the new format was written.
 fn assert_upgrades(old: Harness, new: Arc<dyn Implementation>, upgrade: Upgrade) {
-    let summary = old.upgraded_to(&Harness::implementation(new), upgrade).run();
+    let summary = old.upgraded_to(&Harness::implementation(new), upgrade).try_run().unwrap();
     assert!(0 < summary.faults["upgrade"].effective, "{:?}", summary.faults);
     assert!(0 < summary.branches[branches::NEW_FORMAT], "{:?}", summary.branches);
 }

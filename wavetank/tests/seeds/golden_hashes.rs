@@ -4,10 +4,7 @@
 
 use std::{env, fs, path::PathBuf, sync::Arc};
 
-use wavetank::{
-    implementation::{self, Implementation},
-    run::{Keep, Verdict, run_seed_of},
-};
+use wavetank::implementation::{self, Implementation};
 
 /// How many seeds of each implementation.
 const SEEDS: usize = 10;
@@ -26,7 +23,7 @@ message sent, an event counted, a digest computed in another way. If nothing of 
 become nondeterministic, or behaves differently than before: look for it. If it was meant, say so in the change log
 (seeds found before stand for other runs now), and write the new hashes with
 
-    UPDATE_GOLDEN=1 cargo test --package wavetank --test seeds golden_hashes
+    UPDATE_GOLDEN=1 cargo test --test seeds golden_hashes
 
 then run the test again with and without --release: both builds must agree.";
 
@@ -60,10 +57,9 @@ fn lines() -> Vec<String> {
         seeds.take(SEEDS).map(move |seed| (program, seed))
     });
     runs.map(|(program, seed)| {
-        let report = run_seed_of(program, seed, Keep::default());
-        let program = program.name();
         // A run that is cut short at a violation would say little.
-        assert_eq!(report.verdict, Verdict::Pass, "{program} {seed}");
+        let report = crate::passing::seed(program, seed);
+        let program = program.name();
         format!("{program} {seed} {} {}\n", report.hash, report.events)
     })
     .collect()

@@ -4,8 +4,9 @@
 //! These tests keep all cores busy. So they do not share a process with the tests of the harness,
 //! which shrinks within a real-time limit.
 
-#[path = "../common/operations.rs"]
-mod operations;
+#[cfg(feature = "raft-rs")]
+#[path = "../common/richness.rs"]
+mod richness;
 
 mod aims;
 mod broken;
@@ -14,4 +15,5 @@ mod determinism;
 mod explain;
 mod formats;
 mod golden_hashes;
+mod passing;
 mod random;

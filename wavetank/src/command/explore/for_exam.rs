@@ -15,6 +15,7 @@ use crate::{
         files::FOLDER,
         implementations,
         interrupt::Interrupt,
+        invocation,
         mistake::Mistake,
         output::Output,
         render::{count, number},
@@ -197,7 +198,7 @@ fn counts(found: &Exploration<'_>) -> String {
     let seeds = count(summary.runs(), "seed");
     if found.exit() == Exit::Passed {
         let faults = summary.faults.values().filter(|counters| 0 < counters.effective).count();
-        let command = implementations::command();
+        let command = invocation::command();
         let events = count(summary.events, "event");
         return format!("{seeds}, {events}, {faults} kinds of faults; run more with `{command} explore`");
     }

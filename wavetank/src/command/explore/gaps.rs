@@ -9,7 +9,7 @@ use wavetank_sim::{
 };
 
 use super::{Exploration, runner::Unfinished};
-use crate::command::{binaries, implementations, render};
+use crate::command::{binaries, implementations, invocation, render};
 
 const POWER_LOSS: &str = "power_loss";
 
@@ -119,8 +119,7 @@ pub(super) fn about_runs(found: &Exploration<'_>) -> Vec<String> {
 }
 
 pub(super) fn cut_off(Unfinished { seed, time }: Unfinished, implementation: &str) -> String {
-    let replay =
-        format!("{} replay {seed} {}", implementations::command(), implementations::flag(implementation));
+    let replay = format!("{} replay {seed} {}", invocation::command(), implementations::flag(implementation));
     let time = render::duration(time);
     format!(
         "seed {seed} was cut off after {time}, far longer than other seeds take, and may be stuck: {replay}"

@@ -8,6 +8,7 @@ use crate::{
         files::{FOLDER, FOLDER_FOR_LONG},
         implementations,
         interrupt::Interrupt,
+        invocation,
         mistake::Mistake,
         output::Output,
         render::{count, number},
@@ -188,7 +189,7 @@ pub(in crate::command) fn groups(
 impl Group {
     /// A failure of which nothing is known but its verdict.
     fn unshrunk(implementation: &str, check: &str, outcome: &Outcome) -> Self {
-        let command = implementations::command();
+        let command = invocation::command();
         let flag = implementations::flag(implementation);
         let command = match check {
             names::DETERMINISM => format!(
@@ -298,7 +299,7 @@ fn group(
         group.details = format!("{}\n{ANOTHER_RUN}\n{}", group.message, determinism::CAUSES);
         return Ok(group);
     }
-    let command = implementations::command();
+    let command = invocation::command();
     let flag = implementations::flag(implementation);
     let steps = whole.recording.len();
     let mut group = Group { steps, ..Group::unshrunk(implementation, check, outcome) };

@@ -14,7 +14,7 @@ use wavetank_sim::{
 use crate::{
     command::{
         exit::Exit,
-        implementations,
+        implementations, invocation,
         output::Output,
         render::{self, Object, count, number},
         style::{FAILED, HEADING, OPEN, PASSED},
@@ -210,7 +210,7 @@ fn print_inconclusive(found: &Exploration<'_>, output: &mut Output) {
         return;
     }
     output.styled(HEADING, "inconclusive", "");
-    let (command, implementation) = (implementations::command(), implementations::flag(found.implementation));
+    let (command, implementation) = (invocation::command(), implementations::flag(found.implementation));
     for Outcome { seed, verdict, hash: _, events: _ } in outcomes.iter().take(MAX_TOLD) {
         let (style, _) = render::word(verdict);
         output.styled(style, format_args!("  seed {seed}"), format_args!("  {}", first_line(verdict)));

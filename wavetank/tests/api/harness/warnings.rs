@@ -1,8 +1,8 @@
 //! A test that passes says what it could not test.
 
-use std::slice;
+use std::{env, process::Command, slice};
 
-use wavetank::{cluster::ClusterOptions, implementation, run::Subject};
+use wavetank::{Harness, cluster::ClusterOptions, implementation, run::Subject};
 use wavetank_sim::random::trial::BlindSpot;
 
 use super::{Wrong, assert_says, harness, this_test_with};
@@ -43,6 +43,25 @@ fn a_test_warns_of_what_no_message_has_said() {
         &told,
         &["coming from a leader, which limits these checks: StepDown", "`AppendEntriesReply`"],
     );
+}
+
+#[test]
+fn only_a_quiet_harness_lets_the_runner_capture_its_warnings() {
+    const MODE: &str = "HARNESS_MODE";
+    if let Ok(mode) = env::var(MODE) {
+        let harness = Harness::implementation(implementation::built_in().remove(0)).seeds(0..1);
+        let harness = if mode == "quiet" { harness.quiet() } else { harness };
+        // One seed leaves checks idle, but the warning about the name comes first.
+        _ = harness.allow_idle("Recovry").try_run();
+        return;
+    }
+    let is_warning_shown = |mode| {
+        let mut test = Command::new(env::current_exe().unwrap());
+        test.arg("only_a_quiet_harness").env(MODE, mode).env_remove("RUST_TEST_NOCAPTURE");
+        String::from_utf8(test.output().unwrap().stderr).unwrap().contains("did you mean `Recovery`")
+    };
+    assert!(is_warning_shown("default"));
+    assert!(!is_warning_shown("quiet"));
 }
 
 #[cfg(feature = "proptest")]

@@ -186,12 +186,7 @@ pub(crate) fn comes_down(program: &Arc<dyn Implementation>, check: &str, most: u
     }
     let core = implementation::find(&["raft-core".to_owned()]).expect("it is built in");
     let bounded = found.possible_for(Subject::new(&core));
-    let verdict = scenario::play(&bounded, subject()).verdict;
-    assert!(matches!(&verdict, Ok(Verdict::Fail(violation)) if violation.check == check), "{verdict:?}");
-    assert_eq!(
-        scenario::play(&bounded, Subject::new(&core)).verdict,
-        Ok(Verdict::Pass),
-        "{}",
-        bounded.source()
-    );
+    let verdict = scenario::play(&bounded, subject()).verdict.unwrap_or_else(|error| panic!("{error}"));
+    assert!(verdict.violation().is_some_and(|violation| violation.check == check), "{verdict}");
+    wavetank::Harness::implementation(Arc::clone(&core[0])).play(bounded.source());
 }

@@ -49,7 +49,7 @@ fn a_search_has_the_same_result_on_any_number_of_threads_and_without_copies() {
     let of = |program: Arc<dyn Implementation>, may: &str, threads| {
         let pool = ThreadPoolBuilder::new().num_threads(threads).build().expect("threads can be started");
         let searched = pool.install(|| search(&program, &scope("voters: 2", "", may)));
-        assert_eq!(searched.verdict(), Verdict::Pass);
+        assert!(searched.verdict() == Verdict::Pass, "{}", searched.verdict());
         (searched.states, searched.steps, searched.depth, searched.kinds, searched.checks)
     };
     let may = "campaign: 1, put: 1, lose_power: 1";
@@ -64,7 +64,7 @@ fn a_search_has_the_same_result_on_any_number_of_threads_and_without_copies() {
 #[ignore = "needs many runs"]
 fn a_search_that_is_ended_again_and_again_has_the_same_result() {
     let results = |searched: Searched| {
-        assert_eq!(searched.verdict(), Verdict::Pass);
+        assert!(searched.verdict() == Verdict::Pass, "{}", searched.verdict());
         (searched.states, searched.steps, searched.depth, searched.kinds, searched.checks)
     };
     let programs = [adapter::<adapters::NeverCopied>()];

@@ -1,4 +1,4 @@
-//! Finds the command that builds the running test binary again.
+//! Finds the command that builds and starts the running executable again.
 //!
 //! `cargo test NAME` succeeds if there is no such test, for example because a feature is missing. Cargo
 //! does not pass the features to a test, but records them in the build directory. That format is not
@@ -19,16 +19,16 @@ struct Fingerprint {
     compile_kind: u64,
 }
 
-/// Returns the `cargo test` command for an executable in `PROFILE/deps`.
-pub(super) fn test_command(executable: &Path, package: &str) -> Option<String> {
+/// Returns the `cargo test` or `cargo run` command for an executable whose name ends with Cargo's hash.
+pub(super) fn command(executable: &Path, package: &str) -> Option<String> {
     let (_, hash) = executable.file_stem()?.to_str()?.rsplit_once('-')?;
     let profile = executable.parent()?.parent()?;
     let files = fs::read_dir(profile.join(format!(".fingerprint/{package}-{hash}"))).ok()?;
-    let (target, file) =
+    let ((subcommand, target), file) =
         files.flatten().find_map(|file| Some((target(file.file_name().to_str()?)?, file)))?;
     let fingerprint: Fingerprint = serde_json::from_slice(&fs::read(file.path()).ok()?).ok()?;
 
-    let mut words = vec![format!("cargo test -p {package}")];
+    let mut words = vec![format!("cargo {subcommand} -p {package}")];
     words.extend(features(&fingerprint)?);
     match profile.file_name()?.to_str()? {
         "debug" => (),
@@ -41,14 +41,16 @@ pub(super) fn test_command(executable: &Path, package: &str) -> Option<String> {
     Some(words.join(" "))
 }
 
-/// The flag for the target that a fingerprint's file is named after.
-fn target(file: &str) -> Option<String> {
-    let target = file.strip_prefix("test-")?.strip_suffix(".json")?;
-    match target.trim_start_matches("integration-").split_once('-')? {
-        ("lib", _) => Some("--lib".to_owned()),
-        (kind @ ("test" | "bin" | "example" | "bench"), name) => Some(format!("--{kind} {name}")),
-        _ => None,
-    }
+/// Cargo's subcommand and flag for the target that a fingerprint's file is named after.
+fn target(file: &str) -> Option<(&'static str, String)> {
+    let name = file.strip_suffix(".json")?;
+    let (subcommand, target) = name.strip_prefix("test-").map_or(("run", name), |target| ("test", target));
+    let flag = match target.trim_start_matches("integration-").split_once('-')? {
+        ("lib", _) => "--lib".to_owned(),
+        (kind @ ("test" | "bin" | "example" | "bench"), name) => format!("--{kind} {name}"),
+        _ => return None,
+    };
+    Some((subcommand, flag))
 }
 
 /// The flags that select exactly the features of a build.
@@ -74,7 +76,7 @@ mod tests {
     fn the_command_repeats_the_build_or_is_missing() {
         let folder = tempfile::tempdir().unwrap();
         let profile = folder.path().join("triple/release");
-        let command = || test_command(&profile.join("deps/my_test-1f"), "my-raft");
+        let command = || super::command(&profile.join("deps/my_test-1f"), "my-raft");
         assert_eq!(command(), None);
         let file = profile.join(".fingerprint/my-raft-1f/test-integration-test-my-test.json");
         fs::create_dir_all(file.parent().unwrap()).unwrap();
@@ -84,5 +86,8 @@ mod tests {
         fs::write(&file, record).unwrap();
         let flags = "--no-default-features --features a,b --profile release --target triple --test my-test";
         assert_eq!(command(), Some(format!("cargo test -p my-raft {flags}")));
+        fs::rename(&file, file.with_file_name("bin-my-tool.json")).unwrap();
+        let flags = flags.replace("--test my-test", "--bin my-tool");
+        assert_eq!(command(), Some(format!("cargo run -p my-raft {flags}")));
     }
 }

@@ -1,0 +1,64 @@
+//! Tests `raft-core` in the simulator, in the same way as you would test your own Raft.
+//!
+//! Run these tests with `cargo test --test simulation`. They take turns and stop at the first
+//! failure, so that one bug gives one report.
+
+mod support;
+
+use proptest::{prelude::*, test_runner::RngSeed};
+use support::{Turn, assert_rich};
+use wavetank::{Harness, implementation, strategies};
+
+/// For your own Raft, write `Harness::adapter::<MyRaft>()`. This one is already compiled into the simulator.
+fn harness() -> Harness {
+    let raft_core = implementation::built_in().remove(0);
+    Harness::implementation(raft_core)
+}
+
+/// Each seed has its own cluster, clients and faults. A failure is shrunk, and saved as a scenario.
+/// `WAVETANK_SEED=32` replays one seed with its trace, and `WAVETANK_SEEDS=10000` runs more seeds.
+#[test]
+fn random_histories() {
+    let _turn = Turn::wait_for(1);
+    let summary = harness().seeds(0..100).run();
+    assert_rich(&summary);
+}
+
+/// A seed always produces the same run.
+#[test]
+fn replay_of_one_seed() {
+    let _turn = Turn::wait_for(2);
+    let first = harness().replay(17);
+    let second = harness().replay(17);
+    assert!(first.trace() == second.trace(), "seed 17 produced two different traces");
+}
+
+/// proptest generates scripts of elections, requests, lost messages, partitions and crashes.
+#[test]
+fn scripts_from_proptest() {
+    let _turn = Turn::wait_for(3);
+    let config = ProptestConfig {
+        cases: 100,
+        rng_seed: RngSeed::Fixed(1),
+        failure_persistence: None,
+        ..ProptestConfig::default()
+    };
+    proptest!(config, |(script in strategies::scripts(3))| {
+        harness().try_play(script)?;
+    });
+}
+
+/// The exam has a scripted test for each bug that is known from other Rafts.
+#[test]
+fn the_exam() {
+    let _turn = Turn::wait_for(4);
+    harness().quiet().exam();
+}
+
+/// Each file in `scenarios/` passes, and matches its trace in `snapshots/`. `INSTA_UPDATE=always` accepts
+/// new and changed traces.
+#[test]
+fn traces_of_scenarios() {
+    let _turn = Turn::wait_for(5);
+    wavetank::assert_golden_traces!(harness(), "../../scenarios");
+}
