@@ -54,7 +54,7 @@ part_workspace() {
     step "adapters, the server and power losses" \
         cargo_wide test --no-fail-fast --lib --bins "${programs[@]}" -- "${ignored[@]}" --skip torture_passes
     step "what needs a feature of wavetank" \
-        tests_named "logs:: strategies:: other_rafts:: histories_of_raft_rs histories_of_openraft golden_hashes::" \
+        tests_named "logs:: other_rafts:: histories_of_raft_rs histories_of_openraft golden_hashes::" \
         cargo_wide test --no-fail-fast --test api --test command --test seeds --
     step "scenarios with another Raft" tests_named "another_implementation published_code" \
         cargo_wide test --test scenarios --

@@ -5,6 +5,11 @@ part_tests() {
     need python3
     step "the README's first command" cargo run --locked -- explore --seeds 200
     step "compiling" compile_tests
+    local package
+    # Cargo and wavetank print such commands after a failure.
+    for package in simulation unit-tests wavetank; do
+        step "cargo test -p $package compiles nothing" compiles_nothing test --no-run --package "$package"
+    done
     step "cargo test" cargo test --locked --no-fail-fast
     [[ -n ${ETCD_RAFT_DIR:-} ]] || not_tested "etcd's test files. This needs ETCD_RAFT_DIR"
 }
@@ -14,9 +19,25 @@ part_more_tests() {
 }
 
 part_tutorial() {
+    # The tutorial edits the sources, so it runs in a copy. That needs its own, incremental build.
+    local copy=$CARGO_TARGET_DIR/tutorial
+    mkdir -p "$copy"
+    find "$copy" -mindepth 1 -maxdepth 1 ! -name target -exec rm -rf {} +
+    git ls-files -z | xargs -0 cp --no-dereference --parents --target-directory "$copy"
+    git -C "$copy" init --quiet
+    git -C "$copy" add --all
+    unset CI CARGO_TARGET_DIR CARGO_INCREMENTAL CARGO_PROFILE_DEV_CODEGEN_UNITS CARGO_TERM_COLOR
+    step "the tutorial" .ci/test_guide docs/tutorial.md "$copy"
+    step "the README" .ci/test_guide README.md "$copy"
+}
+
+part_python_guide() {
     need python3
+    local folder=$CARGO_TARGET_DIR/python-guide
+    rm -rf "$folder"
+    mkdir -p "$folder"
     step "the command" build_command
-    step "the tutorial" .ci/test_tutorial "$CARGO_TARGET_DIR/debug/wavetank"
+    PATH=$CARGO_TARGET_DIR/debug:$PATH step "a first bug in Python" .ci/test_guide docs/any-language.md "$folder"
 }
 
 part_known_histories() {

@@ -13,6 +13,8 @@ fi
 CARGO_TARGET_DIR=$(realpath -m "${CARGO_TARGET_DIR:-target}")
 export CARGO_TARGET_DIR CARGO_PROFILE_DEV_DEBUG=false PYTHONPATH="$CARGO_TARGET_DIR/python"
 tools=$CARGO_TARGET_DIR/tools
+# A CI machine builds each package once, which is faster as one unit. A local run shares the developer's build.
+[[ -z ${CI:-} ]] || export CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_CODEGEN_UNITS=1
 
 step() {
     printf '\n== %s: %s (%s s)\n' "$part" "$1" "$SECONDS"
@@ -90,6 +92,15 @@ compile_tests() {
     echo "error: these tests compile wavetank again, because they add a feature to one of its dependencies." >&2
     echo "Find it with \`cargo tree --format '{p} {f}'\`, and add it to quality/features/Cargo.toml" >&2
     return 1
+}
+
+# Fails unless Cargo has already built everything for these arguments.
+compiles_nothing() {
+    cargo "$@" --locked --message-format json | python3 -c '
+import json, sys
+stale = [line["target"]["name"] for line in map(json.loads, sys.stdin) if line.get("fresh") is False]
+sys.exit(f"error: {stale} compiled again. Add the features that differ to quality/features" if stale else 0)
+'
 }
 
 # Writes the workspace's profile where Cargo finds it from every project in the target folder.
