@@ -19,6 +19,7 @@
 //! number of candidates in a batch does not depend on the number of threads. As a result, a given
 //! run shrinks to the same script on every machine.
 
+mod steps;
 mod transcript;
 mod rng;
 mod settings;
@@ -40,9 +41,6 @@ mod black_box;
 
 use std::{ops::ControlFlow, time::Duration};
 
-#[cfg(feature = "services")]
-#[doc(hidden)] // Internal.
-pub use black_box::timeline::script_of_seed;
 pub(crate) use budget::{BATCH, Budget};
 pub use budget::{Progress, Work, first};
 pub(crate) use delta::without_needless_inputs;
@@ -151,6 +149,12 @@ pub fn reduce_run(
     Some(Searched { others: budget.others().iter().filter_map(confirmed).collect(), ..searched })
 }
 
+/// Returns a script that fails in the same way as the run of this seed, if the implementation is a service.
+#[doc(hidden)] // Internal.
+pub fn script_of_seed(run: &FailingRun<'_, '_>, seed: u64) -> Option<Script> {
+    (Method::of(run.subject).script_of_seed)(run, seed)
+}
+
 /// The same cluster, without random faults, and with the recovery phase of a scenario.
 fn scripted(options: &RunOptions) -> RunOptions {
     run::scripted(options.programs.clone(), options.tank.clone())
@@ -177,7 +181,7 @@ pub(crate) fn search(
     // The search for a sketch may use up the time in which this could be played.
     let played = (whole.is_none() && has_leases).then(|| failing_recording(recording, oracle)).flatten();
     let may_fail_otherwise =
-        (played.is_some() || oracle.check == names::LIVENESS) && Method::of(oracle).builds_other_runs;
+        (played.is_some() || oracle.check == names::LIVENESS) && Method::of(oracle.subject).builds_other_runs;
     let whole = match whole {
         None if may_fail_otherwise => match another_beginning(recording, oracle, budget) {
             ControlFlow::Continue(found) => found,
@@ -213,7 +217,7 @@ pub(crate) fn search(
     let shrunk = Shrunk { runs: budget.runs(), ..shrunk };
     let reduced = Reduced { script, shrunk, ended_early: budget.has_ended_early() };
     Some(Searched {
-        suits_other_rafts: Method::of(oracle).suits_other_rafts,
+        suits_other_rafts: Method::of(oracle.subject).suits_other_rafts,
         reduced,
         is_rebuilt,
         others: Vec::new(),
@@ -296,11 +300,13 @@ fn failing_recording(recording: &[Entry], oracle: &Oracle<'_, '_>) -> Option<Shr
 
 /// The simplest script that is found from this one, made pleasant to read.
 fn simplified(whole: &Failing, oracle: &Oracle<'_, '_>, budget: &mut Budget<'_>) -> Failing {
-    (Method::of(oracle).simplify)(whole, oracle, budget)
+    (Method::of(oracle.subject).simplify)(whole, oracle, budget)
 }
 
 /// The parts of shrinking that depend on what an implementation shows.
 struct Method {
+    /// Builds the first script, unless that is done from the recording.
+    script_of_seed: fn(&FailingRun<'_, '_>, u64) -> Option<Script>,
     simplify: fn(&Failing, &Oracle<'_, '_>, &mut Budget<'_>) -> Failing,
     /// Whether to search for another run with the same failure, if the recording cannot be replayed.
     builds_other_runs: bool,
@@ -311,11 +317,12 @@ struct Method {
 }
 
 impl Method {
-    fn of(oracle: &Oracle<'_, '_>) -> Self {
-        match (oracle.subject)().programs[0].declaration().service {
+    fn of<'a>(subject: &dyn Fn() -> Subject<'a>) -> Self {
+        match subject().programs[0].declaration().service {
             #[cfg(feature = "services")]
             Some(_) => black_box::METHOD,
             _ => Self {
+                script_of_seed: |_, _| None,
                 simplify: simplify_raft,
                 builds_other_runs: true,
                 starts_processes: false,

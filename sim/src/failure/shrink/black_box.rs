@@ -4,7 +4,7 @@
 //! And an event of a service is slow, so there is time for only a few hundred runs. This search therefore
 //! works from large parts to small ones, and tries every kind of step before it tries smaller parts.
 
-pub(super) mod timeline;
+mod timeline;
 mod roles;
 mod endings;
 
@@ -23,8 +23,13 @@ use super::{
 };
 use roles::Annotated;
 
-pub(super) const METHOD: Method =
-    Method { simplify, builds_other_runs: false, starts_processes: true, suits_other_rafts: false };
+pub(super) const METHOD: Method = Method {
+    script_of_seed: timeline::script_of_seed,
+    simplify,
+    builds_other_runs: false,
+    starts_processes: true,
+    suits_other_rafts: false,
+};
 
 fn simplify(whole: &Failing, oracle: &Oracle<'_, '_>, budget: &mut Budget<'_>) -> Failing {
     let simplest = simplest(whole, oracle, budget);

@@ -355,7 +355,11 @@ impl Oracle<'_, '_> {
     fn events_beside(&self, violation: Option<&Violation>) -> u64 {
         let has_crashed = violation.is_some_and(Violation::ends_process) && self.has_program();
         EVENTS_TO_START
-            + if has_crashed || super::Method::of(self).starts_processes { EVENTS_TO_RESTART } else { 0 }
+            + if has_crashed || super::Method::of(self.subject).starts_processes {
+                EVENTS_TO_RESTART
+            } else {
+                0
+            }
     }
 
     /// Whether a correct Raft may fail in this script, for a reason that the user's own script does not have.

@@ -15,7 +15,7 @@ use wavetank_process::{Control, raft_core::NodeId};
 
 use super::{
     oracle::{Oracle, end_of_faults, played},
-    transcript::order,
+    steps::order,
 };
 
 /// How many other ends of the faults are tried, if a violation of liveness does not occur again.

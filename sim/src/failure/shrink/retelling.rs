@@ -31,7 +31,7 @@ use wavetank_process::{
 use super::{
     outline::{Happening, Moment, Outline, State, id_of, is_named},
     rng::Rng,
-    transcript::name_among,
+    steps::name_among,
 };
 
 /// A retelling has fewer than twice this many turns, and this many last moments.

@@ -33,7 +33,7 @@ use super::{
     retelling::{Freedom, Retelling, new_term, random_count, random_stall},
     rng::Rng,
     settings::{self, Means},
-    transcript::name_among,
+    steps::name_among,
 };
 
 /// A sketch begins no move after this many steps.

@@ -10,23 +10,19 @@ use bytes::Bytes;
 use litemap::LiteMap;
 use wavetank_engine::{
     cluster::{Cluster, Keep, Moment, action::Action},
-    environment::{
-        client::Status,
-        disk::{DiskFault, Fate},
-        time::Span,
-    },
+    environment::{client::Status, time::Span},
     limits::cutoff,
     random::{
         run::{RECOVERY_LIMIT, Run},
         swarm::RunOptions,
     },
-    script::{ClientName, ScenarioCluster, Script, Server, Step},
+    script::{ScenarioCluster, Script, Server, Step},
 };
 use wavetank_process::{ClientId, raft_core::NodeId};
 
 use crate::failure::shrink::{
     oracle::{FailingRun, Oracle},
-    transcript::{ask, order},
+    steps::{ask, step_for},
 };
 use crate::signature::Signature;
 
@@ -36,9 +32,8 @@ const RECOVERIES: u64 = 4;
 
 type Links = BTreeSet<(NodeId, NodeId)>;
 
-/// Returns a script that fails in the same way as the run of this seed, if the implementation is a service.
-pub fn script_of_seed(run: &FailingRun<'_, '_>, seed: u64) -> Option<Script> {
-    (run.subject)().programs[0].declaration().service?;
+/// Returns a script that fails in the same way as the run of this seed.
+pub(super) fn script_of_seed(run: &FailingRun<'_, '_>, seed: u64) -> Option<Script> {
     let keep = Keep { recording: true, ..Keep::default() };
     let mut original = Run::new(run.options.clone(), (run.subject)().brief(), seed, keep);
     while original.step() {}
@@ -162,43 +157,22 @@ impl<'o> Converter<'o> {
     }
 
     fn step(&mut self, action: &'o Action, played: &Cluster) -> Option<Step> {
-        Some(match action {
-            Action::Ask { client, command, to } => {
-                self.last_requests.insert(*client, command);
-                ask(played.recorder(), *client, command, *to)?
+        if let Action::Ask { client, command, .. } = action {
+            self.last_requests.insert(*client, command);
+        }
+        let status = |client: &ClientId| played.client(client.0 as usize - 1).status();
+        match action {
+            // Convert the retry to a new request, so that the shrinker can remove the refused one.
+            Action::Retry { client, to } if matches!(status(client), Some(Status::Refused { .. })) => {
+                ask(played.recorder(), *client, self.last_requests.get(client)?, *to)
             }
-            Action::Retry { client, to } => match played.client(client.0 as usize - 1).status() {
-                // Convert the retry to a new request, so that the shrinker can remove the refused one.
-                Some(Status::Refused { .. }) => {
-                    ask(played.recorder(), *client, self.last_requests.get(client)?, *to)?
-                }
-                _ => Step::Retry { client: ClientName(client.0), to: Server::from(*to) },
-            },
-            Action::Start(server) => Step::Restart(Server::from(*server)),
-            Action::Crash(server) => Step::Crash(Server::from(*server)),
-            Action::LosePower { server, .. } => Step::LosePower(Server::from(*server), Fate::Chosen.into()),
-            Action::Pause(server) => Step::Pause(Server::from(*server)),
+            // Name the place that was chosen, and not its class.
             Action::Preempt { server, place } => {
                 let place = self.original.struck_place(*server, place).unwrap_or(place);
-                Step::Preempt(Server::from(*server), place.clone())
+                Some(Step::Preempt(Server::from(*server), place.clone()))
             }
-            Action::Abandon(server) => Step::Abandon(Server::from(*server)),
-            Action::Resume(server) => Step::Resume(Server::from(*server)),
-            Action::Order { server, control } => order(*server, control)?,
-            Action::SetDisk { server, options } => Step::Slow(Server::from(*server), options.latency_mean),
-            Action::BreakDisk { server, fault: DiskFault::Fail(operation) } => {
-                Step::Fail(Server::from(*server), *operation)
-            }
-            Action::BreakDisk { server, fault: DiskFault::Full } => Step::Fill(Server::from(*server)),
-            Action::Terminate(server) => Step::Terminate(Server::from(*server)),
-            Action::Damage { server, damage } => Step::Damage(Server::from(*server), damage.clone()),
-            Action::ChangeVersion { server, version } => Step::ChangeVersion(Server::from(*server), *version),
-            Action::MendDisk(server) => Step::MendDisk(Server::from(*server)),
-            Action::MendAll => Step::Heal,
-            Action::StopClients => Step::Recover,
-            // The runs of a service have no other faults.
-            _ => return None,
-        })
+            _ => step_for(action, played),
+        }
     }
 }
 

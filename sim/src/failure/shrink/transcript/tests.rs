@@ -4,10 +4,15 @@ use wavetank_engine::{
     cluster::{Cluster, implementation},
     environment::choices::{Choices, Random},
     random::{run, swarm::RunOptions},
-    script::Scene,
+    script::{Change, Scene, TransitionName},
+};
+use wavetank_process::{
+    Control,
+    raft_core::{ConfChange, MemberChange, Transition},
 };
 
 use super::*;
+use crate::failure::shrink::steps::order;
 
 /// The same entry with its change of members as a step says it: in the order of the step, each server once.
 fn as_scripted(cluster: &Cluster, entry: &Entry) -> Entry {
