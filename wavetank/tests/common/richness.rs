@@ -9,6 +9,7 @@ use wavetank::{
     checks,
     explore::{Richness, Summary},
     fault_injector::FaultKind,
+    implementation,
     process::branches,
 };
 
@@ -66,10 +67,8 @@ fn assert_rich(summary: &Summary) {
 }
 
 fn assert_faults_strike(summary: &Summary) {
-    // The core leaves it to its server to notice mistakes of operators, and its state is in memory.
-    let kinds = FaultKind::ALL
-        .iter()
-        .filter(|kind| !matches!(kind, FaultKind::Mistake | FaultKind::Stop | FaultKind::Preemption));
+    let core = implementation::built_in().remove(0);
+    let kinds = FaultKind::ALL.iter().filter(|kind| kind.applies_to(&*core));
     let faults = kinds.map(|kind| kind.name()).chain(RATES).collect::<BTreeSet<_>>();
     // A lasting fault counts only if it was felt, and a test above runs each of them.
     let struck = summary.faults.keys().map(String::as_str).filter(|name| !name.starts_with("lasting_"));

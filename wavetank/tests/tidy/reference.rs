@@ -232,9 +232,9 @@ fn without_links_to_items(text: &str) -> String {
     plain + &without_brackets(rest)
 }
 
-/// The row for `clients[17] = Within(2..=8);`, or for `crashes[22] = Within(1..=4), Crash "crash";`.
+/// The row for `clients[17] = Within(2..=8);`, or for `crashes[22] = Within(1..=4), Crash "crash",`.
 fn amount(member: &Member<'_>, _source: &str) -> String {
-    let value = member.code.split_once(" = ").and_then(|(_, value)| value.strip_suffix(';'));
+    let value = member.code.split_once(" = ").and_then(|(_, value)| value.strip_suffix([';', ',']));
     let value = value.unwrap_or_else(|| panic!("`{}` is no whole line of the fault model", member.code));
     let cells = match value.rsplit_once("), ") {
         Some((default, kind)) => {
@@ -282,7 +282,8 @@ mod tests {
 table! {
     faults {
         /// A process is killed.
-        crashes[22] = OneOf(vec![1, 4]), Crash "crash";
+        crashes[22] = OneOf(vec![1, 4]), Crash "crash",
+            by processes::crash;
         /// The number of [keys](crate::kv), see [`Kv`] and [`std`](https://example.com).
         keys[KEYS] = Within(1..=5);
     }

@@ -1,7 +1,7 @@
 //! The odds and sizes that shape the random run of a service.
 //!
 //! Each run draws its own values from wide ranges (swarm testing), because a fixed value only suits the bugs on
-//! which it was tuned.
+//! which it was tuned. A Raft's episodes get the middle of each range.
 
 /// A probability.
 #[derive(Clone, Copy, Debug)]

@@ -9,16 +9,14 @@
 //!
 //! # Adding a fault or a setting
 //!
-//! Add a line to the table. Compiler errors will then guide you through the remaining steps:
+//! Add a row to the table:
 //!
-//! - A one-off fault, such as a crash, goes under `faults`. In `strike` in `fault_injector.rs`,
-//!   specify the actions that start and end the fault, and how to tell that it took effect. If no
-//!   existing [action](crate::action) has the required effect, add one and implement the effect in
-//!   `sim/engine/src/environment/`. The compiler then requires you to decide whether the action is
-//!   recorded, and which scenario [step](crate::script) it corresponds to.
+//! - A fault that strikes at some moment, such as a crash, goes at the end of `faults`. After `by`,
+//!   name its function or value in a module of the fault injector, and then any fields of its `Spec`
+//!   that differ from the defaults. `fault_injector/fault.rs` describes both.
 //! - A rate-based fault, such as message loss, goes under `rates`, and a setting goes under
 //!   `settings`. `RunOptions::of` copies both into a run's configuration, and `swarm/validate.rs`
-//!   defines their limits. A rate also needs a counter in `FaultInjector::counters`, and its name
+//!   defines their limits. A rate also needs a counter in `Counters::into_report`, and its name
 //!   must be added to `wavetank/tests/seeds/random.rs`.
 //!
 //! `ClusterOptions::disk` applies to all servers. To change one server's disk temporarily, use
@@ -125,8 +123,18 @@ macro_rules! table {
         rates { $($(#[$rate_about:meta])+ $rate:ident[$rate_address:expr] = $rate_usual:expr,
             $rate_name:literal, needs [$($rate_need:ident),*];)+ }
         faults { $($(#[$fault_about:meta])+ $fault:ident[$fault_address:expr] = $fault_usual:expr,
-            $kind:ident $name:literal, needs [$($fault_need:ident),*];)+ }
+            $kind:ident $name:literal, needs [$($fault_need:ident),*],
+            by $behaviour:expr $(, $option:ident: $value:expr)*;)+ }
     ) => {
+        /// The `Spec` of each fault. The fault injector expands this, so the names after `by` are its own.
+        macro_rules! fault_specs {
+            () => {{
+                use {Armed::*, Phase::*, Precedence::*};
+                [$(Spec { $($option: $value,)* ..Spec::new(FaultKind::$kind, $behaviour) }),+]
+            }};
+        }
+        pub(super) use fault_specs;
+
         /// The range of settings and faults from which each run's configuration is chosen.
         ///
         /// The default model is broad: it covers clusters of one to seven voters, limits ranging
@@ -455,62 +463,79 @@ table! {
     }
     faults {
         /// A process is killed. Any data it has written remains in the page cache.
-        crashes[22] = Sometimes(1..=4), Crash "crash", needs [Restarts];
+        crashes[22] = Sometimes(1..=4), Crash "crash", needs [Restarts],
+            by processes::crash, phases: [Any, Any, UnsyncedWrite, FreshLeader];
         /// A server loses power, along with its unsynced data. If a follower loses a snapshot that
         /// it has just received, reports also count a `lost_snapshot`.
-        power_losses[23] = Within(2..=6), PowerLoss "power_loss", needs [Restarts];
+        power_losses[23] = Within(2..=6), PowerLoss "power_loss", needs [Restarts],
+            by snapshots::PowerLosses::default(), phases: [UnsyncedWrite, UnsyncedStart, UnsyncedStart, Any];
         /// The network is partitioned.
-        partitions[24] = Within(0..=5), Partition "partition", needs [];
+        partitions[24] = Within(0..=5), Partition "partition", needs [],
+            by partition::split, phases: [Any, Any, Any, FreshLeader];
         /// A server's links are cut in one direction, so that it can send but not receive, or vice
         /// versa.
-        one_way_cuts[25] = Sometimes(1..=3), OneWayCut "one_way_cut", needs [];
+        one_way_cuts[25] = Sometimes(1..=3), OneWayCut "one_way_cut", needs [],
+            by partition::cut_one_way;
         /// A process is paused for a while.
-        pauses[26] = Sometimes(1..=3), Pause "pause", needs [];
+        pauses[26] = Sometimes(1..=3), Pause "pause", needs [],
+            by processes::pause, phases: [Any, Any, Any, FreshLeader];
         /// A leader is asked to transfer its leadership. In a Raft with threads, the first transfer is
         /// stalled until the leader is deposed. Reports count that as `stalled_transfer`.
-        transfers[27] = Sometimes(1..=3), Transfer "transfer", needs [Transfers];
+        transfers[27] = Sometimes(1..=3), Transfer "transfer", needs [Transfers],
+            by transfers::Transfers::default(), precedence: First;
         /// Messages of one kind are held back until a new leader is elected. For a service, this
         /// fault requires `partitions`.
-        holds[29] = Sometimes(1..=6), Hold "hold", needs [LateMessages];
+        holds[29] = Sometimes(1..=6), Hold "hold", needs [LateMessages],
+            by held::Holds;
         /// An operator adds, removes, promotes or demotes servers, either one at a time or through
         /// joint consensus. Removed servers could disrupt the cluster, so they must be shut down,
         /// or the run must use PreVote or CheckQuorum.
-        changes[33] = OneOf(vec![8, 0, 4, 16]), Change "change", needs [MembershipChanges, Restarts];
+        changes[33] = OneOf(vec![8, 0, 4, 16]), Change "change", needs [MembershipChanges, Restarts],
+            by members::Changes(members::ask_leader), may_await_joint: false;
         /// A single disk operation fails: a read, a write, a sync, or a background write-back by
         /// the operating system. The server halts and is restarted after a while. For code that
         /// uses blocking I/O, only syncs fail.
-        failing_disks[44] = Sometimes(1..=3), FailingDisk "failing_disk", needs [FailedSyncs, Restarts];
+        failing_disks[44] = Sometimes(1..=3), FailingDisk "failing_disk", needs [FailedSyncs, Restarts],
+            by disks::fail;
         /// A disk is temporarily full. Code that uses blocking I/O does not get this fault, but a
         /// service can opt in.
-        full_disks[45] = Sometimes(1..=2), FullDisk "full_disk", needs [FullDisks, Restarts];
+        full_disks[45] = Sometimes(1..=2), FullDisk "full_disk", needs [FullDisks, Restarts],
+            by disks::fill;
         /// One disk is temporarily much slower than the others.
-        slow_disks[46] = Sometimes(1..=2), SlowDisk "slow_disk", needs [];
+        slow_disks[46] = Sometimes(1..=2), SlowDisk "slow_disk", needs [],
+            by disks::slow_down;
         /// A quiet period begins: all faults are healed, and no new ones are injected until the
         /// cluster has recovered. If it does not recover, the run enters its recovery phase.
-        lulls[50] = OneOf(vec![0, 1, 2, 4]), Lull "lull", needs [];
+        lulls[50] = OneOf(vec![0, 1, 2, 4]), Lull "lull", needs [],
+            by quiet_period::begin, phases: [WholeCluster; 4], may_await_joint: false;
         /// One server is permanently lost before the recovery phase, provided that the others form
         /// a quorum. If the lost server is a newly elected leader, the previous leader comes back.
         /// This only occurs in runs without membership changes.
-        lost_servers[51] = Sometimes(1..=1), LostServer "lost_server", needs [VisibleLeader, Restarts];
+        lost_servers[51] = Sometimes(1..=1), LostServer "lost_server", needs [VisibleLeader, Restarts],
+            by losses::LostServer::default(), phases: [End, End, EndAfterElection, EndAfterElection];
         /// Durable data is corrupted by a flipped bit or a lost sector, and the server restarts. If
         /// its log or current snapshot is damaged, the server halts permanently and is replaced.
         /// For a library, the run must therefore
         /// allow membership changes or a lost server. The log store must be
         /// able to tell corruption from a torn write, and must not use blocking I/O. A service only
         /// gets the kinds of damage that it declares.
-        rotten_disks[53] = Sometimes(1..=2), RottenDisk "rotten_disk", needs [Corruption, Restarts];
+        rotten_disks[53] = Sometimes(1..=2), RottenDisk "rotten_disk", needs [Corruption, Restarts],
+            by disks::Corruption, may_await_joint: false;
         /// An operator starts a server with the wrong disk or the wrong initial members. This only
         /// applies to implementations that [detect](wavetank_process::Semantics::notices) such
         /// errors.
-        mistakes[58] = Sometimes(1..=3), Mistake "mistake", needs [OperatorErrors, Restarts];
+        mistakes[58] = Sometimes(1..=3), Mistake "mistake", needs [OperatorErrors, Restarts],
+            by mistakes::OperatorErrors, armed: IfBudgeted;
         /// A leader transfers its leadership or is partitioned off, and later becomes leader again.
         /// The replies from its earlier term are held back until then. This requires an
         /// implementation that supports leadership transfers.
-        returns[59] = Sometimes(1..=2), Return "return", needs [Transfers, VisibleMessages, UnorderedLinks];
+        returns[59] = Sometimes(1..=2), Return "return", needs [Transfers, VisibleMessages, UnorderedLinks],
+            by returns::Return::Idle, armed: IfEffective;
         /// An operator shuts a server down cleanly, so that it closes its files, and then restarts
         /// it. This only applies to state machines that [keep their state on
         /// disk](wavetank_process::Database), and to services, which get SIGTERM.
-        stops[61] = Sometimes(1..=3), Stop "stop", needs [Shutdowns, Restarts];
+        stops[61] = Sometimes(1..=3), Stop "stop", needs [Shutdowns, Restarts],
+            by processes::stop, armed: IfBudgeted;
         /// If nonzero, the run consists of this many short terms, in each of which a leader is
         /// elected and soon cut off. No time passes, so latencies, message loss, lasting faults and
         /// `storm_events` do not apply. For other faults, it only matters whether they are enabled.
@@ -522,24 +547,29 @@ table! {
         /// latency.
         ///
         /// For a service, each such fault cuts off two to four leaders in a row.
-        short_terms[64] = OneOf(vec![0, 0, 0, 4, 0, 0, 0, 8, 0, 0, 0, 16]), ShortTerm "short_term", needs [VisibleLeader];
+        short_terms[64] = OneOf(vec![0, 0, 0, 4, 0, 0, 0, 8, 0, 0, 0, 16]), ShortTerm "short_term", needs [VisibleLeader],
+            by (), lasts_whole_run: true, armed: IfBudgeted;
         /// A thread is preempted while the others keep running. For a Raft in Go, the amount is the
         /// number of lock or send operations at which each server preempts goroutines. For a
         /// service, it is the number of preemptions.
-        preemptions[65] = Sometimes(1..=6), Preemption "preemption", needs [Preemption];
+        preemptions[65] = Sometimes(1..=6), Preemption "preemption", needs [Preemption],
+            by preemptions::Preemptions::default(), lasts_whole_run: true, armed: IfEffective, precedence: Last;
         /// An operator sends a request to a server in any role, preferably to a candidate.
         /// Transfers, membership changes and snapshots are only requested if the run enables them.
         /// The implementation must be an adapter or a program, which get all operator
         /// requests. A follower that installs a
         /// snapshot may be asked to campaign, which reports count as `early_campaign`.
-        stray_requests[66] = Sometimes(1..=6), StrayRequest "stray_request", needs [AllRequests];
+        stray_requests[66] = Sometimes(1..=6), StrayRequest "stray_request", needs [AllRequests],
+            by requests::stray, phases: [Any, Any, Candidate, Candidate], armed: IfEffective;
         /// The answer to a read is lost, and the followers' remaining replies are held back. The
         /// leader receives them just after a second client has sent a read and the first has
         /// retried. This requires `holds` and unordered links.
-        repeated_reads[67] = Sometimes(1..=2), RepeatedRead "repeated_read", needs [VisibleMessages, UnorderedLinks];
+        repeated_reads[67] = Sometimes(1..=2), RepeatedRead "repeated_read", needs [VisibleMessages, UnorderedLinks],
+            by late_replies::RepeatedRead::default(), phases: [Leader; 4], may_await_joint: false, armed: IfEffective;
         /// A follower's rejection is held back until the leader has compacted the entry that it
         /// refers to. This requires `holds`, unordered links and an adapter or a program.
-        late_rejections[68] = Sometimes(1..=2), LateRejection "late_rejection", needs [VisibleMessages, UnorderedLinks, AllRequests];
+        late_rejections[68] = Sometimes(1..=2), LateRejection "late_rejection", needs [VisibleMessages, UnorderedLinks, AllRequests],
+            by late_replies::LateRejection::default(), phases: [Leader; 4], may_await_joint: false, armed: IfEffective;
     }
 }
 

@@ -413,7 +413,7 @@ impl Run {
             Stage::Faults => {
                 let lasts = self.injector.has_short_terms()
                     || self.injector.progress(&self.cluster) < self.options.faults.events
-                    || self.injector.awaits_successor(&mut self.cluster);
+                    || self.injector.delays_recovery(&mut self.cluster);
                 let goes_on = lasts && self.injector.step(&mut self.cluster);
                 if !goes_on && !self.injector.recovers() {
                     self.stage = Stage::OverEarly;

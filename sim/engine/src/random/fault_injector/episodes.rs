@@ -6,23 +6,30 @@
 //!
 //! An episode acts between events, and never at the instant of one. So a scenario that waits for the same
 //! time gives the same run.
+//!
+//! When all faults are healed, an episode is dropped with its remaining stages. `Turn::heal` then restores the
+//! links, repairs the disks, and resumes or restarts the servers.
 
 use std::collections::VecDeque;
 
 use bytes::Bytes;
 use wavetank_process::{raft_core::NodeId, service::OwnRequest};
 
-use super::{Budget, FaultKind};
+use super::{
+    FaultKind, Turn,
+    schedule::running,
+    turn::{crashes_non_follower, is_effective_crash},
+};
 use crate::{
     cluster::{
-        Cluster, Status,
+        Cluster,
         action::{Action, Effect},
         position,
     },
     environment::{
-        choices::{Choices, Site, labels},
+        choices::{Site, labels},
         client,
-        odds::{FaultOdds, Percent},
+        odds::Percent,
         time::{Span, Time},
     },
 };
@@ -81,24 +88,13 @@ pub(super) enum Goal {
     Synced(NodeId, u64),
     /// The same for all its file operations.
     UsedFiles(NodeId, usize),
-    /// No process runs on this server.
-    Ended(NodeId),
     /// The cluster has restored more than this number of snapshots.
     Restored(u64),
+    /// Any other condition on a server.
+    Custom(fn(&Cluster, NodeId) -> bool, NodeId),
 }
 
-/// What an episode works on.
-pub(super) struct Turn<'t> {
-    pub(super) cluster: &'t mut Cluster,
-    pub(super) choices: &'t mut Choices,
-    /// An episode uses only the kinds of crashes that its run has.
-    pub(super) budget: &'t Budget,
-    pub(super) odds: FaultOdds,
-    /// The number of servers that it has given another version.
-    upgrades: u64,
-}
-
-/// Episodes use a client that sends nothing by itself.
+/// Episodes use a client that sends nothing by itself. Only the run of a service has one.
 fn own_client(cluster: &Cluster) -> Option<usize> {
     cluster.options().clients.iter().rposition(|client| client.operations == 0)
 }
@@ -113,7 +109,7 @@ impl Goal {
             Self::Held(server) => cluster.held_threads(server).is_some_and(|held| !held.is_empty()),
             Self::Synced(server, before) => before < cluster.begun_syncs(server),
             Self::UsedFiles(server, before) => before < cluster.file_operations(server).len(),
-            Self::Ended(server) => !cluster.status(position(server)).hears(),
+            Self::Custom(condition, server) => condition(cluster, server),
             Self::Restored(before) => before < cluster.restored_snapshots(),
         }
     }
@@ -132,15 +128,9 @@ impl Turn<'_> {
         Stage::Sleep(REACTION + Span(self.choices.range(SITE, 0, most.0)))
     }
 
-    pub(super) fn leader(&self) -> Option<NodeId> {
-        self.cluster.leading_server().map(|leader| leader.id)
-    }
-
     /// Returns the running servers other than this one, beginning with a random one.
     pub(super) fn others(&mut self, except: Option<NodeId>) -> Vec<NodeId> {
-        let is_wanted =
-            |id: &NodeId| Some(*id) != except && *self.cluster.status(position(*id)) == Status::Up;
-        let mut others = self.cluster.ids().filter(is_wanted).collect::<Vec<_>>();
+        let mut others = running(self.cluster).filter(|id| Some(*id) != except).collect::<Vec<_>>();
         let first = self.choices.choose(SITE, others.len().max(1) as u64);
         others.rotate_left(first as usize);
         others
@@ -174,59 +164,28 @@ impl Turn<'_> {
     }
 }
 
-/// See the [module documentation](self).
 #[derive(Debug)]
-pub(super) struct Episode {
-    pub(super) kind: FaultKind,
-    /// Whether all other faults wait for its end. Only such an episode may send requests.
-    pub(super) is_exclusive: bool,
-    pub(super) has_taken_effect: bool,
+struct Episode {
+    kind: FaultKind,
+    /// Whether all other faults wait for its end.
+    is_exclusive: bool,
+    has_taken_effect: bool,
     /// When it continues.
-    pub(super) due: Time,
+    due: Time,
     awaited: Option<Goal>,
     stages: VecDeque<Stage>,
-    odds: FaultOdds,
 }
 
 impl Episode {
-    pub(super) fn concurrent(
-        kind: FaultKind,
-        stages: Vec<Stage>,
-        odds: FaultOdds,
-        cluster: &Cluster,
-    ) -> Self {
-        Self {
-            kind,
-            is_exclusive: false,
-            has_taken_effect: false,
-            due: cluster.now() + REACTION,
-            awaited: None,
-            stages: stages.into(),
-            odds,
-        }
-    }
-
-    /// Returns an episode that waits until the cluster accepts writes, and then follows a plan.
-    pub(super) fn exclusive(
-        kind: FaultKind,
-        plan: Plan,
-        victim: NodeId,
-        odds: FaultOdds,
-        cluster: &Cluster,
-    ) -> Self {
-        let stages = vec![Stage::commit(None), Stage::Then(plan, victim)];
-        Self { is_exclusive: true, ..Self::concurrent(kind, stages, odds, cluster) }
-    }
-
     /// Is called after each event.
-    pub(super) fn watch(&mut self, cluster: &Cluster) {
+    fn watch(&mut self, cluster: &Cluster) {
         if self.awaited.take_if(|goal| goal.is_met(cluster)).is_some() {
             self.due = self.due.min(cluster.now() + REACTION);
         }
     }
 
     /// Plays the stages up to the next wait. Returns `false` if the episode is over.
-    pub(super) fn advance(&mut self, turn: &mut Turn<'_>) -> bool {
+    fn advance(&mut self, turn: &mut Turn<'_>) -> bool {
         while let Some(stage) = self.stages.pop_front() {
             match stage {
                 Stage::Do(action) => self.apply(action, turn),
@@ -246,14 +205,16 @@ impl Episode {
     }
 
     fn apply(&mut self, action: Action, turn: &mut Turn<'_>) {
-        let ends_role = super::crashes_non_follower(&action, turn.cluster);
+        let ends_role = crashes_non_follower(&action, turn.cluster);
         let Ok(effect) = turn.cluster.apply(action.clone()) else { return };
-        turn.upgrades += u64::from(matches!(action, Action::ChangeVersion { .. }));
+        if let Action::ChangeVersion { .. } = action {
+            turn.counters.count_upgrade();
+        }
         self.has_taken_effect |= match (self.kind, action, effect) {
             (FaultKind::Pause, _, Effect::Resumed { waited }) => 0 < waited,
             (FaultKind::Stop, Action::Terminate(_), _)
             | (FaultKind::RottenDisk, Action::Damage { .. }, _) => true,
-            (kind, _, effect) => super::is_effective_crash(kind, &effect, ends_role),
+            (kind, _, effect) => is_effective_crash(kind, &effect, ends_role),
         };
     }
 
@@ -269,37 +230,51 @@ impl Episode {
     }
 }
 
-impl super::FaultInjector {
-    /// Returns `true` while no new fault may strike.
-    pub(super) fn is_in_episode(&self) -> bool {
-        self.episodes.iter().any(|episode| episode.is_exclusive)
+/// The episodes in progress.
+#[derive(Debug, Default)]
+pub(super) struct Episodes(Vec<Episode>);
+
+impl Episodes {
+    pub(super) fn begin(
+        &mut self,
+        kind: FaultKind,
+        plan: Plan,
+        victim: NodeId,
+        is_exclusive: bool,
+        now: Time,
+    ) {
+        let mut stages = VecDeque::from_iter(is_exclusive.then(|| Stage::commit(None)));
+        stages.push_back(Stage::Then(plan, victim));
+        let due = now + REACTION;
+        self.0.push(Episode { kind, is_exclusive, has_taken_effect: false, due, awaited: None, stages });
     }
 
+    pub(super) fn has_exclusive(&self) -> bool {
+        self.0.iter().any(|episode| episode.is_exclusive)
+    }
+
+    /// Is called after each event.
+    pub(super) fn watch(&mut self, cluster: &Cluster) {
+        self.0.iter_mut().for_each(|episode| episode.watch(cluster));
+    }
+}
+
+impl Turn<'_> {
     /// Lets an episode continue, if that comes before anything else. Returns whether one did.
-    pub(super) fn advance_episode(&mut self, cluster: &mut Cluster) -> bool {
-        let first = self.episodes.iter().map(|episode| episode.due).zip(0..).min();
-        let Some((due, position)) = first else { return false };
-        let next_end = self.lasting.first().map(|fault| fault.until);
-        if [cluster.next_event(), next_end].into_iter().flatten().any(|other| other < due) {
+    pub(super) fn advance_episode(&mut self) -> bool {
+        let first = self.episodes.0.iter().map(|episode| episode.due).zip(0..).min();
+        let Some((due, index)) = first else { return false };
+        let others = [self.cluster.next_event(), self.timers.next_deadline()];
+        if others.into_iter().flatten().any(|other| other < due) {
             return false;
         }
-        cluster.run_to(due);
-        let mut episode = self.episodes.remove(position);
+        self.cluster.run_to(due);
+        let mut episode = self.episodes.0.remove(index);
         let had_taken_effect = episode.has_taken_effect;
-        let mut turn = Turn {
-            cluster,
-            choices: &mut self.choices,
-            budget: &self.budget,
-            odds: episode.odds,
-            upgrades: 0,
-        };
-        let continues = episode.advance(&mut turn);
-        if let upgrades @ 1.. = turn.upgrades {
-            self.count_upgrades(upgrades);
-        }
-        self.counter(episode.kind).effective += u64::from(episode.has_taken_effect && !had_taken_effect);
+        let continues = episode.advance(self);
+        self.counters.of(episode.kind).effective += u64::from(episode.has_taken_effect && !had_taken_effect);
         if continues {
-            self.episodes.push(episode);
+            self.episodes.0.push(episode);
         }
         true
     }

@@ -3,7 +3,7 @@
 
 use wavetank_process::raft_core::NodeId;
 
-use super::{Fault, FaultInjector, FaultKind, OngoingFault, Proof};
+use super::{Fault, FaultKind, Phase, Proof, Strike, Turn};
 use crate::{
     cluster::{Cluster, Packet, action::Action},
     environment::{
@@ -15,28 +15,28 @@ use crate::{
 /// How many messages are held at a time.
 const MAX_MESSAGES: usize = 8;
 
-/// Holds messages of one kind that are in flight from or to `victim`. In half of the cases the
+/// Holds messages of one kind that are in flight from or to the victim. In half of the cases the
 /// receivers get a copy in time, so the held messages arrive as duplicates.
-pub(super) fn strike(victim: NodeId, cluster: &Cluster, choices: &mut Choices) -> Option<Fault> {
-    let messages = choose_messages(victim.into(), cluster, choices)?;
-    let repeats = choices.chance(Site::global(labels::FAULT_HOLD), 1, 2);
-    let copies = messages.iter().filter(|_| repeats).map(|message| Action::Duplicate(*message));
-    Some(Fault {
-        actions: copies.chain(messages.iter().copied().map(Action::Hold)).collect(),
-        end: messages.into_iter().map(Action::Release).collect(),
-        within: 6,
-        proof: Proof::Released,
-    })
-}
+pub(super) struct Holds;
 
-impl FaultInjector {
-    /// There is a new leader, so held messages arrive soon.
-    pub(super) fn release_soon(&mut self, cluster: &Cluster) {
-        let held = self.lasting.extract_if(.., |fault| fault.kind == FaultKind::Hold).collect::<Vec<_>>();
-        for fault in held {
-            // Within half an election timeout, while the new leader has just begun.
-            let soon = cluster.now() + self.length(cluster, FaultKind::Hold, 1) / 2;
-            self.keep(OngoingFault { until: fault.until.min(soon), ..fault });
+impl Fault for Holds {
+    fn strike(&mut self, turn: &mut Turn<'_>, server: NodeId, _: Phase) -> Option<Strike> {
+        let messages = choose_messages(server.into(), turn.cluster, turn.choices)?;
+        let repeats = turn.choices.chance(Site::global(labels::FAULT_HOLD), 1, 2);
+        let copies = messages.iter().filter(|_| repeats).map(|message| Action::Duplicate(*message));
+        Some(Strike::Timed {
+            actions: copies.chain(messages.iter().copied().map(Action::Hold)).collect(),
+            end: messages.into_iter().map(Action::Release).collect(),
+            max_timeouts: 6,
+            proof: Proof::Released,
+        })
+    }
+
+    fn after_election(&mut self, turn: &mut Turn<'_>) {
+        for (deadline, timer) in turn.timers.take(FaultKind::Hold) {
+            // The messages arrive within half an election timeout, while the new leader has just begun.
+            let soon = turn.cluster.now() + turn.duration(FaultKind::Hold, 1) / 2;
+            turn.timers.insert(deadline.min(soon), timer);
         }
     }
 }

@@ -11,7 +11,7 @@ use wavetank_process::{
     raft_core::{LogIndex, NodeId},
 };
 
-use super::{Fault, FaultInjector, FaultKind, Proof};
+use super::{Fault, FaultKind, Phase, Proof, Strike, Turn, Watch};
 use crate::{
     cluster::{Cluster, Packet, Parcel, action::Action, position},
     environment::{
@@ -23,24 +23,16 @@ use crate::{
 /// How many replies are held at a time.
 const MAX_MESSAGES: usize = 8;
 
-/// What has to happen before the held replies arrive.
-#[derive(Clone, Copy, Debug)]
-pub(super) enum Awaited {
-    /// Another client sends a read to the server whose answer to `request` was lost.
-    Read { server: NodeId, request: RequestId },
-    /// The server has a snapshot that covers more than the log of the follower that rejected.
-    Snapshot { server: NodeId, follower_last: LogIndex },
+/// If the leader has just answered a read, drops the answer and holds the replies on their way to the leader.
+#[derive(Default)]
+pub(super) struct RepeatedRead {
+    /// The leader, and the request whose answer was lost.
+    pending: Option<(NodeId, RequestId)>,
 }
 
-/// Whether this is one of the faults of this module.
-pub(super) fn holds_replies(kind: FaultKind) -> bool {
-    matches!(kind, FaultKind::RepeatedRead | FaultKind::LateRejection)
-}
-
-impl FaultInjector {
-    /// If the leader has just answered a read, drops the answer and holds the replies on their way
-    /// to the leader.
-    pub(super) fn lose_answer_to_read(&mut self, server: NodeId, cluster: &Cluster) -> Option<Fault> {
+impl Fault for RepeatedRead {
+    fn strike(&mut self, turn: &mut Turn<'_>, server: NodeId, _: Phase) -> Option<Strike> {
+        let cluster = &*turn.cluster;
         let (answer, request) = just_sent(cluster).find_map(|message| match message.payload.parcel {
             Parcel::Reply { id, outcome: Outcome::Done(_) } if message.from == server.into() => {
                 is_open_read(id, cluster).then_some((message.id, id))
@@ -51,13 +43,28 @@ impl FaultInjector {
             !message.held && message.to == server.into() && message.payload.known_kind().is_reply_to_leader()
         });
         let held = replies.map(|message| message.id).take(MAX_MESSAGES).collect();
-        self.hold_until(Awaited::Read { server, request }, held, Action::Drop(answer))
+        let strike = hold(turn, held, Action::Drop(answer))?;
+        self.pending = Some((server, request));
+        Some(strike)
     }
 
-    /// If a follower that lacks applied entries has just sent a rejection, holds it and asks the
-    /// leader for a snapshot.
-    pub(super) fn hold_rejection(&mut self, leader: usize, cluster: &Cluster) -> Option<Fault> {
-        let leader = &cluster.servers()[leader];
+    fn after_event(&mut self, turn: &mut Turn<'_>) -> Watch {
+        let Some((server, request)) = self.pending else { return Watch::Idle };
+        release_if(turn, FaultKind::RepeatedRead, |cluster| repeat_read(server, request, cluster).is_some())
+    }
+}
+
+/// If a follower that lacks applied entries has just sent a rejection, holds it and asks the leader for a snapshot.
+#[derive(Default)]
+pub(super) struct LateRejection {
+    /// The leader, and the follower's last index.
+    pending: Option<(NodeId, LogIndex)>,
+}
+
+impl Fault for LateRejection {
+    fn strike(&mut self, turn: &mut Turn<'_>, server: NodeId, _: Phase) -> Option<Strike> {
+        let cluster = &*turn.cluster;
+        let leader = &cluster.servers()[position(server)];
         let rejection = just_sent(cluster).find(|message| {
             message.to == leader.id.into()
                 && message.payload.description.as_ref().is_some_and(|about| {
@@ -71,43 +78,38 @@ impl FaultInjector {
         if !can_compact {
             return None;
         }
-        let server = leader.id;
-        let snapshot = Action::Order { server, control: Control::Snapshot };
-        self.hold_until(Awaited::Snapshot { server, follower_last }, vec![rejection.id], snapshot)
+        let strike = hold(turn, vec![rejection.id], Action::Order { server, control: Control::Snapshot })?;
+        self.pending = Some((server, follower_last));
+        Some(strike)
     }
 
-    /// The fault that holds these messages and carries out one more action. `None` if there are no
-    /// messages, or if such a fault lasts already.
-    fn hold_until(&mut self, awaited: Awaited, held: Vec<MessageId>, action: Action) -> Option<Fault> {
-        if held.is_empty() || self.awaited.is_some() {
-            return None;
-        }
-        self.awaited = Some(awaited);
-        Some(Fault {
-            actions: held.iter().copied().map(Action::Hold).chain([action]).collect(),
-            end: held.into_iter().map(Action::Release).collect(),
-            within: 1,
-            proof: Proof::AtOnce,
-        })
+    fn after_event(&mut self, turn: &mut Turn<'_>) -> Watch {
+        let Some((server, follower_last)) = self.pending else { return Watch::Idle };
+        release_if(turn, FaultKind::LateRejection, |cluster| compact(server, follower_last, cluster))
     }
+}
 
-    /// Lets the held replies arrive if their moment has come.
-    pub(super) fn watch_held_replies(&mut self, cluster: &mut Cluster) {
-        let (kind, has_come) = match self.awaited {
-            None => return,
-            Some(Awaited::Read { server, request }) => {
-                (FaultKind::RepeatedRead, repeat_read(server, request, cluster).is_some())
-            }
-            Some(Awaited::Snapshot { server, follower_last }) => {
-                (FaultKind::LateRejection, compact(server, follower_last, cluster))
-            }
-        };
-        if has_come && let Some(place) = self.lasting.iter().position(|fault| fault.kind == kind) {
-            self.count_optional(kind);
-            let fault = self.lasting.remove(place);
-            self.end(fault, cluster);
-        }
+/// Holds these replies, and applies one more action. `None` if there are none, or if others are still held.
+fn hold(turn: &Turn<'_>, replies: Vec<MessageId>, action: Action) -> Option<Strike> {
+    let is_holding = turn.timers.has(FaultKind::RepeatedRead) || turn.timers.has(FaultKind::LateRejection);
+    (!replies.is_empty() && !is_holding).then(|| Strike::Timed {
+        actions: replies.iter().copied().map(Action::Hold).chain([action]).collect(),
+        end: replies.into_iter().map(Action::Release).collect(),
+        max_timeouts: 1,
+        proof: Proof::Elsewhere,
+    })
+}
+
+/// Releases the held replies early, if `prepare` succeeds in making them dangerous.
+fn release_if(turn: &mut Turn<'_>, kind: FaultKind, prepare: impl FnOnce(&mut Cluster) -> bool) -> Watch {
+    if !turn.timers.has(kind) {
+        return Watch::Idle;
     }
+    if prepare(turn.cluster) {
+        turn.counters.count_optional(kind.name());
+        turn.timers.take(kind).into_iter().for_each(|(_, timer)| turn.end(timer));
+    }
+    Watch::Active
 }
 
 /// If another client has just sent a read to the server, delivers it, and after it the repeated

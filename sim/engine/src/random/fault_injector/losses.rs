@@ -7,11 +7,11 @@
 //! have the longest log while the others are in a later term, so they can only elect a leader
 //! together.
 
-use wavetank_process::raft_core::{LogIndex, NodeId};
+use wavetank_process::raft_core::NodeId;
 
-use super::{FaultInjector, FaultKind, Phase, returns::isolate};
+use super::{Fault, FaultKind, Phase, Turn, partition};
 use crate::{
-    cluster::{Cluster, Status, action::Action, position},
+    cluster::{Status, action::Action, position},
     environment::{
         choices::{Site, labels},
         time::Time,
@@ -20,7 +20,7 @@ use crate::{
 
 /// A leader that was cut off to make the others elect a new one.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Predecessor {
+struct Predecessor {
     server: NodeId,
     /// The number of elections before this leader was cut off.
     elections: u64,
@@ -29,21 +29,22 @@ pub(super) struct Predecessor {
 }
 
 /// How long to wait for a successor, in multiples of the longest election timeout.
-const SUCCESSION: u64 = 4;
+const SUCCESSION_TIMEOUTS: u64 = 4;
 
-impl FaultInjector {
-    /// Whether a server is to be lost after an election that has not happened yet. The first call cuts
-    /// the leader off.
-    pub(crate) fn awaits_successor(&mut self, cluster: &mut Cluster) -> bool {
-        let is_awaited =
-            |fault: &super::Planned| (fault.kind, fault.phase) == (FaultKind::LostServer, Phase::FreshLeader);
-        if !self.planned.iter().any(is_awaited) {
-            return false;
-        }
+#[derive(Default)]
+pub(super) struct LostServer {
+    predecessor: Option<Predecessor>,
+}
+
+impl Fault for LostServer {
+    /// Cuts the leader off, and waits for its successor.
+    fn delays_recovery(&mut self, turn: &mut Turn<'_>) -> bool {
+        let cluster = &*turn.cluster;
         // The leader would be cut off, and then crash.
-        if [FaultKind::Partition, FaultKind::Crash]
-            .iter()
-            .any(|kind| cluster.options().is_without(kind.name()))
+        let is_off = |kind: FaultKind| cluster.options().is_without(kind.name());
+        if !turn.schedule.awaits(Phase::EndAfterElection)
+            || is_off(FaultKind::Partition)
+            || is_off(FaultKind::Crash)
         {
             return false;
         }
@@ -55,54 +56,38 @@ impl FaultInjector {
         if !leader.members().is_quorum(|id| id != server) {
             return false;
         }
-        isolate(server, cluster);
-        let until = cluster.now() + cluster.options().longest_election_timeout() * SUCCESSION;
+        let until = cluster.now() + cluster.options().longest_election_timeout() * SUCCESSION_TIMEOUTS;
         self.predecessor = Some(Predecessor { server, elections: cluster.tally().elections, until });
+        partition::isolate(turn, server);
         true
     }
 
     /// Loses a server permanently, if such a fault is planned and the others are a quorum.
-    pub(crate) fn lose_server(&mut self, cluster: &mut Cluster) {
-        if self.planned.iter().all(|fault| fault.kind != FaultKind::LostServer) {
+    fn before_recovery(&mut self, turn: &mut Turn<'_>) {
+        if !turn.schedule.has(FaultKind::LostServer) {
             return;
         }
-        let servers = cluster.servers().len();
-        let place = self.successor(cluster).unwrap_or_else(|| {
-            let down = (0..servers).find(|&place| *cluster.status(place) == Status::Down);
-            let site = Site::global(labels::FAULT_VICTIM);
-            down.unwrap_or_else(|| self.choices.choose(site, servers as u64) as usize)
-        });
-        let lost = cluster.servers()[place].id;
-        if !self.tactics.may_lose(self, lost, cluster) {
+        let successor = self.predecessor.take().and_then(|old| silence_successor(turn, old.server));
+        let down = turn.cluster.ids().find(|server| *turn.cluster.status(position(*server)) == Status::Down);
+        let any = || turn.choices.pick(Site::global(labels::FAULT_VICTIM), turn.cluster.servers()).id;
+        let lost = successor.or(down).unwrap_or_else(any);
+        if !turn.tactics.may_lose(turn, lost) {
             return;
         }
         // The server may be down already.
-        _ = cluster.apply(Action::Crash(lost));
-        if cluster.apply(Action::Abandon(lost)).is_ok() {
-            let counter = self.counter(FaultKind::LostServer);
+        _ = turn.cluster.apply(Action::Crash(lost));
+        if turn.cluster.apply(Action::Abandon(lost)).is_ok() {
+            let counter = turn.counters.of(FaultKind::LostServer);
             (counter.fired, counter.effective) = (1, 1);
         }
     }
+}
 
-    pub(super) fn has_quorum_without(&self, lost: NodeId, cluster: &Cluster) -> bool {
-        // In some implementations, a server does not know its cluster until its first entry arrives.
-        let has_no_entry = |id| cluster.shown(id).is_some_and(|shown| shown.last.index == LogIndex(0));
-        let members = cluster.servers()[position(lost)].members();
-        members.is_quorum(|id| id != lost && !has_no_entry(id)) && !self.misses_member(members, cluster)
-    }
-
-    /// The leader that has replaced the one that was cut off. The messages of the new leader are
-    /// lost, and the old leader crashes.
-    fn successor(&mut self, cluster: &mut Cluster) -> Option<usize> {
-        let Predecessor { server, .. } = self.predecessor.take()?;
-        let place = cluster.leader().filter(|leader| cluster.servers()[*leader].id != server)?;
-        let successor = cluster.servers()[place].id;
-        let sent = cluster.network().in_flight().filter(|message| message.from == successor.into());
-        let lost = sent.map(|message| Action::Drop(message.id)).collect::<Vec<_>>();
-        for action in lost.into_iter().chain([Action::Crash(server)]) {
-            // The server may be down already.
-            _ = cluster.apply(action);
-        }
-        Some(place)
-    }
+/// If there is a new leader, drops its messages, crashes its predecessor, and returns the new leader.
+fn silence_successor(turn: &mut Turn<'_>, predecessor: NodeId) -> Option<NodeId> {
+    let successor = turn.leader().filter(|leader| *leader != predecessor)?;
+    let sent = turn.cluster.network().in_flight().filter(|message| message.from == successor.into());
+    let drops = sent.map(|message| Action::Drop(message.id)).collect::<Vec<_>>();
+    turn.apply_possible(drops.into_iter().chain([Action::Crash(predecessor)]));
+    Some(successor)
 }

@@ -1,40 +1,43 @@
-//! Simulates an operator who makes single-server and joint membership changes while the cluster is
-//! running. Each kind of change has a name in `process/src/replica/branches.rs`, under which its
-//! occurrences are counted.
-//!
-//! Removed servers keep running and keep their disks, so they can disrupt the others and may later
-//! rejoin. If an implementation has no protection against such disruption, the operator [shuts them
-//! down](wavetank_process::RemovedServer::SwitchedOff) and starts them again when they rejoin.
+//! Single-server and joint membership changes. Each kind of change has a name in
+//! `process/src/replica/branches.rs`, under which its occurrences are counted.
 
 use wavetank_process::{
     Control,
     raft_core::{ConfChange, MemberChange, NodeId, Transition},
 };
 
-use super::{Fault, FaultInjector, FaultKind, OngoingFault, Proof};
+use super::{Fault, FaultKind, Healing, Phase, Proof, Strike, Timer, Turn, disks};
 use crate::{
-    checking::{checks::ObservedServer, members::Members},
-    cluster::{
-        Cluster, Status,
-        action::{Action, Effect},
-    },
+    checking::members::Members,
+    cluster::{Cluster, action::Action, position},
     environment::choices::{Choices, Site, labels},
 };
+
+const SITE: Site = Site::global(labels::FAULT_CHANGE);
 
 /// How many servers a change concerns at most.
 const MAX_STEPS: u64 = 4;
 
-/// Whether an operator may change the members at all. A removed server may go on campaigning, in
-/// later and later terms.
-///
-/// - With CheckQuorum or PreVote, the other servers ignore the removed one.
-/// - Without either, the other servers follow the removed one into terms that their leader does not
-///   know. A learner, or a server that is added again, may then ignore that leader for ever.
-/// - An implementation whose operator switches removed servers off needs neither, and [declares
-///   this](wavetank_process::RemovedServer::SwitchedOff).
-pub(super) fn may_change(cluster: &Cluster) -> bool {
-    let raft = &cluster.options().raft;
-    raft.check_quorum || raft.pre_vote || cluster.switches_off_removed()
+/// Requests the changes that a function chooses. Its timers bring the operator back to complete them.
+pub(super) struct Changes(pub(super) fn(&mut Turn<'_>, NodeId) -> Option<Strike>);
+
+impl Fault for Changes {
+    fn strike(&mut self, turn: &mut Turn<'_>, victim: NodeId, _: Phase) -> Option<Strike> {
+        let requests = self.0(turn, victim)?;
+        if !turn.begin(FaultKind::Change, victim, requests) {
+            return None;
+        }
+        turn.operator.note_change(turn.cluster);
+        Some(Strike::Applied)
+    }
+
+    fn end(&mut self, turn: &mut Turn<'_>, _: Timer) {
+        turn.operate();
+    }
+
+    fn healing(&self, _: &Timer) -> Healing {
+        Healing::Keep
+    }
 }
 
 /// Asks the leader for a change of members, and sometimes immediately for a second one, which the
@@ -43,237 +46,43 @@ pub(super) fn may_change(cluster: &Cluster) -> bool {
 /// Some implementations refuse a change that includes an update of a member. So such a change is
 /// always followed by the same change without the update. Implementations that have accepted the
 /// first change refuse the second, because the first is pending.
-fn strike(cluster: &Cluster, choices: &mut Choices) -> Option<Fault> {
-    let leader = cluster.leader()?;
-    let order =
-        |change| Action::Order { server: cluster.servers()[leader].id, control: Control::Change(change) };
-    let change = choose_change(leader, cluster, choices)?;
-    let updating = with_update(&change, cluster.servers()[leader].members(), choices);
-    let mut actions = updating.into_iter().chain([change]).map(order).collect::<Vec<_>>();
-    if choices.chance(Site::global(labels::FAULT_CHANGE), 1, 4) {
-        actions.extend(choose_change(leader, cluster, choices).map(order));
+pub(super) fn ask_leader(turn: &mut Turn<'_>, _victim: NodeId) -> Option<Strike> {
+    let leader = turn.cluster.leading_server()?;
+    // A lost member has to be replaced first. Until then, any other change could leave no quorum.
+    if disks::may_have_lost(turn, leader.members()) {
+        return None;
     }
-    Some(Fault { actions, end: Vec::new(), within: 4, proof: Proof::AtOnce })
+    let request = |change| Action::Order { server: leader.id, control: Control::Change(change) };
+    let change = choose_change(leader.id, turn.cluster, turn.choices)?;
+    let updating = with_update(&change, leader.members(), turn.choices);
+    let mut actions = updating.into_iter().chain([change]).map(request).collect::<Vec<_>>();
+    if turn.choices.chance(SITE, 1, 4) {
+        actions.extend(choose_change(leader.id, turn.cluster, turn.choices).map(request));
+    }
+    Some(Strike::Timed { actions, end: Vec::new(), max_timeouts: 4, proof: Proof::Elsewhere })
 }
 
-/// Removes a lost member, and adds a spare server in its place if there is one. If the leader
-/// refuses to do both at once, it is asked for the removal alone: some implementations change one
-/// server at a time. Returns whether the leader has accepted any change.
-fn replace(lost: NodeId, leader: usize, cluster: &mut Cluster) -> bool {
-    let members = cluster.servers()[leader].members();
-    let add = if members.votes(lost) { MemberChange::AddVoter } else { MemberChange::AddLearner };
-    let Candidates { leader, strangers, .. } = Candidates::of(members, leader, cluster);
-    let spare = strangers.first().copied();
-    let remove = MemberChange::Remove(lost);
-    let mut takes = |changes| {
-        let control = Control::Change(ConfChange { changes, ..ConfChange::default() });
-        cluster.apply(Action::Order { server: leader, control }) == Ok(Effect::Done)
-    };
-    let Some(spare) = spare else { return takes(vec![remove]) };
-    if !takes(vec![remove, add(spare)]) {
-        return takes(vec![remove]);
-    }
-    // A server that was no member may have been switched off.
-    _ = cluster.apply(Action::Start(spare));
-    true
+pub(super) fn request(server: NodeId, changes: Vec<MemberChange>) -> Action {
+    Action::Order { server, control: Control::Change(ConfChange { changes, ..ConfChange::default() }) }
 }
 
-/// How long a server that is being added keeps running, in multiples of the longest election
-/// timeout.
-const JOINING: u64 = 20;
-
-impl FaultInjector {
-    /// Asks for a change of members, unless a lost member has to be replaced first. Until then, any
-    /// other change could leave no quorum.
-    pub(super) fn change_members(&mut self, cluster: &Cluster) -> Option<Fault> {
-        let members = cluster.leading_server()?.members();
-        if self.misses_member(members, cluster) { None } else { strike(cluster, &mut self.choices) }
-    }
-
-    /// A leader has accepted this change. Notes which servers the change adds. The leader may bring
-    /// them up to date before it appends the change.
-    pub(crate) fn note_joining(&mut self, change: &ConfChange, cluster: &Cluster) {
-        let until = cluster.now() + cluster.options().longest_election_timeout() * JOINING;
-        for change in &change.changes {
-            if let MemberChange::AddVoter(id) | MemberChange::AddLearner(id) = change {
-                self.joining.insert(*id, until);
-            }
-        }
-    }
-
-    /// Switches off removed servers, and switches on again those that have become members. This
-    /// function does nothing while there is no leader, because it is unknown whether the last
-    /// change is committed.
-    pub(super) fn switch_removed(&mut self, cluster: &mut Cluster) {
-        if !self.switches_off_removed {
-            return;
-        }
-        let Some(leader) = cluster.leader() else { return };
-        let term = |server: &ObservedServer| server.observation.map(|shown| shown.term);
-        if cluster.servers().iter().any(|server| term(&cluster.servers()[leader]) < term(server)) {
-            // This leader may be deposed already, and not know the latest change.
-            return;
-        }
-        self.joining.retain(|_, until| cluster.now() < *until);
-        let is_member = |id| {
-            cluster.servers()[leader].members().contains(id)
-                || cluster.latest_members().contains(id)
-                || self.joining.contains_key(&id)
-        };
-        let servers = cluster.servers().iter().enumerate();
-        let servers =
-            servers.map(|(place, server)| (server.id, is_member(server.id), cluster.status(place).hears()));
-        let (members, others): (Vec<_>, Vec<_>) = servers.partition(|(_, is_member, _)| *is_member);
-        for (server, ..) in members {
-            if self.switched_off.remove(&server) {
-                // The server may have been started in the meantime.
-                _ = cluster.apply(Action::Start(server));
-            }
-        }
-        for (server, _, hears) in others {
-            if hears && cluster.apply(Action::Crash(server)).is_ok() {
-                self.switched_off.insert(server);
-            }
-        }
-    }
-
-    /// Notes that there may be changes of members up to the end of the longest log.
-    pub(super) fn note_change(&mut self, cluster: &Cluster) {
-        let ends = cluster.servers().iter().filter_map(|server| server.observation).map(|now| now.last.index);
-        self.changed_to = ends.max().unwrap_or(self.changed_to).max(self.changed_to);
-    }
-
-    /// Does what an operator has to do after a change:
-    ///
-    /// - restarts a leader that was removed and still leads,
-    /// - asks the leader to leave a joint configuration that does not end by itself, until it is
-    ///   left,
-    /// - replaces a member that is permanently lost.
-    ///
-    /// In the recovery phase the operator returns regularly.
-    pub(super) fn operate_raft(&mut self, cluster: &mut Cluster) {
-        if self.is_over {
-            self.abandon_damaged(cluster);
-        }
-        if cluster.removed_leader_stays()
-            && let Some(server) = removed_leader(cluster)
-        {
-            // The removed leader does not lead after the restart. A violation may end the run
-            // before that.
-            _ = cluster.apply(Action::Crash(server)).and_then(|_| cluster.apply(Action::Start(server)));
-        }
-        let joint_leader = cluster.leader().filter(|_| cluster.stays_joint());
-        if let Some(leader) = joint_leader.filter(|_| !self.keeps_joint(cluster)) {
-            let (server, control) =
-                (cluster.servers()[leader].id, Control::Change(ConfChange::leave_joint()));
-            // If this is refused, or lost when the leader is deposed, the operator asks again.
-            _ = cluster.apply(Action::Order { server, control });
-        }
-        let is_missing = self.members_change && cluster.lost_member().is_some();
-        if joint_leader.is_none()
-            && self.members_change
-            && let Some(leader) = cluster.leader()
-            && let Some(lost) = cluster.lost_among(cluster.servers()[leader].members())
-        {
-            self.has_replaced |= replace(lost, leader, cluster);
-            self.note_change(cluster);
-        }
-        if joint_leader.is_some() || is_missing || self.is_over {
-            self.return_later(cluster);
-        }
-    }
-
-    /// Makes the operator [see to the members](Self::see_to_members) again after a while.
-    pub(super) fn return_later(&mut self, cluster: &Cluster) {
-        let until = cluster.now() + self.length(cluster, FaultKind::Change, 2);
-        self.keep(OngoingFault {
-            kind: FaultKind::Change,
-            until,
-            actions: Vec::new(),
-            proof: Proof::AtOnce,
-            shown: 0,
-        });
-    }
-
-    /// Whether the leader is in a joint configuration that the operator lets last. A lost member has
-    /// to be replaced at once.
-    pub(crate) fn keeps_joint(&self, cluster: &Cluster) -> bool {
-        self.lets_joint_last && cluster.stays_joint() && cluster.member_switched_off().is_none()
-    }
-
-    /// Says whether the operator lets a joint configuration last from now on, or asks for its end.
-    pub(crate) fn let_joint_last(&mut self, lasts: bool) {
-        self.lets_joint_last = lasts;
-    }
-
-    /// Whether the operator wanted a joint configuration to last, but has lost a member since.
-    pub(crate) fn has_given_up_joint(&self, cluster: &Cluster) -> bool {
-        self.lets_joint_last && cluster.member_switched_off().is_some()
-    }
-
-    /// Whether an operator changes the members, and also replaces lost ones.
-    pub(crate) fn members_change(&self) -> bool {
-        self.members_change
-    }
-
-    /// Whether a leader has ever accepted a change that removes a lost member.
-    pub(crate) fn has_replaced(&self) -> bool {
-        self.has_replaced
-    }
-
-    /// All faults are healed and all mistakes corrected, so a server that still halts has a
-    /// corrupted disk. If the others are a quorum, the server is permanently lost.
-    fn abandon_damaged(&self, cluster: &mut Cluster) {
-        for place in 0..cluster.servers().len() {
-            if matches!(cluster.status(place), Status::Halted { .. }) {
-                _ = cluster.apply(Action::Abandon(cluster.servers()[place].id));
-            }
-        }
-    }
-}
-
-/// A leader that has no vote any more. It accepts no command, and prevents the election of another
-/// leader.
-fn removed_leader(cluster: &Cluster) -> Option<NodeId> {
-    let leader = cluster.leading_server()?;
-    (!leader.members().votes(leader.id)).then_some(leader.id)
-}
-
-/// Servers by the changes that are possible for them.
-struct Candidates {
-    leader: NodeId,
-    voters: Vec<NodeId>,
-    learners: Vec<NodeId>,
-    /// The servers that may be added. Lost and retired ones may not.
-    strangers: Vec<NodeId>,
-}
-
-impl Candidates {
-    fn of(members: &Members, leader: usize, cluster: &Cluster) -> Self {
-        let ids = |fits: &dyn Fn(NodeId) -> bool| cluster.ids().filter(|id| fits(*id)).collect();
-        Self {
-            leader: cluster.servers()[leader].id,
-            voters: ids(&|id| members.votes(id)),
-            learners: ids(&|id| members.contains(id) && !members.votes(id)),
-            strangers: ids(&|id| !members.contains(id) && !cluster.is_lost(id) && !cluster.is_retired(id)),
-        }
-    }
+/// Whether this server may be added.
+pub(super) fn is_spare(server: NodeId, members: &Members, cluster: &Cluster) -> bool {
+    !members.contains(server) && !cluster.is_lost(server) && !cluster.is_retired(server)
 }
 
 /// Chooses a change that usually makes sense, given the leader's members. `None` if there is no
 /// such change.
-pub(super) fn choose_change(leader: usize, cluster: &Cluster, choices: &mut Choices) -> Option<ConfChange> {
-    let members = cluster.servers()[leader].members().clone();
-    let candidates = Candidates::of(&members, leader, cluster);
-    let site = Site::global(labels::FAULT_CHANGE);
-    if members.is_joint() && choices.chance(site, 3, 4) {
+pub(super) fn choose_change(leader: NodeId, cluster: &Cluster, choices: &mut Choices) -> Option<ConfChange> {
+    let members = cluster.servers()[position(leader)].members();
+    if members.is_joint() && choices.chance(SITE, 3, 4) {
         return Some(ConfChange::leave_joint());
     }
-    let joint = choices.chance(site, 1, 2);
-    let steps = if joint { choices.range(site, 1, MAX_STEPS) } else { 1 };
-    let changes = (0..steps).filter_map(|_| choose_step(&candidates, choices)).collect::<Vec<_>>();
+    let joint = choices.chance(SITE, 1, 2);
+    let steps = if joint { choices.range(SITE, 1, MAX_STEPS) } else { 1 };
+    let changes = (0..steps).filter_map(|_| choose_step(leader, cluster, choices)).collect::<Vec<_>>();
     let transitions = [Transition::Automatic, Transition::JointImplicit, Transition::JointExplicit];
-    let transition = if joint { *choices.pick(site, &transitions) } else { Transition::Automatic };
+    let transition = if joint { *choices.pick(SITE, &transitions) } else { Transition::Automatic };
     let change = ConfChange { transition, changes, ..ConfChange::default() };
     // While the configuration is joint, every change may be requested, to test that the leader
     // refuses it. A change to an empty set of voters is never requested.
@@ -311,19 +120,22 @@ fn with_update(change: &ConfChange, members: &Members, choices: &mut Choices) ->
 
 /// Chooses one step: a server is added, promoted, demoted or removed. The leader itself is chosen
 /// more often than others.
-fn choose_step(candidates: &Candidates, choices: &mut Choices) -> Option<MemberChange> {
-    let Candidates { leader, voters, learners, strangers } = candidates;
-    let site = Site::global(labels::FAULT_CHANGE);
-    let (ids, step): (_, fn(NodeId) -> MemberChange) = match choices.choose(site, 8) {
-        0 | 1 => (strangers, MemberChange::AddVoter),
-        2 => (strangers, MemberChange::AddLearner),
-        3 => (learners, MemberChange::AddVoter),
-        4 => (learners, MemberChange::Remove),
-        5 => (voters, MemberChange::AddLearner),
-        6 => (voters, MemberChange::Remove),
-        _ => return Some(MemberChange::Remove(*leader)),
+fn choose_step(leader: NodeId, cluster: &Cluster, choices: &mut Choices) -> Option<MemberChange> {
+    let members = cluster.servers()[position(leader)].members();
+    let spare = |id| is_spare(id, members, cluster);
+    let learner = |id| members.contains(id) && !members.votes(id);
+    let voter = |id| members.votes(id);
+    let (is_eligible, step): (&dyn Fn(_) -> _, fn(_) -> _) = match choices.choose(SITE, 8) {
+        0 | 1 => (&spare, MemberChange::AddVoter),
+        2 => (&spare, MemberChange::AddLearner),
+        3 => (&learner, MemberChange::AddVoter),
+        4 => (&learner, MemberChange::Remove),
+        5 => (&voter, MemberChange::AddLearner),
+        6 => (&voter, MemberChange::Remove),
+        _ => return Some(MemberChange::Remove(leader)),
     };
-    if ids.is_empty() { None } else { Some(step(*choices.pick(site, ids))) }
+    let eligible = Vec::from_iter(cluster.ids().filter(|id| is_eligible(*id)));
+    (!eligible.is_empty()).then(|| step(*choices.pick(SITE, &eligible)))
 }
 
 #[cfg(test)]

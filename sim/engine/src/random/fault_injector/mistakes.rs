@@ -6,38 +6,51 @@
 
 use wavetank_process::{OperatorMistake, raft_core::NodeId};
 
-use super::{Fault, FaultInjector, FaultKind, OngoingFault, Proof};
+use super::{Fault, FaultKind, Healing, Phase, Proof, Strike, Timer, Turn};
 use crate::{
     cluster::{
-        Cluster,
         action::{Action, WrongStart},
+        position,
     },
-    environment::choices::{Choices, Site, labels},
+    environment::choices::{Site, labels},
 };
 
 /// A server has refused to serve.
 const NOTICED: Proof = Proof::Growth(|cluster, _| cluster.tally().noticed_mistakes);
 
-/// Restarts a server with a mistake. For an old copy of its disk, the copy is made now and used
-/// later. `None` if its implementation notices no mistake.
-pub(super) fn strike(victim: usize, cluster: &Cluster, choices: &mut Choices) -> Option<Fault> {
-    let site = Site::global(labels::FAULT_DISK);
-    let watched = &cluster.servers()[victim];
-    let (server, noticed) = (watched.id, watched.semantics.notices.iter().collect::<Vec<_>>());
-    if noticed.is_empty() {
-        return None;
-    }
-    let mut others = cluster.ids().filter(|id| *id != server);
-    let mistake = match choices.pick(site, &noticed) {
-        OperatorMistake::EmptyDisk => WrongStart::EmptyDisk,
-        OperatorMistake::OldDisk => {
-            let (actions, end) = (vec![Action::BackUp(server)], restart(server, WrongStart::OldDisk));
-            return Some(Fault { actions, end, within: 8, proof: NOTICED });
+pub(super) struct OperatorErrors;
+
+impl Fault for OperatorErrors {
+    /// Restarts a server wrongly. For an old copy of its disk, the copy is made now and used later.
+    fn strike(&mut self, turn: &mut Turn<'_>, server: NodeId, _: Phase) -> Option<Strike> {
+        let noticed = Vec::from_iter(turn.cluster.servers()[position(server)].semantics.notices.iter());
+        if noticed.is_empty() {
+            return None;
         }
-        OperatorMistake::OtherDisk => WrongStart::DiskOf(others.next()?),
-        OperatorMistake::OtherFounders => WrongStart::Founders(vec![server]),
-    };
-    Some(Fault { actions: restart(server, mistake), end: correct(server), within: 4, proof: NOTICED })
+        let mut others = turn.cluster.ids().filter(|id| *id != server);
+        let mistake = match turn.choices.pick(Site::global(labels::FAULT_DISK), &noticed) {
+            OperatorMistake::EmptyDisk => WrongStart::EmptyDisk,
+            OperatorMistake::OldDisk => {
+                let (actions, end) = (vec![Action::BackUp(server)], restart(server, WrongStart::OldDisk));
+                return Some(Strike::Timed { actions, end, max_timeouts: 8, proof: NOTICED });
+            }
+            OperatorMistake::OtherDisk => WrongStart::DiskOf(others.next()?),
+            OperatorMistake::OtherFounders => WrongStart::Founders(vec![server]),
+        };
+        let actions = restart(server, mistake);
+        Some(Strike::Timed { actions, end: correct(server), max_timeouts: 4, proof: NOTICED })
+    }
+
+    fn end(&mut self, turn: &mut Turn<'_>, timer: Timer) {
+        if let Some(server) = pending_victim(&timer) {
+            turn.set_timer(Timer::new(FaultKind::Mistake, correct(server), NOTICED, turn.cluster), 4);
+        }
+        turn.end(timer);
+    }
+
+    fn healing(&self, timer: &Timer) -> Healing {
+        if pending_victim(timer).is_some() { Healing::Cancel } else { Healing::Expire }
+    }
 }
 
 fn restart(server: NodeId, mistake: WrongStart) -> Vec<Action> {
@@ -49,18 +62,10 @@ fn correct(server: NodeId) -> Vec<Action> {
     vec![Action::Crash(server), Action::Correct(server), Action::Start(server)]
 }
 
-impl FaultInjector {
-    /// If a server has just been restarted with an old copy of its disk, the operator corrects this
-    /// later.
-    pub(super) fn correct_later(&mut self, ended: &[Action], shown: u64, cluster: &Cluster) {
-        let made = ended.iter().find_map(|action| match action {
-            Action::Mistake { server, .. } => Some(*server),
-            _ => None,
-        });
-        if let Some(server) = made {
-            let kind = FaultKind::Mistake;
-            let until = cluster.now() + self.length(cluster, kind, 4);
-            self.keep(OngoingFault { kind, until, actions: correct(server), proof: NOTICED, shown });
-        }
-    }
+/// The server that this timer will restart with an old copy of its disk.
+fn pending_victim(timer: &Timer) -> Option<NodeId> {
+    timer.actions.iter().find_map(|action| match action {
+        Action::Mistake { server, .. } => Some(*server),
+        _ => None,
+    })
 }

@@ -1,46 +1,81 @@
 //! Network partition topologies, expressed as lists of directed links to cut.
 
-use super::{Fault, Proof};
+use wavetank_process::raft_core::NodeId;
+
+use super::{Phase, Proof, Strike, Turn};
 use crate::{
-    cluster::{Cluster, action::Action},
+    cluster::{Cluster, action::Action, position},
     environment::choices::{Choices, Site, labels},
 };
 
-/// Links between servers, by their positions in the cluster.
-type Links = Vec<(usize, usize)>;
+const SITE: Site = Site::global(labels::FAULT_PARTITION);
 
-/// Cuts these links for a while. `None` if there are none.
-pub(super) fn strike(links: Links, cluster: &Cluster) -> Option<Fault> {
-    let ids = |(from, to): (usize, usize)| (cluster.servers()[from].id, cluster.servers()[to].id);
-    let links = links.into_iter().map(ids).collect::<Vec<_>>();
-    let cuts = links.iter().map(|&(from, to)| Action::Cut { from, to }).collect();
-    let mends = links.iter().map(|&(from, to)| Action::Mend { from, to }).collect();
+/// A sender and a receiver.
+pub(super) type Link = (NodeId, NodeId);
+
+pub(super) fn split(turn: &mut Turn<'_>, server: NodeId, _: Phase) -> Option<Strike> {
+    let servers = turn.cluster.servers();
+    let links = topology(position(server), servers.len(), turn.choices);
+    cut_for_a_while(links.into_iter().map(|(from, to)| (servers[from].id, servers[to].id)).collect())
+}
+
+/// Cuts the links between a server and the others, in one direction.
+pub(super) fn cut_one_way(turn: &mut Turn<'_>, server: NodeId, _: Phase) -> Option<Strike> {
+    let is_outbound = turn.choices.chance(SITE, 1, 2);
+    let mut links = links_of(server, turn.cluster);
+    links.retain(|(from, _)| (*from == server) == is_outbound);
+    cut_for_a_while(links)
+}
+
+fn cut_for_a_while(links: Vec<Link>) -> Option<Strike> {
     let proof = Proof::Growth(|cluster, _| {
         let counters = cluster.network().counters();
         counters.cut_at_send + counters.cut_in_flight
     });
-    (!links.is_empty()).then_some(Fault { actions: cuts, end: mends, within: 6, proof })
+    (!links.is_empty()).then(|| Strike::Timed {
+        actions: cut(&links),
+        end: mend(&links),
+        max_timeouts: 6,
+        proof,
+    })
+}
+
+/// Both directions between a server and all others.
+pub(super) fn links_of(server: NodeId, cluster: &Cluster) -> Vec<Link> {
+    let others = cluster.ids().filter(|other| *other != server);
+    others.flat_map(|other| [(server, other), (other, server)]).collect()
+}
+
+pub(super) fn cut(links: &[Link]) -> Vec<Action> {
+    links.iter().map(|&(from, to)| Action::Cut { from, to }).collect()
+}
+
+pub(super) fn mend(links: &[Link]) -> Vec<Action> {
+    links.iter().map(|&(from, to)| Action::Mend { from, to }).collect()
+}
+
+/// Cuts a server off until all faults are healed.
+pub(super) fn isolate(turn: &mut Turn<'_>, server: NodeId) {
+    turn.apply_possible(cut(&links_of(server, turn.cluster)));
 }
 
 /// Both directions between the servers in `left` and all others. The server `both` stays connected
 /// to both sides.
-fn between(servers: usize, left: &[usize], both: Option<usize>) -> Links {
+fn between(servers: usize, left: &[usize], both: Option<usize>) -> Vec<(usize, usize)> {
     let right = (0..servers).filter(|server| !left.contains(server) && Some(*server) != both);
     right
         .flat_map(|r| left.iter().filter(move |l| Some(**l) != both).flat_map(move |&l| [(l, r), (r, l)]))
         .collect()
 }
 
-/// A partition around `victim`.
-pub(super) fn parts(victim: usize, cluster: &Cluster, choices: &mut Choices) -> Links {
-    let servers = cluster.servers().len();
-    let site = Site::global(labels::FAULT_PARTITION);
-    match choices.choose(site, 5) {
+/// Chooses the links of a partition around `victim`. Servers are given by their positions.
+fn topology(victim: usize, servers: usize, choices: &mut Choices) -> Vec<(usize, usize)> {
+    match choices.choose(SITE, 5) {
         // The victim is alone.
         0 => between(servers, &[victim], None),
         // Two parts. Each server is in one of them, by chance.
         1 => {
-            let left = (0..servers).filter(|_| choices.chance(site, 1, 2)).collect::<Vec<_>>();
+            let left = (0..servers).filter(|_| choices.chance(SITE, 1, 2)).collect::<Vec<_>>();
             between(servers, &left, None)
         }
         // The victim is in the smaller part. If it leads, it continues to lead for a while but
@@ -65,21 +100,6 @@ pub(super) fn parts(victim: usize, cluster: &Cluster, choices: &mut Choices) -> 
 /// This many servers, beginning with `first`.
 fn neighbours(first: usize, count: usize, servers: usize) -> Vec<usize> {
     (0..count.max(1)).map(|offset| (first + offset) % servers).collect()
-}
-
-/// The links from all others to `victim`.
-pub(super) fn deaf(victim: usize, cluster: &Cluster) -> Links {
-    (0..cluster.servers().len()).filter(|&other| other != victim).map(|other| (other, victim)).collect()
-}
-
-/// The links between `victim` and the others, in one direction.
-pub(super) fn one_way(victim: usize, cluster: &Cluster, choices: &mut Choices) -> Links {
-    let links = deaf(victim, cluster);
-    if choices.chance(Site::global(labels::FAULT_PARTITION), 1, 2) {
-        links.into_iter().map(|(other, victim)| (victim, other)).collect()
-    } else {
-        links
-    }
 }
 
 #[cfg(test)]

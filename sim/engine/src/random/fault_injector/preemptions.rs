@@ -11,11 +11,11 @@
 use litemap::LiteMap;
 use wavetank_process::{Observation, raft_core::NodeId};
 
-use super::FaultCounters;
+use super::{Fault, FaultKind, Turn, Watch};
 use crate::{
     cluster::{Cluster, Status, action::Action, position},
     environment::{
-        choices::{Choices, Site, labels},
+        choices::{Site, labels},
         time::Time,
     },
 };
@@ -39,77 +39,61 @@ const AWAITED: [Awaited; 4] = [Awaited::Nothing, Awaited::OtherRoleOrTerm, Await
 const MAX_DOUBLINGS: u64 = 7;
 
 /// The preemptions of one run.
-#[derive(Debug)]
+#[derive(Default)]
 pub(super) struct Preemptions {
-    /// At how many places a server waits for threads.
-    places_per_server: u64,
     /// The places that the run has come to, in that order.
     places: Vec<String>,
     ongoing: LiteMap<NodeId, Ongoing>,
 }
 
 /// A server from the choice of its places until it is resumed.
-#[derive(Debug)]
 struct Ongoing {
     until: Time,
     held_threads: u64,
     /// What the last of them waits for. It has come to the rarest place.
     awaited: Awaited,
     /// The server, and the number of elections, when it was held.
-    shown: Option<Observation>,
+    state: Option<Observation>,
     elections: u64,
     /// The event at which they go on. `None` while they wait.
     last_event: Option<u64>,
 }
 
-/// What one step works on.
-pub(super) struct PreemptionTurn<'t> {
-    pub(super) cluster: &'t mut Cluster,
-    pub(super) choices: &'t mut Choices,
-    pub(super) counters: &'t mut FaultCounters,
-}
-
-impl Preemptions {
-    /// `None` for a run without them.
-    pub(super) fn plan(places_per_server: u64) -> Option<Self> {
-        (0 < places_per_server).then(|| Self {
-            places_per_server,
-            places: Vec::new(),
-            ongoing: LiteMap::new(),
-        })
-    }
-
+impl Fault for Preemptions {
     /// Chooses places, notices the threads that are held, and resumes the servers whose time has come.
-    pub(super) fn step(&mut self, turn: &mut PreemptionTurn<'_>) {
+    fn after_event(&mut self, turn: &mut Turn<'_>) -> Watch {
+        let places_per_server = turn.budget.preemptions;
+        if places_per_server == 0 {
+            return Watch::Idle;
+        }
+        // Reports list this fault even if no thread is ever held.
+        turn.counters.of(FaultKind::Preemption);
         let known = self.places.len();
         self.places.extend_from_slice(&turn.cluster.places()[known..]);
-        for server in turn.cluster.ids().collect::<Vec<_>>() {
+        for server in turn.cluster.ids() {
             // To resume a paused server would end its pause too.
             if *turn.cluster.status(position(server)) != Status::Up {
                 continue;
             }
             // A crash, or the end of another fault, may have ended its preemption.
             if turn.cluster.held_threads(server).is_none() {
-                self.begin(server, turn);
+                self.ongoing.remove(&server);
+                for _ in 0..places_per_server.min(self.places.len() as u64) {
+                    let place = turn.choices.pick(site(server), &self.places);
+                    preempt(turn, server, place);
+                }
                 continue;
             }
             for place in &self.places[known..] {
-                if turn.choices.chance(site(server), self.places_per_server, self.places.len() as u64) {
-                    turn.preempt(server, place);
+                if turn.choices.chance(site(server), places_per_server, self.places.len() as u64) {
+                    preempt(turn, server, place);
                 }
             }
             let ongoing =
                 self.ongoing.entry(server).or_insert_with(|| Ongoing::beginning(server, turn.cluster));
             ongoing.watch(server, turn);
         }
-    }
-
-    fn begin(&mut self, server: NodeId, turn: &mut PreemptionTurn<'_>) {
-        self.ongoing.remove(&server);
-        for _ in 0..self.places_per_server.min(self.places.len() as u64) {
-            let place = turn.choices.pick(site(server), &self.places);
-            turn.preempt(server, place);
-        }
+        Watch::Active
     }
 }
 
@@ -119,65 +103,49 @@ impl Ongoing {
             until: cluster.now() + cluster.options().longest_election_timeout() * MAX_TIMEOUTS,
             held_threads: 0,
             awaited: Awaited::Nothing,
-            shown: cluster.shown(server),
+            state: cluster.shown(server),
             elections: cluster.tally().elections,
             last_event: None,
         }
     }
 
-    fn watch(&mut self, server: NodeId, turn: &mut PreemptionTurn<'_>) {
+    fn watch(&mut self, server: NodeId, turn: &mut Turn<'_>) {
         let held_threads = turn.cluster.held_threads(server).unwrap_or_default().len() as u64;
         if self.held_threads < held_threads {
-            turn.counters.fired += held_threads - self.held_threads;
+            turn.counters.of(FaultKind::Preemption).fired += held_threads - self.held_threads;
             let awaited = *turn.choices.pick(site(server), &AWAITED);
             *self = Self { held_threads, awaited, ..Self::beginning(server, turn.cluster) };
         }
-        if 0 < held_threads && self.last_event.is_none() && self.has_come(server, turn.cluster) {
-            self.last_event = Some(turn.soon(server));
+        if 0 < held_threads && self.last_event.is_none() && self.is_wait_over(server, turn.cluster) {
+            // Each order of magnitude is as likely as the others.
+            let delay = 1 << turn.choices.range(site(server), 0, MAX_DOUBLINGS);
+            self.last_event = Some(turn.cluster.events() + delay);
         }
         let is_due = self.last_event.is_some_and(|last| last <= turn.cluster.events());
         if is_due || self.until <= turn.cluster.now() {
-            if self
-                .has_changed(server, turn.cluster, |shown| (shown.term, shown.role, shown.last, shown.commit))
-            {
-                turn.counters.armed += held_threads;
-                turn.counters.effective += held_threads;
+            let progress = |state: Observation| (state.term, state.role, state.last, state.commit);
+            if self.state.map(progress) != turn.cluster.shown(server).map(progress) {
+                (0..held_threads).for_each(|_| turn.counters.count_optional(FaultKind::Preemption.name()));
             }
             // This fails if a violation has ended the run.
             _ = turn.cluster.apply(Action::Resume(server));
         }
     }
 
-    /// Whether what is awaited has come.
-    fn has_come(&self, server: NodeId, cluster: &Cluster) -> bool {
-        let stands_otherwise = self.has_changed(server, cluster, |shown| (shown.term, shown.role));
+    fn is_wait_over(&self, server: NodeId, cluster: &Cluster) -> bool {
+        let term_and_role = |state: Observation| (state.term, state.role);
+        let has_changed = self.state.map(term_and_role) != cluster.shown(server).map(term_and_role);
         match self.awaited {
             Awaited::Nothing => true,
-            Awaited::OtherRoleOrTerm => stands_otherwise,
-            Awaited::Leader => stands_otherwise && self.elections < cluster.tally().elections,
+            Awaited::OtherRoleOrTerm => has_changed,
+            Awaited::Leader => has_changed && self.elections < cluster.tally().elections,
         }
-    }
-
-    fn has_changed<T: PartialEq>(
-        &self,
-        server: NodeId,
-        cluster: &Cluster,
-        part: fn(Observation) -> T,
-    ) -> bool {
-        self.shown.map(part) != cluster.shown(server).map(part)
     }
 }
 
-impl PreemptionTurn<'_> {
-    fn preempt(&mut self, server: NodeId, place: &str) {
-        // A server that is still starting refuses.
-        _ = self.cluster.apply(Action::Preempt { server, place: place.to_owned() });
-    }
-
-    /// One of the next events. Each order of magnitude is as likely as the others.
-    fn soon(&mut self, server: NodeId) -> u64 {
-        self.cluster.events() + (1 << self.choices.range(site(server), 0, MAX_DOUBLINGS))
-    }
+fn preempt(turn: &mut Turn<'_>, server: NodeId, place: &str) {
+    // A server that is still starting refuses.
+    _ = turn.cluster.apply(Action::Preempt { server, place: place.to_owned() });
 }
 
 fn site(server: NodeId) -> Site {

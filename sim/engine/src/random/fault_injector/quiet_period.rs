@@ -6,12 +6,19 @@
 //! A cluster can get stuck in many ways, and each quiet period is another opportunity to detect
 //! this.
 
-use wavetank_process::raft_core::LogIndex;
+use wavetank_process::raft_core::{LogIndex, NodeId};
 
+use super::{Phase, Strike, Turn};
 use crate::{cluster::Cluster, environment::time::Time};
 
 /// Most clusters recover within this many of the longest election timeouts.
-const LONG: u64 = 8;
+const MAX_TIMEOUTS: u64 = 8;
+
+pub(super) fn begin(turn: &mut Turn<'_>, _: NodeId, _: Phase) -> Option<Strike> {
+    turn.heal();
+    turn.schedule.quiet_period = Some(QuietPeriod::beginning(turn.cluster));
+    Some(Strike::Applied)
+}
 
 /// The state of the cluster when the period began.
 #[derive(Debug)]
@@ -28,7 +35,7 @@ impl QuietPeriod {
     pub(super) fn beginning(cluster: &Cluster) -> Self {
         let known = cluster.servers().iter().filter_map(|server| server.observation);
         Self {
-            until: cluster.now() + cluster.options().longest_election_timeout() * LONG,
+            until: cluster.now() + cluster.options().longest_election_timeout() * MAX_TIMEOUTS,
             committed: known.map(|shown| shown.commit).max().unwrap_or_default(),
             answered: answered(cluster),
         }

@@ -19,33 +19,28 @@ use wavetank_process::{
     raft_core::{ConfChange, MemberChange, NodeId},
 };
 
-use super::{Fault, FaultInjector, FaultKind, Proof};
+use super::{FaultKind, Phase, Strike, Turn};
 use crate::{
-    checking::checks::ObservedServer,
-    cluster::{Cluster, action::Action},
-    environment::choices::{Choices, Site, labels},
+    cluster::action::{Action, Effect},
+    environment::choices::{Site, labels},
 };
 
 /// Chooses the requests that follow this fault.
-pub(super) fn choose(
-    kind: FaultKind,
-    victim: usize,
-    fault: &Fault,
-    cluster: &Cluster,
-    choices: &mut Choices,
-) -> Vec<Action> {
+pub(super) fn choose(turn: &mut Turn<'_>, kind: FaultKind, server: NodeId, strike: &Strike) -> Vec<Action> {
+    let Strike::Timed { actions, .. } = strike else { return Vec::new() };
+    let is_leader = turn.leader() == Some(server);
+    let Turn { cluster, choices, .. } = turn;
     if !cluster.takes_requests() {
         return Vec::new();
     }
     let site = Site::of(labels::FAULT_REQUEST, kind as u64);
-    let server = cluster.servers()[victim].id;
     let others = || cluster.ids().filter(move |id| *id != server);
     // Only followers are asked to campaign. An implementation may skip the pre-vote after such a
     // request. If a pre-vote were already in progress, this would look like a violation.
     let follows = |id: &NodeId| cluster.shown(*id).is_some_and(|shown| shown.role == Role::Follower);
     let order = |(server, control): (NodeId, Control)| Action::Order { server, control };
     let requests: Vec<(NodeId, Control)> = match kind {
-        FaultKind::Crash | FaultKind::PowerLoss | FaultKind::Pause if cluster.leader() == Some(victim) => {
+        FaultKind::Crash | FaultKind::PowerLoss | FaultKind::Pause if is_leader => {
             match choices.choose(site, 4) {
                 0 | 1 => Vec::new(),
                 2 => others().map(|id| (id, Control::ForgetLeader)).collect(),
@@ -53,7 +48,7 @@ pub(super) fn choose(
             }
         }
         FaultKind::Partition | FaultKind::OneWayCut if choices.chance(site, 1, 2) => {
-            let cuts = fault.actions.iter().filter_map(|action| match action {
+            let cuts = actions.iter().filter_map(|action| match action {
                 Action::Cut { from, to } => Some((*from, Control::Unreachable(*to))),
                 _ => None,
             });
@@ -67,33 +62,34 @@ pub(super) fn choose(
     requests.into_iter().map(order).collect()
 }
 
-impl FaultInjector {
-    /// A request to a server, whatever its role. A leader gets neither a transfer nor a change, since
-    /// other faults ask for those.
-    pub(super) fn stray_request(&mut self, victim: usize, cluster: &Cluster) -> Option<Fault> {
-        let ObservedServer { id: server, observation, .. } = cluster.servers()[victim];
-        let role = observation.filter(|_| cluster.takes_requests())?.role;
-        let site = Site::of(labels::FAULT_REQUEST, FaultKind::StrayRequest as u64);
-        let voters = cluster.latest_members().incoming.iter().copied().filter(|id| *id != server);
-        let voters = voters.collect::<Vec<_>>();
-        let other = if voters.is_empty() { return None } else { *self.choices.pick(site, &voters) };
-        let mut requests = vec![Control::Unreachable(other)];
-        if role != Role::Leader && self.transfers_leadership {
-            requests.extend([Control::Transfer(other), Control::Transfer(other)]);
-        }
-        // A forwarded change may reach the leader after `other` was removed, and then adds it again.
-        if role != Role::Leader && self.members_change && cluster.may_rejoin(other) {
-            let changes = vec![MemberChange::AddVoter(other)];
-            requests.push(Control::Change(ConfChange { changes, ..ConfChange::default() }));
-        }
-        // A follower may only be told so if its leader has failed.
-        if role != Role::Follower {
-            requests.push(Control::ForgetLeader);
-        }
-        if cluster.takes_snapshots() {
-            requests.extend([Control::Snapshot, Control::Compact]);
-        }
-        let order = Action::Order { server, control: self.choices.pick(site, &requests).clone() };
-        Some(Fault { actions: vec![order], end: Vec::new(), within: 0, proof: Proof::AtOnce })
+/// A request to a server, whatever its role. A leader gets neither a transfer nor a change, since
+/// other faults ask for those.
+pub(super) fn stray(turn: &mut Turn<'_>, server: NodeId, _: Phase) -> Option<Strike> {
+    let cluster = &*turn.cluster;
+    let role = cluster.shown(server).filter(|_| cluster.takes_requests())?.role;
+    let site = Site::of(labels::FAULT_REQUEST, FaultKind::StrayRequest as u64);
+    let voters = cluster.latest_members().incoming.iter().copied().filter(|id| *id != server);
+    let voters = voters.collect::<Vec<_>>();
+    let other = if voters.is_empty() { return None } else { *turn.choices.pick(site, &voters) };
+    let mut requests = vec![Control::Unreachable(other)];
+    if role != Role::Leader && 0 < turn.budget.transfers {
+        requests.extend([Control::Transfer(other), Control::Transfer(other)]);
     }
+    // A forwarded change may reach the leader after `other` was removed, and then adds it again.
+    if role != Role::Leader && turn.operator.members_change() && cluster.may_rejoin(other) {
+        let changes = vec![MemberChange::AddVoter(other)];
+        requests.push(Control::Change(ConfChange { changes, ..ConfChange::default() }));
+    }
+    // A follower may only be told so if its leader has failed.
+    if role != Role::Follower {
+        requests.push(Control::ForgetLeader);
+    }
+    if cluster.takes_snapshots() {
+        requests.extend([Control::Snapshot, Control::Compact]);
+    }
+    let control = turn.choices.pick(site, &requests).clone();
+    if turn.inject(FaultKind::StrayRequest, Action::Order { server, control })? == Effect::Done {
+        turn.counters.count_optional(FaultKind::StrayRequest.name());
+    }
+    Some(Strike::Applied)
 }

@@ -5,43 +5,37 @@ use std::{
     panic::{RefUnwindSafe, UnwindSafe},
 };
 
-use wavetank_process::raft_core::NodeId;
+use wavetank_process::raft_core::{LogIndex, NodeId};
 
-use super::{Budget, Fault, FaultInjector, FaultKind, Planned, QuietPeriod, disks, episodes::Episode};
+use super::{Budget, Counters, Operator, Planned, QuietPeriod, Schedule, Spec, Turn, black_box, disks};
 use crate::{
     cluster::{Cluster, position},
-    environment::choices::Choices,
+    environment::{choices::Choices, odds::FaultOdds},
 };
 
-/// How to inject a fault that is due.
-pub(super) enum Strike {
-    /// With the injector's default actions for its kind.
-    Usual,
-    Special(Fault),
-    /// It cannot strike this server now.
-    Waits,
-}
-
-/// What is left for the injector after [`Tactics::operate`].
-pub(super) enum Operated {
-    /// It has to compare the configurations that the servers show.
-    NeedsConfigurations,
-    /// A change is unconfirmed, so the operator has to return.
-    Unconfirmed,
-    Done,
+/// Returns the tactics for a cluster, and the odds of its episodes.
+pub(super) fn choose(cluster: &Cluster, choices: &mut Choices) -> (Box<dyn Tactics>, FaultOdds) {
+    match cluster.service() {
+        Some(service) => black_box::tactics(service, choices),
+        // A Raft gets the middle of each range.
+        None => (Box::new(RaftTactics), FaultOdds::draw(|bound| bound / 2)),
+    }
 }
 
 /// The default methods suit a Raft. The bounds preserve `Debug` and the auto traits of the public injector.
 pub(super) trait Tactics: Debug + Send + Sync + UnwindSafe + RefUnwindSafe {
+    /// Replaces a fault of the table with another form of it.
+    fn adapt(&self, spec: Spec) -> Spec {
+        spec
+    }
+
     /// Adjusts a planned fault, so that it waits for a moment that the simulator can observe.
     fn aim(&self, planned: Planned, _choices: &mut Choices) -> Planned {
         planned
     }
 
-    /// Returns a fault that begins the upgrade, if none of the ordinary ones will.
-    fn plan_upgrade(&self, _cluster: &Cluster) -> Option<Planned> {
-        None
-    }
+    /// Plans a fault that begins the upgrade, if none of the ordinary ones will.
+    fn plan_upgrade(&self, _: &mut Schedule, _: &Cluster) {}
 
     /// Is called after each event. Planned faults wait during a quiet period, and during some episodes.
     fn watch(&mut self, _cluster: &Cluster, _faults_wait: bool) {}
@@ -51,28 +45,28 @@ pub(super) trait Tactics: Debug + Send + Sync + UnwindSafe + RefUnwindSafe {
         cluster.events()
     }
 
-    /// Returns `true` if this fault is a property of a run, and does not strike at planned moments.
-    fn lasts_whole_run(&self, kind: FaultKind) -> bool {
-        matches!(kind, FaultKind::ShortTerm | FaultKind::Preemption)
-    }
-
-    /// Returns an episode to play instead of this simple fault.
-    fn episode(&mut self, _: Planned, _victim: NodeId, _: &Cluster, _: &mut Choices) -> Option<Episode> {
-        None
-    }
-
     /// Returns `true` if the cluster has to recover without this server.
-    fn may_lose(&self, injector: &FaultInjector, server: NodeId, cluster: &Cluster) -> bool {
-        injector.has_quorum_without(server, cluster)
+    fn may_lose(&self, turn: &Turn<'_>, lost: NodeId) -> bool {
+        // In some implementations, a server does not know its cluster until its first entry arrives.
+        let has_no_entry = |id| turn.cluster.shown(id).is_some_and(|shown| shown.last.index == LogIndex(0));
+        let members = turn.cluster.servers()[position(lost)].members();
+        members.is_quorum(|id| id != lost && !has_no_entry(id)) && !disks::may_have_lost(turn, members)
+    }
+
+    /// Returns `true` if this server's disk may be filled or damaged, and then counts it as a victim.
+    fn may_damage(&mut self, _: NodeId, _: &Cluster) -> bool {
+        true
     }
 
     /// Returns `true` if a run with this budget may corrupt durable data.
     fn may_corrupt(&self, budget: &Budget, cluster: &Cluster) -> bool {
-        disks::may_corrupt(cluster) && 0 < budget.changes + budget.lost_servers
+        // The auditors have to know which damage a server must notice.
+        let is_audited = cluster.servers().iter().all(|server| server.unproven().is_some());
+        is_audited && 0 < budget.changes + budget.lost_servers
     }
 
     /// Returns `true` if a server that restarts may get another version.
-    fn may_change_version(&self, _injector: &FaultInjector) -> bool {
+    fn may_change_version(&self, _: &Operator) -> bool {
         true
     }
 
@@ -83,7 +77,7 @@ pub(super) trait Tactics: Debug + Send + Sync + UnwindSafe + RefUnwindSafe {
     }
 
     /// Returns the server whose file operation a waiting crash interrupts now.
-    fn victim_at_place(&mut self, _: &mut Choices) -> Option<usize> {
+    fn victim_at_place(&mut self, _: &mut Choices) -> Option<NodeId> {
         None
     }
 
@@ -92,14 +86,13 @@ pub(super) trait Tactics: Debug + Send + Sync + UnwindSafe + RefUnwindSafe {
         false
     }
 
-    fn strike(&mut self, _: FaultKind, _victim: usize, _: &Cluster, _: &mut Choices) -> Strike {
-        Strike::Usual
+    /// Does what an operator has to do after a membership change. Returns whether there is more to do later.
+    fn operate(&mut self, operator: &mut Operator, cluster: &mut Cluster) -> bool {
+        operator.operate_raft(cluster)
     }
 
-    /// Does what an operator has to do after a membership change.
-    fn operate(&mut self, _cluster: &mut Cluster) -> Operated {
-        Operated::NeedsConfigurations
-    }
+    /// Adds the effects that the injector cannot see by itself.
+    fn complete_counters(&self, _: &mut Counters, _: &Cluster) {}
 
     fn has_recovered(&self, period: &QuietPeriod, cluster: &Cluster) -> bool {
         period.has_recovered(cluster)
@@ -108,6 +101,6 @@ pub(super) trait Tactics: Debug + Send + Sync + UnwindSafe + RefUnwindSafe {
 
 /// The tactics for a Raft that shows its state.
 #[derive(Debug)]
-pub(super) struct RaftTactics;
+struct RaftTactics;
 
 impl Tactics for RaftTactics {}

@@ -14,9 +14,13 @@
 
 use wavetank_process::{Control, raft_core::NodeId};
 
-use super::{Budget, FaultInjector, FaultKind, members};
+use super::{Budget, Fault, FaultKind, Turn, members};
 use crate::{
-    cluster::{Among, Cluster, action::Action, position},
+    cluster::{
+        Among, Cluster,
+        action::{Action, Effect},
+        position,
+    },
     environment::{
         choices::{Choices, Site, labels},
         network::MessageId,
@@ -27,7 +31,7 @@ use crate::{
 
 /// Something that happens during a term.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Happening {
+enum Activity {
     /// The leader appends a few commands, and no other server hears of them yet.
     Append,
     /// The leader commits a command with its group.
@@ -56,21 +60,21 @@ enum Happening {
 }
 
 /// What happens in every run. `Hop` is listed twice, and so chosen twice as often.
-const USUAL: [Happening; 7] = [
-    Happening::Append,
-    Happening::Commit,
-    Happening::Settle,
-    Happening::Reunite,
-    Happening::Heartbeat,
-    Happening::Hop,
-    Happening::Hop,
+const USUAL: [Activity; 7] = [
+    Activity::Append,
+    Activity::Commit,
+    Activity::Settle,
+    Activity::Reunite,
+    Activity::Heartbeat,
+    Activity::Hop,
+    Activity::Hop,
 ];
 
 /// How often each of the others is listed in a run. Some bugs hide when everything happens.
 const WEIGHTS: [usize; 4] = [0, 1, 1, 3];
 
 /// The most things that happen in a term.
-const MAX_HAPPENINGS: u64 = 6;
+const MAX_ACTIVITIES: u64 = 6;
 
 /// One in this many runs ends with a recovery phase, which takes far more events than the terms.
 const RECOVERY_ODDS: u64 = 12;
@@ -87,13 +91,13 @@ const NO_STALL: u64 = 1_000_000;
 const SITE: Site = Site::global(labels::FAULT_TERM);
 
 /// How far a run of short terms has come.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Terms {
     /// What may happen in this run.
-    menu: Vec<Happening>,
+    menu: Vec<Activity>,
     pub(super) recovers: bool,
     terms_left: u64,
-    happenings_left: u64,
+    activities_left: u64,
     /// The candidate of the present term, and the servers that hear it.
     group: Vec<NodeId>,
     /// The last event before this term.
@@ -104,81 +108,77 @@ pub(super) struct Terms {
 }
 
 impl Terms {
-    pub(super) fn plan(budget: &Budget, cluster: &Cluster, choices: &mut Choices) -> Self {
+    /// Chooses the activities of a run, and removes the faults that they replace from its budget.
+    pub(super) fn plan(budget: &mut Budget, cluster: &Cluster, choices: &mut Choices) -> Self {
         let possible = [
-            (Happening::Drop, true),
-            (Happening::Hold, !cluster.network().is_ordered()),
-            (Happening::Read, true),
-            (Happening::Change, 0 < budget.changes),
-            (Happening::Transfer, 0 < budget.transfers),
-            (Happening::Snapshot, cluster.takes_snapshots() && cluster.takes_requests()),
-            (Happening::Crash, 0 < budget.crashes),
-            (Happening::PowerLoss, 0 < budget.power_losses),
-            (Happening::Stall, 0 < budget.slow_disks),
+            (Activity::Drop, true),
+            (Activity::Hold, !cluster.network().is_ordered()),
+            (Activity::Read, true),
+            (Activity::Change, 0 < budget.changes),
+            (Activity::Transfer, 0 < budget.transfers),
+            (Activity::Snapshot, cluster.takes_snapshots() && cluster.takes_requests()),
+            (Activity::Crash, 0 < budget.crashes),
+            (Activity::PowerLoss, 0 < budget.power_losses),
+            (Activity::Stall, 0 < budget.slow_disks),
         ];
         let mut menu = USUAL.to_vec();
-        for (happening, _) in possible.into_iter().filter(|(_, is_possible)| *is_possible) {
-            menu.extend(std::iter::repeat_n(happening, *choices.pick(SITE, &WEIGHTS)));
+        for (activity, _) in possible.into_iter().filter(|(_, is_possible)| *is_possible) {
+            menu.extend(std::iter::repeat_n(activity, *choices.pick(SITE, &WEIGHTS)));
         }
-        Self {
-            menu,
-            recovers: choices.chance(SITE, 1, RECOVERY_ODDS),
-            terms_left: budget.short_terms,
-            happenings_left: 0,
-            group: Vec::new(),
-            began: 0,
-            candidates: Vec::new(),
-            stalled: None,
-        }
+        let recovers = choices.chance(SITE, 1, RECOVERY_ODDS);
+        // Only preemptions and the loss of a server work as in other runs.
+        let Budget { events, short_terms, preemptions, .. } = *budget;
+        let lost_servers = if recovers { budget.lost_servers } else { 0 };
+        *budget = Budget { events, short_terms, preemptions, lost_servers, ..Budget::default() };
+        Self { menu, recovers, terms_left: short_terms, ..Self::default() }
     }
 
-    /// Begins a term, or lets one thing happen in it. Returns `false` after the last term.
-    pub(super) fn step(&mut self, injector: &mut FaultInjector, cluster: &mut Cluster) -> bool {
-        let mut turn = TermsTurn { terms: self, injector, cluster };
+    /// Begins a term, or performs one activity in it. Returns `false` after the last term.
+    pub(super) fn step<'t>(&'t mut self, turn: Turn<'t>) -> bool {
         turn.cluster.settle_moment();
-        if 0 < turn.terms.happenings_left {
-            turn.terms.happenings_left -= 1;
-            let happening = *turn.injector.choices.pick(SITE, &turn.terms.menu);
-            turn.happen(happening);
-        } else if 0 < turn.terms.terms_left {
-            turn.terms.terms_left -= 1;
-            turn.begin_term();
+        let mut step = TermStep { terms: self, turn };
+        if 0 < step.terms.activities_left {
+            step.terms.activities_left -= 1;
+            let activity = *step.turn.choices.pick(SITE, &step.terms.menu);
+            step.perform(activity);
+        } else if 0 < step.terms.terms_left {
+            step.terms.terms_left -= 1;
+            step.begin_term();
         } else {
-            turn.end();
+            step.end();
             return false;
         }
+        step.turn.with_fault(FaultKind::Preemption, Fault::after_event);
         true
     }
 }
 
 /// What one step works on. Actions that are impossible at their moment are left out.
-struct TermsTurn<'t> {
+struct TermStep<'t> {
     terms: &'t mut Terms,
-    injector: &'t mut FaultInjector,
-    cluster: &'t mut Cluster,
+    turn: Turn<'t>,
 }
 
 /// Choices.
-impl TermsTurn<'_> {
+impl TermStep<'_> {
     fn percent(&mut self, share: u64) -> bool {
-        self.injector.choices.chance(SITE, share, 100)
+        self.turn.choices.chance(SITE, share, 100)
     }
 
     fn below(&mut self, bound: u64) -> u64 {
-        self.injector.choices.choose(SITE, bound)
+        self.turn.choices.choose(SITE, bound)
     }
 
     fn pick<T: Copy>(&mut self, among: &[T]) -> Option<T> {
-        (!among.is_empty()).then(|| *self.injector.choices.pick(SITE, among))
+        (!among.is_empty()).then(|| *self.turn.choices.pick(SITE, among))
     }
 
     fn servers(&self, fits: impl Fn(NodeId) -> bool) -> Vec<NodeId> {
-        self.cluster.ids().filter(|id| fits(*id)).collect()
+        self.turn.cluster.ids().filter(|id| fits(*id)).collect()
     }
 
     fn any_server(&mut self) -> NodeId {
-        let place = self.below(self.cluster.servers().len() as u64);
-        self.cluster.servers()[place as usize].id
+        self.turn.choices.pick(SITE, self.turn.cluster.servers()).id
     }
 
     /// The candidate of this term. It may have lost.
@@ -191,59 +191,59 @@ impl TermsTurn<'_> {
     }
 
     /// A server that takes itself for the leader, of this term or of an earlier one.
-    fn believer(&mut self) -> NodeId {
-        let believers = self.servers(|id| self.cluster.believes_to_lead(id));
-        self.pick(&believers).unwrap_or(self.leader())
+    fn claimant(&mut self) -> NodeId {
+        let claimants = self.servers(|id| self.turn.cluster.believes_to_lead(id));
+        self.pick(&claimants).unwrap_or(self.leader())
     }
 
     /// The messages between servers that are held, or those that are not.
     fn messages(&self, held: bool) -> Vec<(NodeId, NodeId, MessageId)> {
-        let messages = self.cluster.network().in_flight().filter(|message| message.held == held);
+        let messages = self.turn.cluster.network().in_flight().filter(|message| message.held == held);
         messages
             .filter_map(|message| Some((message.from.server()?, message.to.server()?, message.id)))
             .collect()
     }
 
     fn on_link(&self, from: NodeId, to: NodeId) -> Vec<MessageId> {
-        let messages = self.cluster.network().on_link(from.into(), to.into());
+        let messages = self.turn.cluster.network().on_link(from.into(), to.into());
         messages.filter(|message| !message.held).map(|message| message.id).collect()
     }
 }
 
 /// Elections.
-impl TermsTurn<'_> {
+impl TermStep<'_> {
     fn begin_term(&mut self) {
         if !self.terms.group.is_empty() && self.percent(25) {
             let leader = self.leader();
             let sent = self.messages(false).into_iter().filter(|(from, ..)| *from == leader);
-            self.lose(sent.map(|(.., message)| message).collect());
+            self.turn.apply_possible(sent.map(|(.., message)| Action::Drop(message)));
         }
         let candidate = self.choose_candidate();
         let voters = self.choose_voters(candidate);
         let attempts = if self.can_win(candidate) { ELECTIONS } else { 1 };
-        self.terms.began = self.cluster.events();
-        let elections = self.cluster.tally().elections;
-        self.cluster.elect(candidate, &voters, attempts);
-        let counter = self.injector.counter(FaultKind::ShortTerm);
+        self.terms.began = self.turn.cluster.events();
+        let elections = self.turn.cluster.tally().elections;
+        self.turn.cluster.elect(candidate, &voters, attempts);
+        let counter = self.turn.counters.of(FaultKind::ShortTerm);
         counter.fired += 1;
-        counter.effective += u64::from(elections < self.cluster.tally().elections);
+        counter.effective += u64::from(elections < self.turn.cluster.tally().elections);
 
-        let term = |id| self.cluster.shown(id).map(|shown| shown.term);
+        let term = |id| self.turn.cluster.shown(id).map(|shown| shown.term);
         let heard = voters.into_iter().filter(|voter| term(*voter) == term(candidate));
         self.terms.group = [candidate].into_iter().chain(heard).collect();
         self.terms.candidates.push(candidate);
-        self.terms.happenings_left = self.below(MAX_HAPPENINGS + 1);
+        self.terms.activities_left = self.below(MAX_ACTIVITIES + 1);
         if self.terms.candidates.len() == 1 && self.percent(60) {
-            self.happen(Happening::Reunite);
+            self.perform(Activity::Reunite);
         } else if self.percent(50) {
-            self.happen(Happening::Settle);
+            self.perform(Activity::Settle);
         }
     }
 
     /// Mostly a server that can win, and often one that has led before.
     fn choose_candidate(&mut self) -> NodeId {
-        let votes = |id| self.cluster.servers()[position(id)].members().votes(id);
-        let followers = self.servers(|id| votes(id) && !self.cluster.believes_to_lead(id));
+        let votes = |id| self.turn.cluster.servers()[position(id)].members().votes(id);
+        let followers = self.servers(|id| votes(id) && !self.turn.cluster.believes_to_lead(id));
         let winners = self.servers(|id| followers.contains(&id) && self.can_win(id));
         let again = self.servers(|id| winners.contains(&id) && self.terms.candidates.contains(&id));
         let among = match self.below(10) {
@@ -257,9 +257,10 @@ impl TermsTurn<'_> {
 
     /// Whether the log of a server is up to date for a quorum of its members.
     fn can_win(&self, candidate: NodeId) -> bool {
-        let last = |id| self.cluster.shown(id).map(|shown| (shown.last.term, shown.last.index));
-        let agrees = |id: NodeId| position(id) < self.cluster.servers().len() && last(id) <= last(candidate);
-        self.cluster.servers()[position(candidate)].members().is_quorum(agrees)
+        let last = |id| self.turn.cluster.shown(id).map(|shown| (shown.last.term, shown.last.index));
+        let agrees =
+            |id: NodeId| position(id) < self.turn.cluster.servers().len() && last(id) <= last(candidate);
+        self.turn.cluster.servers()[position(candidate)].members().is_quorum(agrees)
     }
 
     /// The other servers, in the order in which they hear the candidate until it leads. Leaders are
@@ -270,7 +271,7 @@ impl TermsTurn<'_> {
             others.swap(place, self.below(place as u64 + 1) as usize);
         }
         if self.percent(70) {
-            return sorted_by_key(others, |id| self.cluster.believes_to_lead(*id).into());
+            return sorted_by_key(others, |id| self.turn.cluster.believes_to_lead(*id).into());
         }
         others
     }
@@ -280,11 +281,11 @@ impl TermsTurn<'_> {
         if self.terms.stalled.is_some() {
             self.stall();
         }
-        for server in self.servers(|id| self.cluster.held_threads(id).is_some()) {
-            self.cluster.apply_at_once(Action::Resume(server));
+        for server in self.servers(|id| self.turn.cluster.held_threads(id).is_some()) {
+            self.turn.cluster.apply_at_once(Action::Resume(server));
         }
         for (.., message) in self.messages(true) {
-            _ = self.cluster.apply(Action::Release(message));
+            _ = self.turn.cluster.apply(Action::Release(message));
         }
         if !self.terms.recovers {
             self.run(&self.servers(|_| true), None, Span::ZERO);
@@ -293,100 +294,97 @@ impl TermsTurn<'_> {
 }
 
 /// What happens in a term.
-impl TermsTurn<'_> {
-    fn happen(&mut self, happening: Happening) {
+impl TermStep<'_> {
+    fn perform(&mut self, activity: Activity) {
         let leader = self.leader();
         let group = self.terms.group.clone();
         let this_term = Some(self.terms.began);
-        match happening {
-            Happening::Append => {
+        match activity {
+            Activity::Append => {
                 for _ in 0..=self.below(3) {
-                    self.ask(leader, false);
+                    self.send_request(leader, false);
                 }
             }
-            Happening::Commit => {
-                self.ask(leader, false);
+            Activity::Commit => {
+                self.send_request(leader, false);
                 self.replicate(leader, &group, this_term);
             }
-            Happening::Settle => self.replicate(leader, &group, this_term),
-            Happening::Reunite => self.run(&self.servers(|_| true), None, self.heartbeat()),
-            Happening::Heartbeat => {
-                let believer = self.believer();
+            Activity::Settle => self.replicate(leader, &group, this_term),
+            Activity::Reunite => self.run(&self.servers(|_| true), None, self.heartbeat()),
+            Activity::Heartbeat => {
+                let claimant = self.claimant();
                 let other = self.any_server();
-                let pair = self.servers(|id| id == believer || id == other);
-                self.run(&pair, Some(self.cluster.events()), self.heartbeat());
+                let pair = self.servers(|id| id == claimant || id == other);
+                self.run(&pair, Some(self.turn.cluster.events()), self.heartbeat());
             }
-            Happening::Hop => self.hop(),
-            Happening::Drop => {
+            Activity::Hop => self.hop(),
+            Activity::Drop => {
                 let Some((from, to, _)) = self.pick(&self.messages(false)) else { return };
-                self.lose(self.on_link(from, to));
+                self.turn.apply_possible(self.on_link(from, to).into_iter().map(Action::Drop));
             }
-            Happening::Hold => self.hold(),
-            Happening::Read => self.read(),
-            Happening::Change => self.change(),
-            Happening::Transfer => {
+            Activity::Hold => self.hold(),
+            Activity::Read => self.read(),
+            Activity::Change => self.change(),
+            Activity::Transfer => {
                 let control = Control::Transfer(self.any_server());
                 self.inject(FaultKind::Transfer, Action::Order { server: leader, control });
             }
-            Happening::Snapshot => {
+            Activity::Snapshot => {
                 let server = self.leader_or_any();
                 for control in [Control::Snapshot, Control::Compact] {
-                    self.cluster.apply_at_once(Action::Order { server, control });
+                    self.turn.cluster.apply_at_once(Action::Order { server, control });
                 }
             }
-            Happening::Crash => self.restart(FaultKind::Crash, Action::Crash),
-            Happening::PowerLoss => {
+            Activity::Crash => self.restart(FaultKind::Crash, Action::Crash),
+            Activity::PowerLoss => {
                 self.restart(FaultKind::PowerLoss, |server| Action::LosePower { server, fate: None });
             }
-            Happening::Stall => self.stall(),
+            Activity::Stall => self.stall(),
         }
     }
 
     fn heartbeat(&self) -> Span {
-        self.cluster.options().tick * self.cluster.options().raft.heartbeat_ticks
+        self.turn.cluster.options().tick * self.turn.cluster.options().raft.heartbeat_ticks
     }
 
     /// Lets some servers run for this time. Messages up to the event `after` stay in flight.
     fn run(&mut self, servers: &[NodeId], after: Option<u64>, within: Span) {
         // Servers that never stop answering each other are cut off like all others.
-        _ = self.cluster.run_among(Among { servers, after, within }, |_| false);
+        _ = self.turn.cluster.run_among(Among { servers, after, within }, |_| false);
     }
 
     /// Lets a leader and some servers exchange their messages. If it has not committed its log then, it
     /// gets time for a heartbeat: some leaders send entries only with that.
     fn replicate(&mut self, leader: NodeId, servers: &[NodeId], after: Option<u64>) {
         self.run(servers, after, Span::ZERO);
-        let waits = self.cluster.shown(leader).is_some_and(|shown| shown.commit < shown.last.index);
-        if waits && self.cluster.believes_to_lead(leader) {
+        let waits = self.turn.cluster.shown(leader).is_some_and(|shown| shown.commit < shown.last.index);
+        if waits && self.turn.cluster.believes_to_lead(leader) {
             self.run(servers, after, self.heartbeat());
         }
     }
 
     /// A client sends an operation to a server. One that waits for no answer is preferred.
-    fn ask(&mut self, to: NodeId, is_read: bool) {
-        let all = (0..self.cluster.clients()).collect::<Vec<_>>();
-        let idle =
-            all.iter().copied().filter(|place| self.cluster.client(*place).is_idle()).collect::<Vec<_>>();
+    fn send_request(&mut self, to: NodeId, is_read: bool) {
+        let all = (0..self.turn.cluster.clients()).collect::<Vec<_>>();
+        let idle = all
+            .iter()
+            .copied()
+            .filter(|place| self.turn.cluster.client(*place).is_idle())
+            .collect::<Vec<_>>();
         let Some(place) = self.pick(if idle.is_empty() { &all } else { &idle }) else { return };
-        let client = self.cluster.client(place).id();
-        let command = self.cluster.choose_operation(place, is_read);
-        let before = self.cluster.events();
-        self.cluster.apply_at_once(Action::Ask { client, command, to });
+        let client = self.turn.cluster.client(place).id();
+        let command = self.turn.cluster.choose_operation(place, is_read);
+        let before = self.turn.cluster.events();
+        self.turn.cluster.apply_at_once(Action::Ask { client, command, to });
         self.run(&[to], Some(before), Span::ZERO);
-    }
-
-    fn lose(&mut self, messages: Vec<MessageId>) {
-        for message in messages {
-            _ = self.cluster.apply(Action::Drop(message));
-        }
     }
 
     fn hop(&mut self) {
         let Some((from, to, one)) = self.pick(&self.messages(false)) else { return };
         let messages = if self.percent(35) { self.on_link(from, to) } else { vec![one] };
-        self.cluster.deliver_each(messages);
+        self.turn.cluster.deliver_each(messages);
         if self.percent(40) {
-            self.cluster.deliver_each(self.on_link(to, from));
+            self.turn.cluster.deliver_each(self.on_link(to, from));
         }
     }
 
@@ -394,46 +392,45 @@ impl TermsTurn<'_> {
         if self.percent(50)
             && let Some((.., message)) = self.pick(&self.messages(true))
         {
-            _ = self.cluster.apply(Action::Release(message));
-            return self.cluster.deliver_or_lose(message);
+            _ = self.turn.cluster.apply(Action::Release(message));
+            return self.turn.cluster.deliver_or_lose(message);
         }
         let Some((from, to, _)) = self.pick(&self.messages(false)) else { return };
-        let repeats = 0 < self.cluster.options().network.duplicate_permille;
+        let repeats = 0 < self.turn.cluster.options().network.duplicate_permille;
         for message in self.on_link(from, to) {
             if repeats {
-                _ = self.cluster.apply(Action::Duplicate(message));
+                _ = self.turn.cluster.apply(Action::Duplicate(message));
             }
             self.inject(FaultKind::Hold, Action::Hold(message));
         }
     }
 
     fn read(&mut self) {
-        let server = self.believer();
-        let before = self.cluster.events();
-        self.ask(server, true);
+        let server = self.claimant();
+        let before = self.turn.cluster.events();
+        self.send_request(server, true);
         for (_, to, message) in self.messages(false) {
             if to == server && self.percent(30) {
-                self.cluster.deliver_or_lose(message);
+                self.turn.cluster.deliver_or_lose(message);
             }
         }
         // It hears some of those that know of no later term.
-        let term = |id| self.cluster.shown(id).map(|shown| shown.term);
+        let term = |id| self.turn.cluster.shown(id).map(|shown| shown.term);
         let mut unaware = self.servers(|id| term(id) <= term(server));
         unaware.retain(|id| *id == server || self.percent(75));
         self.run(&unaware, Some(before), Span::ZERO);
     }
 
     fn change(&mut self) {
-        let server = if self.percent(75) { self.leader() } else { self.believer() };
-        let before = self.cluster.events();
+        let server = if self.percent(75) { self.leader() } else { self.claimant() };
+        let before = self.turn.cluster.events();
         for _ in 0..CHANGE_ATTEMPTS {
-            let change = members::choose_change(position(server), self.cluster, &mut self.injector.choices);
+            let change = members::choose_change(server, self.turn.cluster, self.turn.choices);
             let Some(change) = change else { continue };
-            if self
-                .inject(FaultKind::Change, Action::Order { server, control: Control::Change(change.clone()) })
-            {
-                self.injector.note_joining(&change, self.cluster);
-                self.injector.note_change(self.cluster);
+            let control = Control::Change(change.clone());
+            if self.inject(FaultKind::Change, Action::Order { server, control }) {
+                self.turn.operator.note_joining(&change, self.turn.cluster);
+                self.turn.operator.note_change(self.turn.cluster);
                 break;
             }
         }
@@ -451,8 +448,8 @@ impl TermsTurn<'_> {
         // Only a disk that stalls has anything to lose.
         let server = self.terms.stalled.take().unwrap_or_else(|| self.leader_or_any());
         self.inject(kind, end(server));
-        _ = self.injector.undo(Action::Start(server), self.cluster);
-        self.cluster.settle_moment();
+        _ = self.turn.undo(Action::Start(server));
+        self.turn.cluster.settle_moment();
     }
 
     fn stall(&mut self) {
@@ -464,13 +461,14 @@ impl TermsTurn<'_> {
                 Action::Stall { server, after: self.below(3) }
             }
         };
-        self.cluster.apply_at_once(action);
+        self.turn.cluster.apply_at_once(action);
     }
 
     /// Carries out the action of a fault, and counts it. Returns whether it was done.
     fn inject(&mut self, kind: FaultKind, action: Action) -> bool {
-        let is_done = self.injector.strike_once(kind, action, self.cluster);
-        self.cluster.settle_moment();
+        let is_done = !matches!(self.turn.inject(kind, action), None | Some(Effect::Refused(_)));
+        self.turn.counters.of(kind).fired += u64::from(is_done);
+        self.turn.cluster.settle_moment();
         is_done
     }
 }

@@ -224,7 +224,7 @@ impl Run {
         let leader = self.cluster.leading_server()?;
         let faulty = servers.iter().find(|server| leader.members().contains(**server)).copied();
         let (leader, faulty) = (leader.id, faulty.filter(|_| !servers.contains(&leader.id)));
-        let Some(server) = faulty.filter(|_| self.injector.members_change()) else {
+        let Some(server) = faulty.filter(|_| self.injector.operator.members_change()) else {
             return over;
         };
         // A joint configuration must end without the faulty server too.

@@ -138,10 +138,10 @@ impl RecoveryProgress {
 impl Run {
     /// Heals all faults, and begins the first step.
     pub(super) fn begin_recovery(&mut self) {
-        self.injector.lose_server(&mut self.cluster);
+        self.injector.before_recovery(&mut self.cluster);
         _ = self.cluster.apply(Action::StopClients);
         // Without changes, no later step would wait for its end.
-        self.injector.let_joint_last(0 < self.options.faults.changes);
+        self.injector.operator.let_joint_last(0 < self.options.faults.changes);
         self.injector.end_faults(&mut self.cluster);
         // These actions may lead to a violation, which ends the run.
         if self.cluster.violation().is_some() {
@@ -175,7 +175,7 @@ impl Run {
     /// Runs the next event. If the demand is met, begins the next step instead. If the time for the
     /// demand is over, checks the demand, or gives the cluster a second chance.
     fn wait_for(&mut self, demand: Demand, until: Time) {
-        let is_void = demand != Demand::Answers && self.injector.has_given_up_joint(&self.cluster);
+        let is_void = demand != Demand::Answers && self.injector.operator.has_given_up_joint(&self.cluster);
         if is_void || self.cluster.meets(demand) {
             return self.begin_next_step();
         }
@@ -232,7 +232,9 @@ impl Run {
     /// no leader has ever accepted the removal of a lost member. During a joint configuration no
     /// leader is asked, so the answer is `false`.
     fn keeps_lost_member(&self) -> bool {
-        self.cluster.lost_member().is_some() && !self.injector.has_replaced() && !self.cluster.stays_joint()
+        self.cluster.lost_member().is_some()
+            && !self.injector.operator.has_replaced()
+            && !self.cluster.stays_joint()
     }
 
     /// Reports a violation if a demand is not met. If no quorum is left, or an operator has made a
@@ -273,17 +275,17 @@ impl Run {
 
     fn agree_while_joint(&mut self) -> Option<Stage> {
         let stage = Stage::Demand { demand: Demand::Agreement, until: self.after(self.limit) };
-        self.injector.keeps_joint(&self.cluster).then_some(stage)
+        self.injector.operator.keeps_joint(&self.cluster).then_some(stage)
     }
 
     fn serve_while_joint(&mut self) -> Option<Stage> {
-        if self.injector.keeps_joint(&self.cluster) { self.serve_new_clients() } else { None }
+        if self.injector.operator.keeps_joint(&self.cluster) { self.serve_new_clients() } else { None }
     }
 
     fn settle(&mut self) -> Option<Stage> {
-        self.injector.let_joint_last(false);
+        self.injector.operator.let_joint_last(false);
         let Stage::Demand { until, .. } = self.stage else { return None };
-        let must_replace = self.cluster.lost_member().is_some() && self.injector.members_change();
+        let must_replace = self.cluster.lost_member().is_some() && self.injector.operator.members_change();
         let is_whole = self.cluster.member_switched_off().is_none() && self.lasting.is_none();
         let changes = is_whole && 0 < self.options.faults.changes;
         let until = until.max(self.after(self.limit));
@@ -356,7 +358,7 @@ impl Run {
     /// Asks for a change of members without effect, if this run has changes of members. Such a
     /// change must not block the next one.
     fn change_nothing(&mut self) -> Option<Stage> {
-        let leader = self.cluster.leading_server().filter(|_| self.injector.members_change())?.id;
+        let leader = self.cluster.leading_server().filter(|_| self.injector.operator.members_change())?.id;
         // The leader may refuse the change.
         _ = self.ask_for_change(leader, Transition::Automatic, MemberChange::AddVoter(leader));
         Some(Stage::Demand { demand: Demand::Agreement, until: self.after(self.limit) })
@@ -366,7 +368,7 @@ impl Run {
     /// no other server than the leader.
     fn change_members(&mut self) -> Option<Stage> {
         self.recovery.removed = None;
-        if !self.injector.members_change() {
+        if !self.injector.operator.members_change() {
             return None;
         }
         let leader = self.cluster.leading_server()?;
@@ -401,7 +403,7 @@ impl Run {
         let control = Control::Change(change.clone());
         let applied = self.cluster.apply(Action::Order { server, control });
         if applied == Ok(Effect::Done) {
-            self.injector.note_joining(&change, &self.cluster);
+            self.injector.operator.note_joining(&change, &self.cluster);
         }
         applied
     }

@@ -7,12 +7,16 @@ use wavetank_process::{
 };
 
 use super::{
-    operator,
     plans::{REQUEST_HOPS, cut, keep_holding, mend},
+    restarts,
 };
 use crate::{
     cluster::{ClusterOptions, action::Action},
-    random::fault_injector::episodes::{Goal, SITE, Stage, Turn},
+    random::fault_injector::{
+        Turn,
+        episodes::{Goal, SITE, Stage},
+        partition::links_of,
+    },
 };
 
 /// A follower is cut off for this many election timeouts. If its connections survived, TCP would resend
@@ -28,7 +32,7 @@ const RESTORE_TIMEOUTS: u64 = 3;
 impl Turn<'_> {
     /// Returns a request for any operation of these kinds, if the service has one.
     fn call(&mut self, server: NodeId, kinds: &[OperationKind]) -> Option<Stage> {
-        let all = &self.cluster.service()?.own_operations;
+        let all = &self.service().own_operations;
         let used = all.iter().filter(|operation| !self.cluster.recorder().omits(operation.name));
         let fitting = Vec::from_iter(used.filter(|operation| kinds.contains(&operation.kind)));
         let name = fitting.get(self.choices.choose(SITE, fitting.len().max(1) as u64) as usize)?.name;
@@ -93,7 +97,7 @@ pub(super) fn lag_for_snapshot(options: &ClusterOptions) -> Option<u64> {
 }
 
 fn lag(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
-    let links = turn.links_of(server);
+    let links = links_of(server, turn.cluster);
     let mut stages = Vec::from_iter(cut(&links));
     stages.push(Stage::Sleep(turn.timeout() * LAG_TIMEOUTS));
     let writes = lag_for_snapshot(turn.cluster.options()).unwrap_or(0);
@@ -120,7 +124,7 @@ fn restore(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
     if turn.budget.preemptions == 0 || turn.cluster.held_threads(server).is_some() {
         let mut stages = vec![turn.await_restore()];
         if 0 < turn.budget.stops && turn.happens(turn.odds.either) {
-            stages.push(Stage::Then(operator::stop, server));
+            stages.push(Stage::Then(restarts::stop, server));
         }
         return stages;
     }

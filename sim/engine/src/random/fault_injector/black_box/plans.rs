@@ -9,8 +9,9 @@ use crate::{
     cluster::{action::Action, implementation::Capability},
     environment::{disk::DiskOptions, time::Span},
     random::fault_injector::{
-        episodes::{Goal, SITE, Stage, Turn},
-        returns::links,
+        Turn,
+        episodes::{Goal, SITE, Stage},
+        partition::{self, Link, links_of},
     },
 };
 
@@ -23,24 +24,17 @@ pub(super) const REQUEST_HOPS: u64 = 4;
 /// Limits how often `sleep_on_any_scale` halves its maximum duration.
 const MAX_HALVINGS: u64 = 8;
 
-type Link = (NodeId, NodeId);
-
 pub(super) fn cut(links: &[Link]) -> impl Iterator<Item = Stage> {
-    links.iter().map(|&(from, to)| Stage::Do(Action::Cut { from, to }))
+    partition::cut(links).into_iter().map(Stage::Do)
 }
 
 pub(super) fn mend(links: &[Link]) -> impl Iterator<Item = Stage> {
-    links.iter().map(|&(from, to)| Stage::Do(Action::Mend { from, to }))
+    partition::mend(links).into_iter().map(Stage::Do)
 }
 
 impl Turn<'_> {
     pub(super) fn latency(&self) -> Span {
         self.cluster.options().network.latency_mean
-    }
-
-    pub(super) fn links_of(&self, server: NodeId) -> Vec<Link> {
-        let others = self.cluster.ids().filter(|other| *other != server);
-        links(server, &others.collect::<Vec<_>>()).collect()
     }
 
     pub(super) fn await_successor(&self, leader: NodeId) -> Stage {
@@ -103,7 +97,7 @@ pub(super) fn hold_links(turn: &mut Turn<'_>, victim: NodeId) -> Vec<Stage> {
     let followers = turn.others(Some(leader));
     let (lagging, current) = followers.split_at(followers.len() / 2);
     let held = lagging.iter().map(|follower| (leader, *follower)).collect::<Vec<_>>();
-    let all = turn.links_of(leader);
+    let all = links_of(leader, turn.cluster);
 
     let mut stages = Vec::from_iter(cut(&held));
     stages.extend([Stage::Write(leader), Stage::Await(Goal::Answered, turn.timeout() / 2)]);
@@ -141,7 +135,7 @@ fn depose(turn: &mut Turn<'_>, victim: NodeId) -> Vec<Stage> {
     if turn.happens(turn.odds.either) {
         stages.extend([Stage::Write(leader), turn.sleep_up_to(turn.timeout() / 4)]);
     }
-    stages.extend(cut(&turn.links_of(leader)));
+    stages.extend(cut(&links_of(leader, turn.cluster)));
     stages.extend([Stage::Write(leader), turn.await_successor(leader)]);
     stages.push(Stage::Proof(Goal::LeaderOtherThan(leader)));
     stages

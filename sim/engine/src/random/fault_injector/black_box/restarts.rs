@@ -6,16 +6,21 @@ use super::plans::{cut, mend};
 use crate::{
     cluster::{action::Action, position},
     environment::disk::FileDamage,
-    random::fault_injector::episodes::{Goal, SITE, Stage, Turn},
+    random::fault_injector::{
+        Turn,
+        episodes::{Goal, SITE, Stage},
+        partition::links_of,
+    },
 };
 
 /// A process is killed if it still runs this many election timeouts after SIGTERM.
 const GRACE_TIMEOUTS: u64 = 5;
 
 fn shut_down(turn: &Turn<'_>, server: NodeId) -> Vec<Stage> {
+    let exited = Goal::Custom(|cluster, server| !cluster.status(position(server)).hears(), server);
     vec![
         Stage::Do(Action::Terminate(server)),
-        Stage::Await(Goal::Ended(server), turn.timeout() * GRACE_TIMEOUTS),
+        Stage::Await(exited, turn.timeout() * GRACE_TIMEOUTS),
         Stage::Then(kill_if_lingering, server),
     ]
 }
@@ -119,7 +124,7 @@ fn restart_damaged(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
     let minority = lagging.len() / 2;
     lagging.retain(|follower| *follower != server);
     let held = Vec::from_iter(lagging.into_iter().take(minority).map(|follower| (leader, follower)));
-    let all = turn.links_of(leader);
+    let all = links_of(leader, turn.cluster);
 
     let mut stages = Vec::from_iter(cut(&held));
     stages.extend([Stage::Write(leader), Stage::Await(Goal::Answered, turn.timeout() / 2)]);
@@ -131,7 +136,7 @@ fn restart_damaged(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
 }
 
 fn damage_disk(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
-    let service = turn.cluster.service().expect("these plans are for a service");
+    let service = turn.service();
     let files = turn.cluster.stored_files(server);
     if files.is_empty() {
         return Vec::new();

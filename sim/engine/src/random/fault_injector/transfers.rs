@@ -1,0 +1,160 @@
+//! Leadership transfers. One of them may be stalled until its leader is deposed, and that leader then returns.
+//!
+//! In a Raft with threads, a transfer is a task that waits for other tasks, and may outlive its
+//! term. What it leaves behind only matters when the same server leads again. Independent faults
+//! rarely get there, so the first transfer that such a Raft accepts goes through each [`Stage`].
+//!
+//! Other faults wait meanwhile, because a restart would remove what the transfer has left behind.
+
+use wavetank_process::{Control, raft_core::NodeId};
+
+use super::{Fault, FaultKind, Phase, Proof, QuietPeriod, Strike, Timer, Turn, Watch, partition};
+use crate::{
+    cluster::action::{Action, Effect},
+    environment::{
+        choices::{Site, labels},
+        time::Time,
+    },
+    random::model::unlisted::STALLED_TRANSFER,
+};
+
+const KIND: FaultKind = FaultKind::Transfer;
+
+/// How long the target is cut off, as a multiple of the longest election timeout.
+const STALL_TIMEOUTS: u64 = 3;
+
+/// How long it may take to depose the leader or to bring it back, in the same unit.
+const STAGE_TIMEOUTS: u64 = 8;
+
+enum Stage {
+    /// The target is cut off, and the operator keeps repeating the request.
+    Stalling,
+    /// The leader is cut off instead, until it is deposed. The requests continue.
+    Deposing,
+    /// The operator keeps asking the successor to transfer leadership back.
+    Returning,
+    /// The leader is back. If it never serves clients, this stage lasts until the recovery phase.
+    Serving(QuietPeriod),
+}
+
+struct StalledTransfer {
+    /// The server that accepted the transfer.
+    server: NodeId,
+    target: NodeId,
+    stage: Stage,
+    stage_began: Time,
+    next_request: Time,
+}
+
+#[derive(Default)]
+pub(super) struct Transfers {
+    /// The target of the last accepted transfer, until the next election.
+    transferee: Option<NodeId>,
+    has_stalled: bool,
+    stalled: Option<StalledTransfer>,
+}
+
+impl Fault for Transfers {
+    fn strike(&mut self, turn: &mut Turn<'_>, target: NodeId, _: Phase) -> Option<Strike> {
+        let server = turn.leader().filter(|leader| *leader != target)?;
+        // Sometimes the leader does not hear that it is deposed.
+        let is_deaf = !turn.cluster.options().is_without(FaultKind::OneWayCut.name())
+            && turn.choices.chance(Site::of(labels::FAULT_PARTITION, server.number()), 1, 4);
+        let answer = turn.inject(KIND, Action::Order { server, control: Control::Transfer(target) });
+        if answer == Some(Effect::Done) {
+            self.transferee = Some(target);
+            self.try_to_stall(turn, target);
+        }
+        let mut inbound = partition::links_of(server, turn.cluster);
+        inbound.retain(|(_, to)| *to == server);
+        let is_cut = is_deaf && turn.inject_all(KIND, partition::cut(&inbound));
+        let has_struck = answer.is_some() || is_cut;
+        if has_struck && is_deaf {
+            turn.set_timer(Timer::new(KIND, partition::mend(&inbound), Proof::Elsewhere, turn.cluster), 2);
+        }
+        has_struck.then_some(Strike::Applied)
+    }
+
+    fn after_election(&mut self, turn: &mut Turn<'_>) {
+        if self.transferee.take().is_some_and(|transferee| Some(transferee) == turn.leader()) {
+            turn.counters.of(KIND).effective += 1;
+        }
+    }
+
+    fn after_event(&mut self, turn: &mut Turn<'_>) -> Watch {
+        let leader = turn.leader();
+        self.stalled = self.stalled.take().and_then(|stalled| stalled.advance(turn));
+        let Some(stalled) = &mut self.stalled else { return Watch::Idle };
+        let to = match stalled.stage {
+            Stage::Stalling | Stage::Deposing => stalled.target,
+            Stage::Returning => stalled.server,
+            Stage::Serving(_) => return Watch::Exclusive,
+        };
+        if let Some(server) = leader.filter(|_| stalled.next_request <= turn.cluster.now()) {
+            // The leader may refuse while an earlier transfer is in progress.
+            let request = Action::Order { server, control: Control::Transfer(to) };
+            if turn.cluster.apply(request) == Ok(Effect::Done) {
+                self.transferee = Some(to);
+            }
+            stalled.next_request = turn.cluster.now() + turn.duration(KIND, 1);
+        }
+        Watch::Exclusive
+    }
+}
+
+impl Transfers {
+    fn try_to_stall(&mut self, turn: &mut Turn<'_>, target: NodeId) {
+        let Some(leader) = turn.cluster.leading_server() else { return };
+        let applies = turn.cluster.is_preemptible()
+            && 0 < turn.budget.partitions
+            && !turn.cluster.options().is_without(STALLED_TRANSFER)
+            && !self.has_stalled
+            && leader.members().is_quorum(|id| id != target);
+        if !applies {
+            return;
+        }
+        self.stalled = Some(StalledTransfer {
+            server: leader.id,
+            target,
+            stage: Stage::Stalling,
+            stage_began: turn.cluster.now(),
+            next_request: turn.cluster.now(),
+        });
+        self.has_stalled = true;
+        turn.counters.named(STALLED_TRANSFER).fired += 1;
+        turn.heal();
+        partition::isolate(turn, target);
+    }
+}
+
+impl StalledTransfer {
+    /// Enters the next stage if it is due. Returns `None` when the fault is over.
+    fn advance(self, turn: &mut Turn<'_>) -> Option<Self> {
+        let leads = turn.leader() == Some(self.server);
+        let timeouts = if matches!(self.stage, Stage::Stalling) { STALL_TIMEOUTS } else { STAGE_TIMEOUTS };
+        let limit = turn.cluster.options().longest_election_timeout() * timeouts;
+        let is_late = self.stage_began + limit <= turn.cluster.now();
+        let stage = match &self.stage {
+            Stage::Stalling | Stage::Deposing if !leads => {
+                turn.heal();
+                Stage::Returning
+            }
+            Stage::Stalling if is_late => {
+                turn.heal();
+                partition::isolate(turn, self.server);
+                Stage::Deposing
+            }
+            Stage::Returning if leads => {
+                turn.counters.count_optional(STALLED_TRANSFER);
+                Stage::Serving(QuietPeriod::beginning(turn.cluster))
+            }
+            Stage::Deposing | Stage::Returning if is_late => {
+                turn.heal();
+                return None;
+            }
+            Stage::Serving(period) if !leads || period.has_recovered(turn.cluster) => return None,
+            _ => return Some(self),
+        };
+        Some(Self { stage, stage_began: turn.cluster.now(), ..self })
+    }
+}
