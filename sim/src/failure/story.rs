@@ -10,6 +10,7 @@ mod logs;
 mod distance;
 mod stall;
 mod topic;
+mod gist;
 mod wording;
 mod black_box;
 
@@ -19,6 +20,7 @@ use std::{
 };
 
 use distance::{FAR, distances};
+use gist::{Gist, Remark};
 use logs::LogChanges;
 pub use stall::Stall;
 use topic::EarlyArrivals;
@@ -59,6 +61,13 @@ pub enum Level {
 struct StoryLine<'t> {
     line: Line<'t>,
     distance: usize,
+    gist: Gist<'t>,
+}
+
+impl<'t> StoryLine<'t> {
+    fn new(line: Line<'t>, distance: usize, gist: Option<Gist<'t>>) -> Self {
+        Self { gist: gist.unwrap_or_else(|| Gist::Verbatim(line.text.clone())), line, distance }
+    }
 }
 
 /// A step of a scenario, and its effects. The effects before the first step have no `words`.
@@ -117,8 +126,8 @@ fn with_effects<'t>(
     let are_too_many =
         |steps: &[StoryStep<'_>]| effects < steps.iter().map(|step| step.consequences.len()).sum();
     if are_too_many(&steps) {
-        let is_event = |told: &StoryLine<'_>| {
-            told.line.event.is_none_or(|event| !matches!(event.what, What::Logged { .. }))
+        let is_event = |effect: &StoryLine<'_>| {
+            effect.line.event.is_none_or(|event| !matches!(event.what, What::Logged { .. }))
         };
         steps.iter_mut().for_each(|step| step.consequences.retain(is_event));
     }
@@ -150,15 +159,15 @@ fn with_effects<'t>(
 /// far away, the last ones stay.
 fn keep_nearest(steps: &mut [StoryStep<'_>], room: usize) {
     let consequences = steps.iter().flat_map(|step| &step.consequences);
-    let mut distances = consequences.map(|told| told.distance).collect::<Vec<_>>();
+    let mut distances = consequences.map(|effect| effect.distance).collect::<Vec<_>>();
     distances.sort_unstable();
     let Some(&limit) = distances.get(room) else { return };
     let mut excess = distances[room..].iter().take_while(|distance| **distance == limit).count();
     for step in steps {
-        step.keep(|told| {
-            let goes = told.distance == limit && 0 < excess;
+        step.keep(|effect| {
+            let goes = effect.distance == limit && 0 < excess;
             excess -= usize::from(goes);
-            told.distance <= limit && !goes
+            effect.distance <= limit && !goes
         });
     }
 }
@@ -200,6 +209,7 @@ struct Selected {
     distances: BTreeMap<usize, usize>,
     /// The texts that replace the usual ones.
     texts: BTreeMap<usize, String>,
+    remarks: BTreeMap<usize, Remark>,
     /// Whether the selection has limits of its own, so that a report shows all of it.
     is_brief: bool,
 }
@@ -210,36 +220,38 @@ fn select(violation: &Violation, trace: &[Event]) -> Selected {
         return Selected {
             distances: events.keys().map(|position| (*position, 0)).collect(),
             texts: events.into_iter().filter_map(|(position, text)| Some((position, text?))).collect(),
+            remarks: BTreeMap::new(),
             is_brief: true,
         };
     }
     let changes = logs::changes(trace);
     let early = topic::early_arrivals(trace);
-    Selected {
-        distances: explaining(violation, trace, &changes, &early),
-        texts: wording::texts(violation, trace, &changes, &early),
-        is_brief: false,
-    }
+    let (texts, remarks) = wording::texts(violation, trace, &changes, &early);
+    Selected { distances: explaining(violation, trace, &changes, &early), texts, remarks, is_brief: false }
 }
 
-enum ToldAs {
+enum ShownAs<'t> {
     Step,
     /// With its distance from the violation.
-    Consequence(usize),
+    Consequence(usize, Option<Gist<'t>>),
 }
 
 /// All steps, each with everything that followed and explains the violation.
 fn build_steps<'t>(violation: &Violation, trace: &'t [Event], selected: Selected) -> Vec<StoryStep<'t>> {
-    let Selected { distances: chosen, mut texts, is_brief } = selected;
+    let Selected { distances: chosen, mut texts, mut remarks, is_brief } = selected;
     let needed = chosen.keys().map(|place| &trace[*place]).collect::<Vec<_>>();
     let has_steps = needed.iter().any(|event| matches!(event.what, What::Step { .. }));
     let mut steps = vec![StoryStep::default()];
-    let mut tell = |text: String, event: &'t Event, told_as: ToldAs| {
+    let mut show = |text: String, event: &'t Event, shown_as: ShownAs<'t>| {
         let line = Line { text, event: Some(event) };
-        match told_as {
-            ToldAs::Step => steps.push(StoryStep { words: Some(line), ..StoryStep::default() }),
-            ToldAs::Consequence(distance) => {
-                steps.last_mut().expect("there is one").consequences.push(StoryLine { line, distance });
+        match shown_as {
+            ShownAs::Step => steps.push(StoryStep { words: Some(line), ..StoryStep::default() }),
+            ShownAs::Consequence(distance, gist) => {
+                steps
+                    .last_mut()
+                    .expect("there is one")
+                    .consequences
+                    .push(StoryLine::new(line, distance, gist));
             }
         }
     };
@@ -257,42 +269,41 @@ fn build_steps<'t>(violation: &Violation, trace: &'t [Event], selected: Selected
         // then.
         while answers.front().is_some_and(|(sent, ..)| *sent < event.event + u64::from(begins)) {
             let (_, answer, text, distance) = answers.pop_front().expect("it is there");
-            tell(text, answer, ToldAs::Consequence(distance));
+            show(text, answer, ShownAs::Consequence(distance, None));
         }
         match &event.what {
             What::Step { words } => {
                 // A program of an earlier release adds only the heading to a trace.
                 let step = Event::step_at(trace, place).cloned().or_else(|| event.what.step());
                 recovers = step == Some(Step::Recover);
-                tell(words.clone(), event, ToldAs::Step);
+                show(words.clone(), event, ShownAs::Step);
             }
             // The step already says what was done. Only immediate consequences are added.
             What::Done { effect: Effect::Crashed(_), .. } if has_steps => {
-                tell(event.what.to_string(), event, ToldAs::Consequence(distance));
+                show(event.what.to_string(), event, ShownAs::Consequence(distance, None));
             }
             What::Done { .. } if has_steps && !recovers => (),
             // Without a scenario, the actions are the steps.
             what @ What::Done { .. } if !has_steps => {
-                tell(what.to_string(), event, ToldAs::Step);
+                show(what.to_string(), event, ShownAs::Step);
             }
             What::Violation { .. } => (),
             what @ What::Message(message)
                 if message.known_kind() == MessageKind::Reply && answered.contains(&event.event) =>
             {
                 if !is_brief {
-                    tell(what.to_string(), event, ToldAs::Consequence(FAR));
+                    show(what.to_string(), event, ShownAs::Consequence(FAR, Gist::of(what, None)));
                 }
             }
-            what => tell(
-                texts.remove(&place).unwrap_or_else(|| what.to_string()),
-                event,
-                ToldAs::Consequence(distance),
-            ),
+            what => {
+                let text = texts.remove(&place).unwrap_or_else(|| what.to_string());
+                show(text, event, ShownAs::Consequence(distance, Gist::of(what, remarks.remove(&place))));
+            }
         }
     }
     let silent = names::is_about_inaction(&violation.check).then(|| silence(violation, trace));
     let last = act.into_iter().chain(silent.into_iter().flatten());
-    let last = last.map(|text| StoryLine { line: Line { text, event: None }, distance: 0 });
+    let last = last.map(|text| StoryLine::new(Line { text, event: None }, 0, None));
     steps.last_mut().expect("there is one").consequences.extend(last);
     steps
 }
@@ -358,25 +369,25 @@ impl<'t> StoryStep<'t> {
         self.is_shortened |= self.consequences.len() < all;
     }
 
-    /// Joins the consequences that say the same. If a cluster does not go on, `is_stuck`, then what it
+    /// Joins the consequences that repeat each other. If a cluster does not go on, `is_stuck`, then what it
     /// repeats all the time matters most.
     fn join(&mut self, is_stuck: bool) {
-        let mut times = BTreeMap::<String, (usize, usize)>::new();
-        for told in &self.consequences {
-            let (times, nearest) = times.entry(shape(&told.line.text)).or_insert((0, told.distance));
+        let mut times = BTreeMap::<Gist<'t>, (usize, usize)>::new();
+        for effect in &self.consequences {
+            let (times, nearest) = times.entry(effect.gist.clone()).or_insert((0, effect.distance));
             *times += 1;
-            *nearest = told.distance.min(*nearest);
+            *nearest = effect.distance.min(*nearest);
         }
         // The last one stays.
         let mut consequences = mem::take(&mut self.consequences);
-        for mut told in consequences.drain(..).rev() {
-            let Some((times, nearest)) = times.remove(&shape(&told.line.text)) else { continue };
+        for mut effect in consequences.drain(..).rev() {
+            let Some((times, nearest)) = times.remove(&effect.gist) else { continue };
             let matters = is_stuck && OFTEN <= times && nearest < FAR;
-            told.distance = if matters { nearest.min(MERE_CAUSE) } else { nearest };
+            effect.distance = if matters { nearest.min(MERE_CAUSE) } else { nearest };
             if 1 < times {
-                told.line.text += &format!(" (last of {times})");
+                effect.line.text += &format!(" (last of {times})");
             }
-            self.consequences.push(told);
+            self.consequences.push(effect);
         }
         self.consequences.reverse();
     }
@@ -392,19 +403,6 @@ impl<'t> StoryStep<'t> {
             (Level::Consequence, line)
         }))
     }
-}
-
-/// A line without its terms and ticks. Lines of the same shape say the same.
-fn shape(text: &str) -> String {
-    let is_number = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
-    let mut last = "";
-    let mut words = text.split(' ').collect::<Vec<_>>();
-    words.retain(|word| {
-        let counts = word.strip_prefix('t').is_some_and(is_number) || last == "tick" && is_number(word);
-        last = word;
-        !counts
-    });
-    words.join(" ")
 }
 
 /// The servers' answers to clients, each with the event that sent it. Answers that arrive at once

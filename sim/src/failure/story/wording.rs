@@ -15,23 +15,30 @@ use wavetank_process::{
 };
 
 use super::{
+    gist::Remark,
     logs::{LogChange, LogChanges},
     topic::EarlyArrivals,
 };
 
-/// The lines that differ from those of the trace, by the positions of their events.
+/// The lines that differ from those of the trace, and the remarks in them, by the positions of their events.
 pub(super) fn texts(
     violation: &Violation,
     trace: &[Event],
     changes: &LogChanges,
     early: &EarlyArrivals,
-) -> BTreeMap<usize, String> {
+) -> (BTreeMap<usize, String>, BTreeMap<usize, Remark>) {
     let mut past = Past { asked: asked(violation, trace), ..Past::default() };
     let mut texts = BTreeMap::new();
+    let mut remarks = BTreeMap::new();
     for (place, event) in trace.iter().enumerate() {
         let text = match (&event.what, changes.get(&place)) {
             (What::State { server, before, now, .. }, _) => Some(past.state(*server, *before, now)),
-            (What::Message(message), _) => past.arrival(message, event, early.contains_key(&place)),
+            (What::Message(message), _) => {
+                remarks
+                    .extend(past.arrival(message, event, early.contains_key(&place)).map(|it| (place, it)));
+                let Message { from, to, words, .. } = message;
+                remarks.get(&place).map(|remark| format!("{from} → {to} ({remark})  {words}"))
+            }
             (What::Entries { entries, is_own: true, .. }, Some(change)) => past
                 .twin(change, entries, trace)
                 .map(|twin| format!("{} (same request as {twin})", event.what)),
@@ -44,7 +51,7 @@ pub(super) fn texts(
         };
         texts.extend(text.map(|text| (place, text)));
     }
-    texts
+    (texts, remarks)
 }
 
 /// The client of a violation, and the event in which it first sent its last request.
@@ -78,9 +85,9 @@ impl<'t> Past<'t> {
         format!("{}{lost}{log}", What::State { server, before, now: *now, clock: None })
     }
 
-    /// The line for a message between servers that is older than it seems, comes from a stranger, or
+    /// The remark on a message between servers that is older than it seems, comes from a stranger, or
     /// arrives early.
-    fn arrival(&mut self, message: &'t Message, event: &Event, is_early: bool) -> Option<String> {
+    fn arrival(&mut self, message: &'t Message, event: &Event, is_early: bool) -> Option<Remark> {
         let from = message.from.server()?;
         let to = message.to.server()?;
         let sent = event.cause?;
@@ -90,7 +97,7 @@ impl<'t> Past<'t> {
             self.newest.insert((from, to), (sent, message));
         }
         let is_stranger = self.members.get(&to).is_some_and(|members| !members.contains(from));
-        let remark = match self.asked {
+        Some(match self.asked {
             _ if is_early => format!("{to} is still starting"),
             _ if is_stranger && message.known_kind() == MessageKind::RequestVote => {
                 format!("{from} is not in {to}'s configuration")
@@ -101,8 +108,7 @@ impl<'t> Past<'t> {
             _ if is_overtaken => "out of order".to_owned(),
             _ if newest == Some((sent, message)) => "duplicate".to_owned(),
             _ => return None,
-        };
-        Some(format!("{from} → {to} ({remark})  {}", message.words))
+        })
     }
 
     /// An earlier entry with the same command as one of these.
