@@ -94,11 +94,11 @@ impl<R: Replica> Cluster<R> {
         loop {
             let mut quiet = true;
             for position in 0..self.replicas.len() {
-                let mut mail = mem::take(&mut self.mailboxes[position]);
+                let mut messages = mem::take(&mut self.mailboxes[position]);
                 let replica = &mut self.replicas[position];
-                mail.drain(..).for_each(|message| replica.step(message));
+                messages.drain(..).for_each(|message| replica.step(message));
                 // Reuse the buffer, so that its memory is not counted as the implementation's.
-                self.mailboxes[position] = mail;
+                self.mailboxes[position] = messages;
                 let mailboxes = &mut self.mailboxes;
                 self.applied += replica.handle(&mut |to, message| {
                     quiet = false;

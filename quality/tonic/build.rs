@@ -5,7 +5,7 @@ use tonic_build::manual::{Builder, Method, Service};
 fn main() {
     let method = |name: &str, route: &str| {
         let method = Method::builder().name(name).route_name(route).codec_path("tonic::codec::ProstCodec");
-        method.input_type("crate::Parcel").output_type("crate::Parcel")
+        method.input_type("crate::Payload").output_type("crate::Payload")
     };
     let unary = method("send", "Send").build();
     let streaming = method("exchange", "Exchange").client_streaming().server_streaming().build();

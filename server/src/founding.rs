@@ -26,7 +26,7 @@ use wavetank_process::raft_core::NodeId;
 
 use crate::{
     data::Data,
-    gateway::{Answer, Mail},
+    gateway::{Answer, GatewayMessage},
     identity::{Origin, Peers, how_to_replace},
 };
 
@@ -73,12 +73,13 @@ impl<'a> Newcomer<'a> {
     /// When its id was used before, with another folder. The error says what to do.
     pub(crate) async fn join(
         mut self,
-        mut mail: UnboundedReceiver<(NodeId, Bytes)>,
+        mut inbox: UnboundedReceiver<(NodeId, Bytes)>,
         waits_for: &watch::Sender<String>,
     ) -> Result<Origin, String> {
         let founders = self.peers.keys().copied().collect::<Vec<_>>();
-        let join = Mail::Join { folder: self.folder, founders: founders.clone(), restored: self.restored };
-        let join = Bytes::from(postcard::to_allocvec(&join).expect("mail can be written"));
+        let join =
+            GatewayMessage::Join { folder: self.folder, founders: founders.clone(), restored: self.restored };
+        let join = Bytes::from(postcard::to_allocvec(&join).expect("a message can be written"));
         let mut round = 0;
         while founders.first() != Some(&self.id)
             || !self.others().all(|id| self.new.contains_key(&id))
@@ -86,7 +87,7 @@ impl<'a> Newcomer<'a> {
         {
             self.others().for_each(|id| self.network.send(id, For::Service, join.clone()));
             let end = Instant::now() + if round < SILENT_ROUNDS { ROUND } else { LONG_ROUND };
-            while let Ok(Some((from, bytes))) = timeout_at(end, mail.recv()).await {
+            while let Ok(Some((from, bytes))) = timeout_at(end, inbox.recv()).await {
                 if let Some(origin) = self.take(from, &bytes, &founders)? {
                     return Ok(origin);
                 }
@@ -109,24 +110,24 @@ impl<'a> Newcomer<'a> {
         self.network.peers().into_keys()
     }
 
-    /// Handles mail from another member. Returns the cluster if the mail names it.
+    /// Handles a message from another member. Returns the cluster if the message names it.
     ///
     /// # Errors
     /// When the other member knows this id with another folder. The error says what to do.
     fn take(&mut self, from: NodeId, bytes: &[u8], founders: &[NodeId]) -> Result<Option<Origin>, String> {
         let id = self.id;
         match postcard::from_bytes(bytes) {
-            Ok(Mail::Join { restored, .. }) if restored != self.restored => {
+            Ok(GatewayMessage::Join { restored, .. }) if restored != self.restored => {
                 self.new.remove(&from);
                 let reason =
                     "its initial data differs: restore the same backup on all initial members or on none";
                 self.later.insert(from, reason.to_owned());
             }
-            Ok(Mail::Join { folder, founders: same, .. }) if same == founders => {
+            Ok(GatewayMessage::Join { folder, founders: same, .. }) if same == founders => {
                 self.later.remove(&from);
                 self.new.insert(from, folder);
             }
-            Ok(Mail::Join { founders: other, .. }) => {
+            Ok(GatewayMessage::Join { founders: other, .. }) => {
                 self.new.remove(&from);
                 let reason = format!(
                     "it has {other:?} in --peers, but this member has {founders:?}: use the same --peers on \
@@ -135,12 +136,14 @@ impl<'a> Newcomer<'a> {
                 self.later.insert(from, reason);
             }
             // This is for another member that was started with the same id.
-            Ok(Mail::Answer { folder, .. }) if folder != self.folder => (),
-            Ok(Mail::Answer { answer: Answer::Welcome(origin), .. }) => return Ok(Some(origin)),
-            Ok(Mail::Answer { answer: Answer::Known, .. }) => {
+            Ok(GatewayMessage::Answer { folder, .. }) if folder != self.folder => (),
+            Ok(GatewayMessage::Answer { answer: Answer::Welcome(origin), .. }) => return Ok(Some(origin)),
+            Ok(GatewayMessage::Answer { answer: Answer::Known, .. }) => {
                 return Err(format!("{from} expects a different folder for {id}. {}", how_to_replace(id)));
             }
-            Ok(Mail::Answer { answer: Answer::Later(reason), .. }) => _ = self.later.insert(from, reason),
+            Ok(GatewayMessage::Answer { answer: Answer::Later(reason), .. }) => {
+                _ = self.later.insert(from, reason)
+            }
             _ => (),
         }
         Ok(None)

@@ -76,7 +76,7 @@ pub(crate) enum NoData {
 /// The messages between the gateways of members. Their processes have messages of their own. New
 /// kinds are added last. An earlier version drops them with a warning.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) enum Mail {
+pub(crate) enum GatewayMessage {
     /// A request for the receiver's process.
     Ask { client: u64, sequence: u64, request: Bytes },
     /// The answer to a request.
@@ -90,7 +90,7 @@ pub(crate) enum Mail {
     /// The receiver must crash. Only members of a cluster that `serve --local` has started do so.
     Crash,
     /// The same as `Ask`, with a request in a newer format. An earlier version cannot decode this
-    /// mail. So it does not add a request to its log that it cannot read there.
+    /// message. So it does not add a request to its log that it cannot read there.
     AskInNewFormat { client: u64, sequence: u64, request: Bytes },
     /// The sender has a new data folder, with this number. It asks whether its id is new as well.
     /// It would found a cluster with these members, and start with a backup of this many bytes.
@@ -336,9 +336,9 @@ impl Gateway {
         if to == self.id {
             self.put_here(id, request);
         } else if Kv::format_of(&request) == 1 {
-            self.mail(to, &Mail::Ask { client, sequence, request });
+            self.send_message(to, &GatewayMessage::Ask { client, sequence, request });
         } else {
-            self.mail(to, &Mail::AskInNewFormat { client, sequence, request });
+            self.send_message(to, &GatewayMessage::AskInNewFormat { client, sequence, request });
         }
     }
 
@@ -369,13 +369,13 @@ impl Gateway {
         kept.is_ok()
     }
 
-    fn mail(&self, to: NodeId, mail: &Mail) {
-        let bytes = postcard::to_allocvec(mail).expect("mail can be written");
+    fn send_message(&self, to: NodeId, message: &GatewayMessage) {
+        let bytes = postcard::to_allocvec(message).expect("a message can be written");
         self.network.send(to, For::Service, bytes.into());
     }
 
-    /// Handles mail from the gateway of another member.
-    pub(crate) fn take_mail(self: &Arc<Self>, from: NodeId, bytes: &[u8]) {
+    /// Handles a message from the gateway of another member.
+    pub(crate) fn receive_message(self: &Arc<Self>, from: NodeId, bytes: &[u8]) {
         let done = |client, sequence, outcome| {
             self.answered(RequestId { client: ClientId(client), sequence }, outcome);
         };
@@ -384,37 +384,42 @@ impl Gateway {
             // lost its data, and does not know that yet. Its request lacks the number of its start,
             // so it could be mistaken for a retry of an old request. After this refusal the sender
             // tries again, until it has caught up and uses the newer format.
-            Ok(Mail::Ask { client, sequence, request: _ }) if 2 <= self.format.load(Ordering::Relaxed) => {
-                self.mail(from, &Mail::Refused { client, sequence, leader: None });
+            Ok(GatewayMessage::Ask { client, sequence, request: _ })
+                if 2 <= self.format.load(Ordering::Relaxed) =>
+            {
+                self.send_message(from, &GatewayMessage::Refused { client, sequence, leader: None });
             }
             Ok(
-                Mail::Ask { client, sequence, request } | Mail::AskInNewFormat { client, sequence, request },
+                GatewayMessage::Ask { client, sequence, request }
+                | GatewayMessage::AskInNewFormat { client, sequence, request },
             ) => {
                 self.put_here(RequestId { client: ClientId(client), sequence }, request);
             }
-            Ok(Mail::Done { client, sequence, reply }) => done(client, sequence, Outcome::Done(reply)),
-            Ok(Mail::Refused { client, sequence, leader }) => {
+            Ok(GatewayMessage::Done { client, sequence, reply }) => {
+                done(client, sequence, Outcome::Done(reply))
+            }
+            Ok(GatewayMessage::Refused { client, sequence, leader }) => {
                 done(client, sequence, Outcome::Refused { leader });
             }
-            Ok(Mail::Change { number, change }) => {
+            Ok(GatewayMessage::Change { number, change }) => {
                 let gateway = Arc::clone(self);
                 self.runtime.spawn(async move {
                     let outcome = gateway.change_here(&change, Instant::now() + CHANGE).await;
-                    gateway.mail(from, &Mail::Changed { number, outcome });
+                    gateway.send_message(from, &GatewayMessage::Changed { number, outcome });
                 });
             }
-            Ok(Mail::Changed { number, outcome }) => {
+            Ok(GatewayMessage::Changed { number, outcome }) => {
                 if let Some(waiting) = locked(&self.changes).remove(&number) {
                     let _timed_out = waiting.send(outcome);
                 }
             }
-            Ok(Mail::Join { folder, restored, .. }) => {
+            Ok(GatewayMessage::Join { folder, restored, .. }) => {
                 self.runtime.spawn(Arc::clone(self).answer_newcomer(from, folder, restored));
             }
             // This answers a question from the time before the member knew its cluster.
-            Ok(Mail::Answer { .. }) => (),
-            Ok(Mail::Crash) if self.is_for_trying => std::process::abort(),
-            Ok(Mail::Crash) => log::warn!(
+            Ok(GatewayMessage::Answer { .. }) => (),
+            Ok(GatewayMessage::Crash) if self.is_for_trying => std::process::abort(),
+            Ok(GatewayMessage::Crash) => log::warn!(
                 "ignoring a crash request from {from}: only members started by `serve --local` accept it"
             ),
             Err(error) => log::warn!("failed to decode a gateway message from {from}: {error}"),
@@ -472,7 +477,7 @@ impl Gateway {
                 std::process::abort();
             });
         } else {
-            self.mail(leader, &Mail::Crash);
+            self.send_message(leader, &GatewayMessage::Crash);
         }
         Some(leader)
     }
@@ -517,11 +522,11 @@ impl Service for Gateway {
     fn answered(&self, id: RequestId, outcome: Outcome) {
         let RequestId { client: ClientId(client), sequence } = id;
         match server_of(id.client) {
-            Some(server) if server != self.id => self.mail(
+            Some(server) if server != self.id => self.send_message(
                 server,
                 &match outcome {
-                    Outcome::Done(reply) => Mail::Done { client, sequence, reply },
-                    Outcome::Refused { leader } => Mail::Refused { client, sequence, leader },
+                    Outcome::Done(reply) => GatewayMessage::Done { client, sequence, reply },
+                    Outcome::Refused { leader } => GatewayMessage::Refused { client, sequence, leader },
                 },
             ),
             _ => {
@@ -570,7 +575,7 @@ mod tests {
         let [id, other] = [1, 2].map(|number| NodeId::new(number).unwrap());
         let [listener, others] = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
         let peers = BTreeMap::from([(other, others.local_addr().unwrap().to_string())]);
-        let (sender, mail) = mpsc::channel();
+        let (sender, inbox) = mpsc::channel();
         let deliver = Arc::new(move |from, _, bytes| sender.send((from, bytes)).unwrap());
         let _other = Network::start(other, String::new(), "test", others, None, deliver).unwrap();
         let network =
@@ -581,11 +586,14 @@ mod tests {
         let gateway = Arc::new(Gateway::new(id, data, BTreeMap::new(), network, false));
 
         gateway.use_format(2);
-        let ask = Mail::Ask { client: 7, sequence: 1, request: Bytes::new() };
-        gateway.take_mail(other, &postcard::to_allocvec(&ask).unwrap());
-        let (from, answer) = mail.recv_timeout(Duration::from_secs(20)).unwrap();
+        let ask = GatewayMessage::Ask { client: 7, sequence: 1, request: Bytes::new() };
+        gateway.receive_message(other, &postcard::to_allocvec(&ask).unwrap());
+        let (from, answer) = inbox.recv_timeout(Duration::from_secs(20)).unwrap();
         let answer = postcard::from_bytes(&answer).unwrap();
-        assert!(matches!(answer, Mail::Refused { client: 7, sequence: 1, leader: None }), "{answer:?}");
+        assert!(
+            matches!(answer, GatewayMessage::Refused { client: 7, sequence: 1, leader: None }),
+            "{answer:?}"
+        );
         assert_eq!(from, id);
 
         let boots = || fs::read_to_string(folder.path().join("boots")).unwrap();

@@ -159,16 +159,16 @@ async fn serve_member(arguments: Serve) -> io::Result<()> {
     };
     clients.set_nonblocking(true)?;
 
-    // Until there is a gateway, mail goes to the newcomer below. Messages for the process are lost
+    // Until there is a gateway, its messages go to the newcomer below. Those for the process are lost
     // until the process has recovered. Raft allows this.
     let gateway = Arc::new(OnceLock::<Arc<Gateway>>::new());
-    let (first_mail, newcomers_mail) = unbounded_channel();
+    let (to_newcomer, newcomers_inbox) = unbounded_channel();
     let deliver = {
         let gateway = Arc::clone(&gateway);
         Arc::new(move |from, what, bytes: bytes::Bytes| match (gateway.get(), what) {
             (Some(gateway), For::Process) => gateway.take_message(from, bytes),
-            (Some(gateway), For::Service) => gateway.take_mail(from, &bytes),
-            (None, For::Service) => _ = first_mail.send((from, bytes)),
+            (Some(gateway), For::Service) => gateway.receive_message(from, &bytes),
+            (None, For::Service) => _ = to_newcomer.send((from, bytes)),
             (None, For::Process) => (),
         })
     };
@@ -190,13 +190,13 @@ async fn serve_member(arguments: Serve) -> io::Result<()> {
         network.set_peers(&peers);
         let newcomer = Newcomer::new(id, &data, &peers, &network);
         let origin = tokio::select! {
-            origin = newcomer.join(newcomers_mail, &waits_for) => origin.map_err(io::Error::other)?,
+            origin = newcomer.join(newcomers_inbox, &waits_for) => origin.map_err(io::Error::other)?,
             () = &mut stop => return Ok(()),
         };
         data.identify(|identity| identity.origin = Some(origin)).map_err(named)?;
     } else {
-        // This mail is not read when the cluster is known.
-        drop(newcomers_mail);
+        // This inbox is not read when the cluster is known.
+        drop(newcomers_inbox);
     }
     let founders = data.origin().map_or_else(|| peers.clone(), |origin| origin.peers());
     let known = founders.clone().into_iter().chain(peers.clone()).collect();

@@ -25,7 +25,7 @@ use wavetank_sim::{
     checking::checks::Violation, cluster::Subject, random::run::Verdict, script::ScenarioCluster,
 };
 
-use act::{Done, Letter, State};
+use act::{Done, SentMessage, State};
 pub(crate) use raft_rs::file as raft_rs;
 
 use crate::{
@@ -40,7 +40,7 @@ pub(crate) struct Schedule {
     scenario: Scenario,
     acts: Vec<Done>,
     /// Every message between servers, in the order in which they were sent.
-    letters: Vec<Letter>,
+    messages: Vec<SentMessage>,
     /// The states of the servers before the first step, and after each.
     states: Vec<BTreeMap<NodeId, State>>,
     /// The commands of clients, by the entries that hold them.
@@ -75,9 +75,9 @@ impl Schedule {
             Verdict::Fail(violation) => Some(violation),
             Verdict::Pass | Verdict::Inconclusive(_) => None,
         };
-        let listener::Heard { acts, letters, states, commands } = listener::hear(scenario, subject())?;
-        let acts = conversation::without_idle_heartbeats(acts, &letters);
-        Ok(Self { scenario: scenario.clone(), acts, letters, states, commands, violation })
+        let listener::Heard { acts, messages, states, commands } = listener::hear(scenario, subject())?;
+        let acts = conversation::without_idle_heartbeats(acts, &messages);
+        Ok(Self { scenario: scenario.clone(), acts, messages, states, commands, violation })
     }
 
     /// The check that the scenario's file names, if this implementation does not violate it.

@@ -12,7 +12,7 @@ mod seeds;
 #[path = "whole_raft/own_commands.rs"]
 mod own_commands;
 
-use raft::{Design, Letter, Letters, Restore, Server, Writer};
+use raft::{Design, Envelope, Envelopes, Restore, Server, Writer};
 use seeds::{correct, passes_and_repeats};
 use wavetank::{
     harness::{Failure, Harness},
@@ -34,12 +34,12 @@ fn streams_and_spawn_blocking() {
     impl Design for Streams {
         const WRITER: Writer = Writer::SpawnBlocking;
 
-        async fn carry(network: Network<Letter>, to: u64, mut letters: Letters) {
+        async fn carry(network: Network<Envelope>, to: u64, mut envelopes: Envelopes) {
             let mut stream = network.open(to).0;
-            while let Some(letter) = letters.recv().await {
-                if stream.send(letter.tag(), &letter).is_err() {
+            while let Some(envelope) = envelopes.recv().await {
+                if stream.send(envelope.tag(), &envelope).is_err() {
                     stream = network.open(to).0;
-                    stream.send(letter.tag(), &letter).unwrap();
+                    stream.send(envelope.tag(), &envelope).unwrap();
                 }
             }
         }

@@ -9,7 +9,7 @@
 
 /// A message of the Raft, or nothing.
 #[derive(Clone, PartialEq, prost::Message)]
-pub struct Parcel {
+pub struct Payload {
     #[prost(bytes = "bytes", tag = "1")]
     pub bytes: bytes::Bytes,
 }

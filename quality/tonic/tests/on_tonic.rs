@@ -14,14 +14,14 @@ mod child;
 mod deadlines;
 
 use on_tonic::{
-    Parcel,
+    Payload,
     other_client::OtherClient,
     other_server::{Other, OtherServer},
     post_client::PostClient,
     post_server::{Post, PostServer},
 };
 use prost::Message as _;
-use raft::{Design, Letter, Letters, Mailbox};
+use raft::{Design, Envelope, Envelopes, Mailbox};
 use seeds::{correct, passes_and_repeats};
 use tokio::sync::mpsc;
 use tokio_stream::{StreamExt, wrappers::UnboundedReceiverStream};
@@ -37,12 +37,12 @@ use wavetank_tokio::{
     process::message,
 };
 
-fn pack(letter: &Letter) -> Parcel {
-    Parcel { bytes: message::encode(letter) }
+fn pack(envelope: &Envelope) -> Payload {
+    Payload { bytes: message::encode(envelope) }
 }
 
-fn unpack(parcel: &Parcel) -> Letter {
-    message::decode(&parcel.bytes).unwrap()
+fn unpack(payload: &Payload) -> Envelope {
+    message::decode(&payload.bytes).unwrap()
 }
 
 #[derive(Clone)]
@@ -50,21 +50,21 @@ struct Office(Mailbox);
 
 #[tonic::async_trait]
 impl Post for Office {
-    async fn send(&self, request: Request<Parcel>) -> Result<Response<Parcel>, Status> {
+    async fn send(&self, request: Request<Payload>) -> Result<Response<Payload>, Status> {
         self.0.post(unpack(request.get_ref()));
-        Ok(Response::new(Parcel::default()))
+        Ok(Response::new(Payload::default()))
     }
 
-    type ExchangeStream = BoxStream<Parcel>;
+    type ExchangeStream = BoxStream<Payload>;
 
     /// Responds with nothing, until the requests end.
     async fn exchange(
         &self,
-        request: Request<Streaming<Parcel>>,
+        request: Request<Streaming<Payload>>,
     ) -> Result<Response<Self::ExchangeStream>, Status> {
         let mailbox = self.0.clone();
-        let post = move |parcel: Result<Parcel, Status>| {
-            parcel.map(|parcel| mailbox.post(unpack(&parcel))).err().map(Err)
+        let post = move |payload: Result<Payload, Status>| {
+            payload.map(|payload| mailbox.post(unpack(&payload))).err().map(Err)
         };
         Ok(Response::new(Box::pin(request.into_inner().filter_map(post))))
     }
@@ -72,9 +72,9 @@ impl Post for Office {
 
 #[tonic::async_trait]
 impl Other for Office {
-    async fn echo(&self, request: Request<Parcel>) -> Result<Response<Parcel>, Status> {
+    async fn echo(&self, request: Request<Payload>) -> Result<Response<Payload>, Status> {
         match request.metadata().get("word") {
-            Some(word) => Ok(Response::new(Parcel { bytes: word.as_bytes().to_vec().into() })),
+            Some(word) => Ok(Response::new(Payload { bytes: word.as_bytes().to_vec().into() })),
             None => Err(Status::not_found("no word")),
         }
     }
@@ -86,10 +86,10 @@ fn listen(mailbox: Mailbox) {
 }
 
 fn rpcs() -> Vec<Rpc> {
-    let tag = |parcel: &Parcel| unpack(parcel).tag();
+    let tag = |payload: &Payload| unpack(payload).tag();
     vec![
-        Rpc::unary("/raft.Post/Send", Parcel::decode, Parcel::decode, tag, |_, _| Tag::new("Receipt", 0)),
-        Rpc::streaming("/raft.Post/Exchange", Parcel::decode, Parcel::decode, tag, |_, _| {
+        Rpc::unary("/raft.Post/Send", Payload::decode, Payload::decode, tag, |_, _| Tag::new("Receipt", 0)),
+        Rpc::streaming("/raft.Post/Exchange", Payload::decode, Payload::decode, tag, |_, _| {
             Tag::new("Receipt", 0)
         }),
     ]
@@ -104,11 +104,11 @@ async fn connect(to: u64) -> Channel {
 fn unary_rpcs_on_our_channel() {
     struct Unary;
     impl Design for Unary {
-        async fn carry(_network: Network<Letter>, to: u64, mut letters: Letters) {
-            while let Some(letter) = letters.recv().await {
+        async fn carry(_network: Network<Envelope>, to: u64, mut envelopes: Envelopes) {
+            while let Some(envelope) = envelopes.recv().await {
                 let mut client = PostClient::new(grpc::channel(to));
                 tokio::spawn(async move {
-                    if let Err(status) = client.send(pack(&letter)).await {
+                    if let Err(status) = client.send(pack(&envelope)).await {
                         assert_eq!(status.code(), Code::Unavailable, "{status}");
                     }
                 });
@@ -133,22 +133,22 @@ fn unary_rpcs_on_our_channel() {
 fn compressed_streams_on_the_channel_of_tonic() {
     struct Streams;
     impl Design for Streams {
-        async fn carry(_network: Network<Letter>, to: u64, mut letters: Letters) {
+        async fn carry(_network: Network<Envelope>, to: u64, mut envelopes: Envelopes) {
             let client = PostClient::new(connect(to).await).send_compressed(CompressionEncoding::Gzip);
             let open = || {
-                let (stream, parcels) = mpsc::unbounded_channel();
+                let (stream, payloads) = mpsc::unbounded_channel();
                 let mut client = client.clone();
                 let exchange = tokio::spawn(async move {
-                    client.exchange(UnboundedReceiverStream::new(parcels)).await?.get_mut().message().await
+                    client.exchange(UnboundedReceiverStream::new(payloads)).await?.get_mut().message().await
                 });
                 (stream, exchange)
             };
             let (mut stream, mut exchange) = open();
-            while let Some(letter) = letters.recv().await {
+            while let Some(envelope) = envelopes.recv().await {
                 if exchange.is_finished() {
                     (stream, exchange) = open();
                 }
-                _ = stream.send(pack(&letter));
+                _ = stream.send(pack(&envelope));
             }
         }
 
@@ -168,10 +168,10 @@ fn compressed_streams_on_the_channel_of_tonic() {
 fn an_rpc_that_is_not_declared_keeps_its_metadata_and_its_status() {
     struct Echoes;
     impl Design for Echoes {
-        async fn carry(_network: Network<Letter>, to: u64, _letters: Letters) {
+        async fn carry(_network: Network<Envelope>, to: u64, _envelopes: Envelopes) {
             let mut client = OtherClient::new(connect(to).await);
-            let status = client.echo(Parcel::default()).await.unwrap_err();
-            let mut request = Request::new(Parcel::default());
+            let status = client.echo(Payload::default()).await.unwrap_err();
+            let mut request = Request::new(Payload::default());
             request.metadata_mut().insert("word", "hello".parse().unwrap());
             let echo = client.echo(request).await.unwrap().into_inner();
             panic!("{:?} {}, then {:?}", status.code(), status.message(), echo.bytes);
@@ -190,8 +190,8 @@ fn an_rpc_that_is_not_declared_keeps_its_metadata_and_its_status() {
 fn a_wrong_path_causes_a_warning() {
     struct Misnames;
     impl Design for Misnames {
-        async fn carry(_network: Network<Letter>, to: u64, _letters: Letters) {
-            _ = OtherClient::new(grpc::channel(to)).echo(Parcel::default()).await;
+        async fn carry(_network: Network<Envelope>, to: u64, _envelopes: Envelopes) {
+            _ = OtherClient::new(grpc::channel(to)).echo(Payload::default()).await;
         }
 
         fn listen(mailbox: Mailbox) {
@@ -201,8 +201,8 @@ fn a_wrong_path_causes_a_warning() {
         fn rpcs() -> Vec<Rpc> {
             vec![Rpc::unary(
                 "/raft.Raft/Echo",
-                Parcel::decode,
-                Parcel::decode,
+                Payload::decode,
+                Payload::decode,
                 |_| Tag::new("Echo", 0),
                 |_, _| Tag::new("EchoReply", 0),
             )]

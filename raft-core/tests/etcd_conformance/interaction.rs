@@ -5,7 +5,7 @@
 //! [`Raft`](raft_core::Raft).
 
 mod output;
-mod mail;
+mod mailbox;
 mod outbox;
 mod node;
 mod bootstrap;
@@ -15,7 +15,7 @@ mod schedule;
 
 use raft_core::{LogIndex, NodeId, Ticks};
 
-use self::{mail::Mailbox, node::Node, output::Output};
+use self::{mailbox::Mailbox, node::Node, output::Output};
 use crate::{datadriven::Directive, messages, wording};
 
 /// The base of all election timeouts.

@@ -19,7 +19,7 @@ use raft_core::{
 pub(crate) struct Cluster {
     servers: BTreeMap<u64, Server>,
     /// The messages under way, oldest first.
-    pub(crate) mail: Vec<Envelope>,
+    pub(crate) in_flight: Vec<Envelope>,
     cut_off: BTreeSet<u64>,
 }
 
@@ -100,7 +100,7 @@ impl Cluster {
             };
             (id, Server::new(config, recovered, Rc::clone(&snapshots)))
         });
-        Self { servers: servers.collect(), mail: Vec::new(), cut_off: BTreeSet::new() }
+        Self { servers: servers.collect(), in_flight: Vec::new(), cut_off: BTreeSet::new() }
     }
 
     /// Starts a server without any state, which can be added to a cluster founded by servers 1 to
@@ -177,7 +177,8 @@ impl Cluster {
     fn post(&mut self, messages: Vec<Envelope>) {
         let cut_off = &self.cut_off;
         let is_cut = |id: NodeId| cut_off.contains(&id.number());
-        self.mail.extend(messages.into_iter().filter(|message| !is_cut(message.from) && !is_cut(message.to)));
+        self.in_flight
+            .extend(messages.into_iter().filter(|message| !is_cut(message.from) && !is_cut(message.to)));
     }
 
     /// Makes a server start an election (or the pre-vote before it).
@@ -217,7 +218,7 @@ impl Cluster {
         }
     }
 
-    /// Delivers a message, from the mail or made up. A crashed server ignores it.
+    /// Delivers a message, in flight or made up. A crashed server ignores it.
     pub(crate) fn step(&mut self, envelope: Envelope) -> Result<(), StepError> {
         let id = envelope.to.number();
         if self.is_running(id) { self.act(id, |raft| raft.step(envelope)) } else { Ok(()) }
@@ -225,18 +226,20 @@ impl Cluster {
 
     /// Delivers a made-up message, and takes the messages that the server sends in response.
     pub(crate) fn tell(&mut self, to: u64, from: u64, term: u64, message: Message) -> Vec<Envelope> {
-        let waiting = self.mail.len();
+        let waiting = self.in_flight.len();
         self.step(envelope(from, to, term, message)).expect("a message that a peer can send");
-        self.mail.split_off(waiting)
+        self.in_flight.split_off(waiting)
     }
 
     /// Takes the first waiting message of this kind.
     pub(crate) fn take(&mut self, from: u64, to: u64, kind: &str) -> Envelope {
-        let wanted =
-            |mail: &Envelope| mail.from == node(from) && mail.to == node(to) && mail.message.kind() == kind;
-        let position = self.mail.iter().position(wanted);
-        self.mail
-            .remove(position.unwrap_or_else(|| panic!("no {kind} from {from} to {to} in {:?}", self.mail)))
+        let wanted = |envelope: &Envelope| {
+            envelope.from == node(from) && envelope.to == node(to) && envelope.message.kind() == kind
+        };
+        let position = self.in_flight.iter().position(wanted);
+        self.in_flight.remove(
+            position.unwrap_or_else(|| panic!("no {kind} from {from} to {to} in {:?}", self.in_flight)),
+        )
     }
 
     /// Delivers a message of a peer, which may have been removed in the meantime.
@@ -249,8 +252,8 @@ impl Cluster {
 
     /// Delivers every message that waits for this server, but none that is sent in response.
     pub(crate) fn deliver_to(&mut self, id: u64) {
-        let (due, rest) = self.mail.drain(..).partition(|mail| mail.to == node(id));
-        self.mail = rest;
+        let (due, rest) = self.in_flight.drain(..).partition(|envelope| envelope.to == node(id));
+        self.in_flight = rest;
         let due: Vec<Envelope> = due;
         for message in due {
             self.step_as_peer(message);
@@ -260,10 +263,10 @@ impl Cluster {
     /// Delivers all messages, and those sent in response, until none is left.
     pub(crate) fn settle(&mut self) {
         for _ in 0..10_000 {
-            if self.mail.is_empty() {
+            if self.in_flight.is_empty() {
                 return;
             }
-            let message = self.mail.remove(0);
+            let message = self.in_flight.remove(0);
             self.step_as_peer(message);
         }
         panic!("the cluster does not come to rest");
@@ -273,7 +276,7 @@ impl Cluster {
     /// under way.
     pub(crate) fn cut_off(&mut self, id: u64) {
         self.cut_off.insert(id);
-        self.mail.retain(|message| message.from != node(id) && message.to != node(id));
+        self.in_flight.retain(|message| message.from != node(id) && message.to != node(id));
     }
 
     /// Ends every [`cut_off`](Self::cut_off).

@@ -37,7 +37,7 @@ fn in_role(role: RoleKind) -> Cluster {
     if role == RoleKind::Leader {
         cluster.tell(1, 2, 2, vote(true));
     }
-    cluster.mail.clear();
+    cluster.in_flight.clear();
     assert_eq!((cluster.raft(1).role(), cluster.commit(1)), (role, 1));
     cluster
 }
@@ -178,7 +178,7 @@ fn with_change_of_members(configure: impl Fn(&mut Config)) -> Cluster {
     cluster.elect(2);
     cluster.propose_change(2, change(&[add(4)]));
     cluster.deliver_to(1);
-    cluster.mail.clear();
+    cluster.in_flight.clear();
     cluster.cut_off(2);
     cluster.act(1, Raft::forget_leader).expect("it follows");
     assert_eq!((cluster.raft(1).last(), cluster.commit(1)), (at(1, 2), 1));
@@ -201,9 +201,9 @@ fn a_candidate_steps_down_when_it_learns_that_its_configuration_is_stale() {
         cluster.tell(1, voter, 2, vote(true));
     }
     assert_eq!((cluster.raft(1).role(), cluster.raft(1).term()), (RoleKind::Follower, Term(2)));
-    cluster.mail.clear();
+    cluster.in_flight.clear();
     cluster.tick(1, 10);
-    let asked = cluster.mail.iter().map(|mail| mail.to).collect::<Vec<_>>();
+    let asked = cluster.in_flight.iter().map(|envelope| envelope.to).collect::<Vec<_>>();
     assert_eq!(asked, [node(3), node(4)], "and n2, which is cut off");
 }
 
@@ -231,11 +231,11 @@ fn replaced(configure: impl Fn(&mut Config)) -> Cluster {
     cluster.propose_change(1, ConfChange::leave_joint());
     let leave = cluster.take(1, 2, "AppendEntries");
     cluster.propose(1, "x");
-    cluster.mail.clear();
+    cluster.in_flight.clear();
     cluster.step(leave).expect("a message of a peer");
     let acknowledgement = cluster.take(2, 1, "AppendEntriesReply");
     cluster.step(acknowledgement).expect("a message of a peer");
-    cluster.mail.clear();
+    cluster.in_flight.clear();
     let joint = Voters::joint([node(2)].into_iter().collect(), [node(1)].into_iter().collect::<Majority>());
     assert_eq!(cluster.raft(1).configuration(), &voters(&[2]));
     assert_eq!(cluster.raft(2).configuration().voters(), &joint);
@@ -285,15 +285,15 @@ fn added(configure: impl Fn(&mut Config)) -> Cluster {
     cluster.step(change).expect("a message of a peer");
     cluster.step(command).expect("a message of a peer");
     let acknowledgement = cluster.take(1, 2, "AppendEntriesReply");
-    cluster.mail.clear();
+    cluster.in_flight.clear();
     cluster.step(acknowledgement).expect("a message of a peer");
-    cluster.mail.retain(|mail| mail.to != node(1));
+    cluster.in_flight.retain(|envelope| envelope.to != node(1));
     // Server 3 gets the change, but not the command after it.
     let log = cluster.raft(2).log();
     let entries = LogSlice::new(log.prev(), log.entries()[..2].to_vec()).expect("the beginning of a log");
     cluster.tell(3, 2, 1, Message::AppendEntries { entries, commit: LogIndex(2) });
     cluster.crash(2);
-    cluster.mail.clear();
+    cluster.in_flight.clear();
     assert_eq!(cluster.raft(1).configuration(), &voters(&[1, 2]));
     assert_eq!(cluster.raft(3).configuration(), &voters(&[1, 2, 3]));
     assert_eq!((cluster.raft(1).last(), cluster.raft(3).last()), (at(1, 3), at(1, 2)));

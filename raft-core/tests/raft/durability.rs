@@ -33,7 +33,7 @@ mod promises {
         assert_eq!(gated(&cluster.writes(1)[0]), [(node(2), Term(1), vote(true))]);
         cluster.flush(1);
         assert_eq!(cluster.disk(1).hard_state.vote(), Some(node(2)));
-        assert_eq!(cluster.mail, [envelope(1, 2, 1, vote(true))]);
+        assert_eq!(cluster.in_flight, [envelope(1, 2, 1, vote(true))]);
     }
 
     /// The term alone is durable already. The vote is not.
@@ -45,7 +45,7 @@ mod promises {
         assert_eq!(cluster.tell(1, 2, 1, request_vote(at(0, 0))), []);
         cluster.flush(1);
         assert_eq!(cluster.disk(1).hard_state.vote(), Some(node(2)));
-        assert_eq!(cluster.mail, [envelope(1, 2, 1, vote(true))]);
+        assert_eq!(cluster.in_flight, [envelope(1, 2, 1, vote(true))]);
     }
 
     /// A repeated grant rests on the same write as the first one.
@@ -65,10 +65,10 @@ mod promises {
         let mut cluster = slow_cluster();
         cluster.campaign(1);
         assert_eq!(cluster.raft(1).role(), RoleKind::Candidate);
-        assert_eq!(cluster.mail, []);
+        assert_eq!(cluster.in_flight, []);
         cluster.flush(1);
         assert_eq!(cluster.disk(1).hard_state.vote(), Some(node(1)));
-        assert_eq!(cluster.mail.len(), 2);
+        assert_eq!(cluster.in_flight.len(), 2);
     }
 
     #[test]
@@ -102,7 +102,7 @@ mod promises {
         assert_eq!(gated(&cluster.writes(1)[0]), [(node(2), Term(1), matched(2))]);
         cluster.flush(1);
         assert_eq!(cluster.disk(1).log.last(), at(1, 2));
-        assert_eq!(cluster.mail, [envelope(1, 2, 1, matched(2))]);
+        assert_eq!(cluster.in_flight, [envelope(1, 2, 1, matched(2))]);
     }
 
     /// Entries that the server holds only in memory must not be acknowledged.
@@ -111,7 +111,7 @@ mod promises {
         let mut cluster = slow_cluster();
         cluster.tell(1, 2, 1, heartbeat(0, None));
         cluster.flush(1);
-        cluster.mail.clear();
+        cluster.in_flight.clear();
         cluster.tell(1, 2, 1, append(at(0, 0), &[1, 1], 0));
         assert_eq!(cluster.tell(1, 2, 1, append(at(0, 0), &[1, 1], 0)), [], "repeated");
         assert_eq!(cluster.tell(1, 2, 1, append(at(1, 2), &[], 2)), [], "nothing new");
@@ -119,7 +119,7 @@ mod promises {
         let waiting: Vec<_> = cluster.writes(1).iter().map(|write| write.is_empty()).collect();
         assert_eq!(waiting, [false, true, true, true], "empty writes, only to keep the order");
         cluster.flush(1);
-        assert_eq!(cluster.mail, [envelope(1, 2, 1, matched(2))]);
+        assert_eq!(cluster.in_flight, [envelope(1, 2, 1, matched(2))]);
         let now = cluster.tell(1, 2, 1, append(at(1, 2), &[], 2));
         assert_eq!(now, [envelope(1, 2, 1, matched(2))], "durable by now");
     }
@@ -151,7 +151,7 @@ mod promises {
             assert_eq!(cluster.tell(1, 3, 1, question), []);
             cluster.flush(1);
             cluster.flush(1);
-            assert_eq!(cluster.mail, [envelope(1, 3, 3, answer)]);
+            assert_eq!(cluster.in_flight, [envelope(1, 3, 3, answer)]);
         }
     }
 
@@ -163,7 +163,7 @@ mod promises {
         cluster.tell(1, 2, 3, vote(false));
         cluster.campaign(1);
         assert_eq!(cluster.tell(1, 2, 4, request_pre_vote(at(0, 0))), []);
-        assert_eq!(cluster.mail, []);
+        assert_eq!(cluster.in_flight, []);
     }
 
     /// A driver that drops its writes does no harm: the server is silent, as if it were not there.
@@ -178,7 +178,7 @@ mod promises {
             cluster.tell(1, 2, term, append(at(1, 9), &[1], 1));
             cluster.campaign(1);
             cluster.tick(1, 25);
-            assert_eq!(cluster.mail, []);
+            assert_eq!(cluster.in_flight, []);
         }
     }
 }
@@ -219,13 +219,13 @@ mod pipelines {
         cluster.tell(1, 3, 2, append(at(0, 0), &[2, 2], 2));
         cluster.flush(1);
         cluster.flush(1);
-        cluster.mail.clear();
+        cluster.in_flight.clear();
         assert_eq!(cluster.disk(1).log.last(), at(1, 2), "the old entries are what is durable");
         assert_eq!(cluster.applied(1), []);
         assert_eq!(cluster.tell(1, 3, 2, append(at(2, 2), &[], 2)), []);
         cluster.flush(1);
         assert_eq!(cluster.disk(1).log.last(), at(2, 2));
-        assert_eq!(cluster.mail, [envelope(1, 3, 2, matched(2))]);
+        assert_eq!(cluster.in_flight, [envelope(1, 3, 2, matched(2))]);
         assert_eq!(cluster.applied(1).len(), 2);
     }
 
@@ -236,7 +236,7 @@ mod pipelines {
         cluster.tell(1, 2, 1, append(at(0, 0), &[1, 1, 1], 0));
         cluster.tell(1, 3, 2, append(at(1, 1), &[2], 0));
         cluster.flush(1);
-        cluster.mail.clear();
+        cluster.in_flight.clear();
         cluster.tell(1, 3, 2, append(at(2, 2), &[], 2));
         let applied: Vec<_> = cluster.applied(1).iter().map(|(id, _)| *id).collect();
         assert_eq!(applied, [at(1, 1)], "what both have in common is durable");
@@ -252,10 +252,10 @@ mod pipelines {
         cluster.slow_disk(1);
         cluster.tell(1, 2, 2, heartbeat(0, None));
         cluster.flush(1);
-        cluster.mail.clear();
+        cluster.in_flight.clear();
         assert_eq!(cluster.tell(1, 2, 2, append(at(1, 1), &[2, 2], 0)), []);
         cluster.flush(1);
-        assert_eq!(cluster.mail, [envelope(1, 2, 2, matched(3))]);
+        assert_eq!(cluster.in_flight, [envelope(1, 2, 2, matched(3))]);
     }
 
     /// Its old entries were replaced before it became leader. It counts none of them.
@@ -377,7 +377,7 @@ mod crashes {
         cluster.restart(1);
         cluster.tell(1, 3, 4, request_vote(at(0, 0)));
         cluster.flush(1);
-        assert_eq!(cluster.mail, [envelope(1, 3, 4, vote(true))]);
+        assert_eq!(cluster.in_flight, [envelope(1, 3, 4, vote(true))]);
     }
 
     #[test]
@@ -568,7 +568,7 @@ mod hanging_disk {
     fn the_leader_steps_down_if_no_other_server_takes_over() {
         let mut cluster = hangs(|_| ());
         pass(&mut cluster, 2);
-        cluster.mail.clear();
+        cluster.in_flight.clear();
         pass(&mut cluster, 1);
         assert_eq!((cluster.raft(1).role(), cluster.raft(1).term()), (RoleKind::Follower, Term(1)));
     }

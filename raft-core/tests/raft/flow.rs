@@ -26,7 +26,7 @@ fn new_leader(configure: impl Fn(&mut Config)) -> Cluster {
     });
     cluster.campaign(1);
     cluster.tell(1, 2, 1, vote(true));
-    cluster.mail.clear();
+    cluster.in_flight.clear();
     cluster
 }
 
@@ -42,8 +42,8 @@ fn settled_leader(configure: impl Fn(&mut Config)) -> Cluster {
 
 /// Takes the messages to server 2.
 fn sent_to_2(cluster: &mut Cluster) -> Vec<Message> {
-    let mail = std::mem::take(&mut cluster.mail);
-    mail.into_iter().filter(|mail| mail.to == node(2)).map(|mail| mail.message).collect()
+    let sent = std::mem::take(&mut cluster.in_flight);
+    sent.into_iter().filter(|envelope| envelope.to == node(2)).map(|envelope| envelope.message).collect()
 }
 
 #[test]
@@ -51,16 +51,16 @@ fn a_probed_follower_is_sent_one_message_at_a_time() {
     let mut cluster = new_leader(|_| ());
     cluster.propose(1, "1@2");
     cluster.propose(1, "1@3");
-    assert_eq!(cluster.mail, []);
+    assert_eq!(cluster.in_flight, []);
     assert!(is_probing(&cluster, 2) && progress(&cluster, 2).is_paused());
     let rest = envelope(1, 2, 1, append(at(1, 1), &[1, 1], 0));
     let sent = cluster.tell(1, 2, 1, matched(1));
-    assert!(sent.iter().any(|mail| mail.message.kind() == "AppendEntries"), "{sent:?}");
+    assert!(sent.iter().any(|envelope| envelope.message.kind() == "AppendEntries"), "{sent:?}");
     assert!(!is_probing(&cluster, 2));
     let Message::AppendEntries { entries, .. } = &rest.message else { unreachable!() };
     assert!(
         sent.iter().any(
-            |mail| matches!(&mail.message, Message::AppendEntries { entries: got, .. } if got == entries)
+            |envelope| matches!(&envelope.message, Message::AppendEntries { entries: got, .. } if got == entries)
         ),
         "{sent:?}"
     );
@@ -117,7 +117,7 @@ mod windows {
         let mut cluster = settled_leader(|config| config.max_inflight_messages = 1);
         cluster.propose(1, "1@2");
         cluster.propose(1, "1@3");
-        cluster.mail.clear();
+        cluster.in_flight.clear();
         let question = envelope(1, 2, 1, append(at(1, 2), &[], 1));
         assert_eq!(cluster.tell(1, 2, 1, heartbeat_reply(None)), [question]);
         assert!(progress(&cluster, 2).is_paused());
@@ -134,7 +134,7 @@ mod windows {
             }
             cluster.tell(1, 3, 1, matched(1)); // commits the first entry, so that only entries are sent below
             let sent = cluster.tell(1, 2, 1, matched(1));
-            let with_entries = sent.iter().filter_map(|mail| match &mail.message {
+            let with_entries = sent.iter().filter_map(|envelope| match &envelope.message {
                 Message::AppendEntries { entries, .. } if !entries.is_empty() => Some(entries.len()),
                 _ => None,
             });
@@ -151,7 +151,7 @@ mod windows {
         cluster.tell(1, 3, 1, matched(1));
         cluster.propose(1, "1@2");
         assert!(progress(&cluster, 2).is_paused());
-        assert_eq!(cluster.mail, [envelope(1, 3, 1, append(at(1, 1), &[1], 1))]);
+        assert_eq!(cluster.in_flight, [envelope(1, 3, 1, append(at(1, 1), &[1], 1))]);
     }
 }
 
@@ -207,7 +207,7 @@ mod losses {
     fn an_unreachable_follower_is_probed_from_its_match_index() {
         let mut cluster = settled_leader(|_| ());
         cluster.propose(1, "1@2");
-        cluster.mail.clear();
+        cluster.in_flight.clear();
         assert_eq!(progress(&cluster, 2).next(), LogIndex(3));
         cluster.act(1, |raft| raft.report_unreachable(node(2))).expect("it follows");
         assert!(is_probing(&cluster, 2) && progress(&cluster, 2).next() == LogIndex(2));
@@ -234,7 +234,7 @@ mod losses {
         cluster.deliver_to(2);
         cluster.take(2, 1, "AppendEntriesReply");
         cluster.propose(1, "b");
-        assert_eq!(cluster.mail, []);
+        assert_eq!(cluster.in_flight, []);
         cluster.tick(1, 2);
         cluster.settle();
         assert_eq!(cluster.commit(1), 3);
@@ -251,7 +251,7 @@ mod refusals {
         for command in ["1@2", "1@3"] {
             cluster.propose(1, command);
         }
-        cluster.mail.clear();
+        cluster.in_flight.clear();
         let probe = envelope(1, 2, 1, append(at(1, 1), &[1, 1], 1));
         assert_eq!(cluster.tell(1, 2, 1, mismatched(2, at(1, 1))), [probe]);
         assert!(is_probing(&cluster, 2));
@@ -263,7 +263,7 @@ mod refusals {
     fn a_refusal_is_answered_even_if_the_window_was_full() {
         let mut cluster = settled_leader(|config| config.max_inflight_messages = 1);
         cluster.propose(1, "1@2");
-        cluster.mail.clear();
+        cluster.in_flight.clear();
         assert!(progress(&cluster, 2).is_paused());
         let probe = envelope(1, 2, 1, append(at(1, 1), &[1], 1));
         assert_eq!(cluster.tell(1, 2, 1, mismatched(2, at(1, 1))), [probe]);
@@ -374,7 +374,7 @@ mod commits {
     fn a_new_commit_index_is_sent_immediately() {
         let mut cluster = settled_leader(|_| ());
         cluster.propose(1, "a");
-        cluster.mail.clear();
+        cluster.in_flight.clear();
         let news = |to| envelope(1, to, 1, append(at(1, 2), &[], 2));
         assert_eq!(cluster.tell(1, 2, 1, matched(2)), [news(2), news(3)]);
     }
@@ -394,10 +394,10 @@ mod commits {
         let mut cluster = settled_leader(|_| ());
         cluster.propose(1, "a");
         cluster.tell(1, 2, 1, matched(2));
-        cluster.mail.clear();
+        cluster.in_flight.clear();
         cluster.tick(1, 2);
         let expected = [envelope(1, 2, 1, heartbeat(2, None)), envelope(1, 3, 1, heartbeat(1, None))];
-        assert_eq!(cluster.mail, expected);
+        assert_eq!(cluster.in_flight, expected);
     }
 
     #[test]

@@ -53,7 +53,7 @@ fn nothing_is_forwarded_unless_the_settings_allow_it() {
     assert_eq!(cluster.act(2, Raft::read_index), Err(ReadError::NotLeader { leader }));
     let transfer = cluster.act(2, |raft| raft.transfer_leadership(node(3)));
     assert_eq!(transfer, Err(TransferError::NotLeader { leader }));
-    assert_eq!(cluster.mail, []);
+    assert_eq!(cluster.in_flight, []);
     let passed_on = envelope(3, 2, 1, Message::Propose { payload: command("x") });
     let reason = ProposeError::NotLeader { leader };
     assert_eq!(cluster.step(passed_on), Err(StepError::ProposalRefused { from: node(3), reason }));
@@ -108,7 +108,11 @@ fn a_forwarded_read_is_answered_once_a_quorum_has_confirmed_the_leader() {
     let request = cluster.take(2, 1, "ReadIndex");
     assert_eq!(request.message, Message::ReadIndex { read: context(1, id.0) });
     cluster.step(request).expect("a message of a peer");
-    assert!(cluster.mail.iter().all(|mail| mail.message.kind() == "Heartbeat"), "{:?}", cluster.mail);
+    assert!(
+        cluster.in_flight.iter().all(|envelope| envelope.message.kind() == "Heartbeat"),
+        "{:?}",
+        cluster.in_flight
+    );
     cluster.settle();
     assert_eq!(cluster.take_reads(2), [ReadState::Confirmed { id, index: LogIndex(1) }]);
     assert_eq!(cluster.take_reads(1), [], "it is no read of the leader's driver");
@@ -135,7 +139,7 @@ fn a_forwarded_read_is_accepted_regardless_of_its_term() {
 fn a_read_is_answered_once_and_only_in_the_incarnation_that_requested_it() {
     let mut cluster = cluster();
     let id = cluster.act(2, Raft::read_index).expect("it is passed on");
-    cluster.mail.clear();
+    cluster.in_flight.clear();
     cluster.tell(2, 1, 1, reply(1, 7, 1));
     cluster.tell(2, 1, 1, reply(2, id.0, 1));
     cluster.tell(2, 3, 1, reply(1, id.0, 1));
@@ -159,7 +163,7 @@ fn an_unanswered_read_fails_after_an_election_timeout() {
     let timeout = cluster.raft(2).config().election_timeout;
     let id = cluster.act(2, Raft::read_index).expect("it is passed on");
     for elapsed in 1..=timeout.0 {
-        cluster.mail.clear();
+        cluster.in_flight.clear();
         assert_eq!(cluster.take_reads(2), [], "after {elapsed} ticks");
         cluster.tell(2, 1, 1, heartbeat(0, None));
         assert!(cluster.raft(2).ticks_until_timeout() <= Some(Ticks(timeout.0 + 1 - elapsed)));
@@ -199,10 +203,10 @@ fn a_leader_that_steps_down_answers_no_follower() {
     cluster.act(2, Raft::read_index).expect("it is passed on");
     let request = cluster.take(2, 1, "ReadIndex");
     cluster.step(request).expect("a message of a peer");
-    cluster.mail.clear();
+    cluster.in_flight.clear();
     cluster.tell(1, 3, 2, stale_term());
     assert_eq!(cluster.take_reads(1), []);
-    assert_eq!(cluster.mail, []);
+    assert_eq!(cluster.in_flight, []);
 }
 
 #[test]

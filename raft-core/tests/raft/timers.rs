@@ -42,9 +42,9 @@ fn a_pre_vote_does_not_reset_the_election_timer() {
     cluster.tick(1, 5);
     cluster.campaign(1);
     assert!(!cluster.raft(1).wants_election_timeout());
-    cluster.mail.clear();
+    cluster.in_flight.clear();
     cluster.tick(1, 5);
-    assert_eq!(cluster.mail.len(), 2, "another survey");
+    assert_eq!(cluster.in_flight.len(), 2, "another survey");
 }
 
 /// §3.4: timeouts are drawn from an interval, here from T to 2T - 1.
@@ -162,7 +162,7 @@ fn a_long_pause_causes_only_one_pre_vote() {
     let mut cluster = Cluster::new(3);
     cluster.act(1, |raft| raft.set_election_timeout(ticks(12))).unwrap();
     cluster.act(1, |raft| raft.advance(ticks(1000)));
-    assert_eq!(cluster.mail.len(), 2);
+    assert_eq!(cluster.in_flight.len(), 2);
     assert_eq!(cluster.raft(1).ticks_until_timeout(), Some(ticks(12)));
 }
 
@@ -175,6 +175,10 @@ fn a_pause_counts_for_check_quorum() {
         cluster.elect(1);
         cluster.act(1, |raft| raft.advance(ticks(pause)));
         assert_eq!(cluster.raft(1).role(), role, "after {pause} ticks");
-        assert_eq!(cluster.mail.len(), if role == RoleKind::Leader { 2 } else { 0 }, "one heartbeat each");
+        assert_eq!(
+            cluster.in_flight.len(),
+            if role == RoleKind::Leader { 2 } else { 0 },
+            "one heartbeat each"
+        );
     }
 }

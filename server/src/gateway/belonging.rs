@@ -19,7 +19,7 @@ use wavetank_process::{
 };
 use wavetank_store::{Kv, Registered, registration};
 
-use super::{Gateway, Mail, locked};
+use super::{Gateway, GatewayMessage, locked};
 use crate::identity::{Origin, how_to_replace, random_number};
 
 /// The answer to a member with an empty folder.
@@ -40,7 +40,7 @@ impl Gateway {
     /// Answers a member that has an empty folder with this number.
     pub(super) async fn answer_newcomer(self: Arc<Self>, newcomer: NodeId, folder: u64, restored: u64) {
         if let Some(answer) = self.check_newcomer(newcomer, folder, restored).await {
-            self.mail(newcomer, &Mail::Answer { folder, answer });
+            self.send_message(newcomer, &GatewayMessage::Answer { folder, answer });
         }
     }
 

@@ -13,7 +13,7 @@ use wavetank_process::{
 };
 use wavetank_store::{Command, Request};
 
-use super::{Gateway, Mail, REST, View, locked};
+use super::{Gateway, GatewayMessage, REST, View, locked};
 use crate::identity::random_number;
 
 /// Why a member that no longer leads cannot complete a change.
@@ -59,7 +59,7 @@ impl Gateway {
         let (sender, answer) = oneshot::channel();
         let number = random_number();
         locked(&self.changes).insert(number, sender);
-        self.mail(leader, &Mail::Change { number, change: change.clone() });
+        self.send_message(leader, &GatewayMessage::Change { number, change: change.clone() });
         let ends = async {
             while self.view().await.is_some_and(|view| view.observed.leader == Some(leader)) {
                 sleep(REST).await;

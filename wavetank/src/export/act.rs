@@ -22,9 +22,9 @@ pub(super) enum Act {
     Read(NodeId),
     /// A server gets a client's request, and its Raft does nothing about it.
     Ignore(NodeId, String),
-    /// The letter with this number arrives.
+    /// The message with this number arrives.
     Deliver(usize),
-    /// The letter with this number is lost.
+    /// The message with this number is lost.
     Lose(usize, Loss),
     /// Messages arrive until none is under way.
     Settle,
@@ -62,7 +62,7 @@ pub(super) struct Done {
 
 /// A message between servers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Letter {
+pub(super) struct SentMessage {
     pub(super) from: NodeId,
     pub(super) to: NodeId,
     pub(super) kind: MessageKind,
@@ -72,7 +72,7 @@ pub(super) struct Letter {
     pub(super) ended: Option<u64>,
 }
 
-impl Letter {
+impl SentMessage {
     /// Whether it is under way when this event is over.
     pub(super) fn waits_after(&self, event: u64) -> bool {
         self.sent <= event && self.ended.is_none_or(|ended| event < ended)

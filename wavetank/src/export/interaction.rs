@@ -18,7 +18,7 @@ use wavetank_sim::{checking::names, cluster::action::Action, script::ScenarioClu
 
 use super::{
     Gap, Schedule, Written,
-    act::{Act, Done, Letter, Names, short_change},
+    act::{Act, Done, Names, SentMessage, short_change},
     commented, conversation, numbers,
     sentences::new_leaders,
 };
@@ -106,7 +106,7 @@ impl Schedule {
         }
         let learns_in_election = self.acts.windows(2).any(|pair| {
             let Act::Deliver(number) = pair[1].act else { return false };
-            let Letter { to, kind, .. } = self.letters[number];
+            let SentMessage { to, kind, .. } = self.messages[number];
             let commit = |done: &Done| done.shown.get(&to).map(|shown| shown.commit);
             let is_of_election = matches!(
                 kind,
@@ -140,7 +140,7 @@ struct Leadership {
 struct Writer<'s> {
     schedule: &'s Schedule,
     text: String,
-    /// The letters that an earlier directive has delivered or dropped along with another one.
+    /// The messages that an earlier directive has delivered or dropped along with another one.
     done_early: BTreeSet<usize>,
     leaderships: BTreeMap<NodeId, Leadership>,
     /// The servers whose logs begin where the library's snapshot ends.
@@ -214,22 +214,23 @@ impl<'s> Writer<'s> {
     /// Writes a whole conversation in a few directives, if some servers get all their messages in it, and
     /// the others none. It is over with the event `end`.
     fn write_as_stabilize(&mut self, conversation: &[Done], end: u64) -> bool {
-        let letters = &self.schedule.letters;
+        let messages = &self.schedule.messages;
         let mut delivered = Vec::new();
         let mut lost = Vec::new();
         for done in conversation {
             match done.act {
-                Act::Deliver(number) => delivered.push(letters[number]),
-                Act::Lose(number, _) => lost.push(letters[number]),
+                Act::Deliver(number) => delivered.push(messages[number]),
+                Act::Lose(number, _) => lost.push(messages[number]),
                 _ => return false,
             }
         }
-        let receivers = delivered.iter().map(|letter| letter.to).collect::<BTreeSet<_>>();
-        let losers = lost.iter().map(|letter| letter.to).collect::<BTreeSet<_>>();
-        let is_concerned = |letter: &&Letter| receivers.contains(&letter.to) || losers.contains(&letter.to);
-        let is_over = !letters.iter().filter(is_concerned).any(|letter| letter.waits_after(end));
-        let is_plain = delivered.iter().all(|letter| Names::of(letter.kind).is_some())
-            && !lost.iter().any(Letter::is_snapshot)
+        let receivers = delivered.iter().map(|message| message.to).collect::<BTreeSet<_>>();
+        let losers = lost.iter().map(|message| message.to).collect::<BTreeSet<_>>();
+        let is_concerned =
+            |message: &&SentMessage| receivers.contains(&message.to) || losers.contains(&message.to);
+        let is_over = !messages.iter().filter(is_concerned).any(|message| message.waits_after(end));
+        let is_plain = delivered.iter().all(|message| Names::of(message.kind).is_some())
+            && !lost.iter().any(SentMessage::is_snapshot)
             && conversation::is_in_order(conversation);
         if delivered.len() < conversation::SHORT || !receivers.is_disjoint(&losers) || !is_over || !is_plain {
             return false;
@@ -239,7 +240,7 @@ impl<'s> Writer<'s> {
             self.directive(&format!("deliver-msgs drop=({})", numbers(&losers, ",")));
         }
         self.have_got_snapshot
-            .extend(delivered.iter().filter(|letter| letter.is_snapshot()).map(|letter| letter.to));
+            .extend(delivered.iter().filter(|message| message.is_snapshot()).map(|message| message.to));
         true
     }
 
@@ -265,17 +266,17 @@ impl<'s> Writer<'s> {
             }
             Act::Deliver(number) | Act::Lose(number, _) if self.done_early.contains(number) => (),
             Act::Deliver(number) => {
-                let (letter, kind) = self.with_its_like(*number, rest)?;
-                self.input(letter.to, &format!("deliver-msgs {} type={kind}", letter.to.number()));
-                if letter.is_snapshot() {
-                    self.have_got_snapshot.insert(letter.to);
+                let (message, kind) = self.take_batch(*number, rest)?;
+                self.input(message.to, &format!("deliver-msgs {} type={kind}", message.to.number()));
+                if message.is_snapshot() {
+                    self.have_got_snapshot.insert(message.to);
                 }
             }
             // The library would wait for a report that the snapshot is lost, and there is no directive for it.
-            Act::Lose(number, _) if self.schedule.letters[*number].is_snapshot() => return None,
+            Act::Lose(number, _) if self.schedule.messages[*number].is_snapshot() => return None,
             Act::Lose(number, _) => {
-                let (letter, kind) = self.with_its_like(*number, rest)?;
-                self.directive(&format!("deliver-msgs drop=({}) type={kind}", letter.to.number()));
+                let (message, kind) = self.take_batch(*number, rest)?;
+                self.directive(&format!("deliver-msgs drop=({}) type={kind}", message.to.number()));
             }
             Act::Beat(leader) => self.beat(*leader)?,
             Act::Miss(server) => {
@@ -321,26 +322,26 @@ impl<'s> Writer<'s> {
         Some(())
     }
 
-    /// The letter of this number and its type, if one directive can stand for it. That also concerns the
-    /// other waiting letters of the type for the same server. So the same must happen to these, before
+    /// Returns a message and its type in etcd, if one directive can stand for it. A directive affects all
+    /// in-flight messages of that type to the same server. So the same must happen to these, before
     /// anything else happens to that server.
-    fn with_its_like(&mut self, number: usize, acts: &[Done]) -> Option<(Letter, &'static str)> {
-        let letters = &self.schedule.letters;
-        let letter = letters[number];
+    fn take_batch(&mut self, number: usize, acts: &[Done]) -> Option<(SentMessage, &'static str)> {
+        let messages = &self.schedule.messages;
+        let message = messages[number];
         let (first, rest) = acts.split_first()?;
         let is_like = |other: &usize| {
-            let other = letters[*other];
-            other.to == letter.to && other.kind == letter.kind && other.waits_after(first.event)
+            let other = messages[*other];
+            other.to == message.to && other.kind == message.kind && other.waits_after(first.event)
         };
-        let like = (0..letters.len())
+        let like = (0..messages.len())
             .filter(is_like)
             .filter(|other| !self.done_early.contains(other))
             .collect::<Vec<_>>();
         let is_delivered = matches!(first.act, Act::Deliver(_));
         // For the same server, what happens next, and whether it arrives.
         let next = rest.iter().filter_map(|done| match done.act {
-            Act::Deliver(other) if letters[other].to == letter.to => Some((other, true)),
-            Act::Lose(other, _) if letters[other].to == letter.to => Some((other, false)),
+            Act::Deliver(other) if messages[other].to == message.to => Some((other, true)),
+            Act::Lose(other, _) if messages[other].to == message.to => Some((other, false)),
             _ => None,
         });
         let next = next.filter(|(other, _)| !self.done_early.contains(other));
@@ -349,7 +350,7 @@ impl<'s> Writer<'s> {
             return None;
         }
         self.done_early.extend(like);
-        Some((letter, Names::of(letter.kind)?.in_etcd))
+        Some((message, Names::of(message.kind)?.in_etcd))
     }
 
     fn beat(&mut self, leader: NodeId) -> Option<()> {
@@ -368,9 +369,9 @@ impl<'s> Writer<'s> {
         // The heartbeats of that time have to be dropped, and no others with them.
         if self
             .schedule
-            .letters
+            .messages
             .iter()
-            .any(|letter| letter.kind == MessageKind::Heartbeat && letter.waits_after(event))
+            .any(|message| message.kind == MessageKind::Heartbeat && message.waits_after(event))
         {
             return None;
         }

@@ -19,7 +19,7 @@ use wavetank_sim::{
     script::{Server, Step},
 };
 
-use super::act::{Act, Done, Letter, Log, State, kind_of};
+use super::act::{Act, Done, Log, SentMessage, State, kind_of};
 use crate::{
     files::{mistake::Mistake, scenario::Scenario},
     play::player,
@@ -29,7 +29,7 @@ use crate::{
 #[derive(Debug, Default)]
 pub(super) struct Heard {
     pub(super) acts: Vec<Done>,
-    pub(super) letters: Vec<Letter>,
+    pub(super) messages: Vec<SentMessage>,
     pub(super) states: Vec<BTreeMap<NodeId, State>>,
     pub(super) commands: BTreeMap<EntryId, String>,
 }
@@ -80,7 +80,7 @@ struct Listener {
     lease: Option<Span>,
     /// How many events of the trace have been heard.
     events_heard: usize,
-    /// How many of the cluster's messages have become letters, or were passed over.
+    /// How many of the cluster's messages have been noted, or were passed over.
     messages_heard: usize,
     /// When each server has last heard from a leader.
     last_contact: BTreeMap<NodeId, Time>,
@@ -195,26 +195,26 @@ impl Listener {
 
     /// Hears everything that has happened since the last call.
     fn catch_up(&mut self, cluster: &Cluster) {
-        self.note_letters(cluster);
+        self.note_messages(cluster);
         for event in &cluster.trace()[self.events_heard..] {
             self.hear(event, cluster);
         }
         self.events_heard = cluster.trace().len();
     }
 
-    fn note_letters(&mut self, cluster: &Cluster) {
+    fn note_messages(&mut self, cluster: &Cluster) {
         let events = &cluster.trace()[self.events_heard..];
         for message in &cluster.messages()[self.messages_heard..] {
             let (Some(from), Some(to)) = (message.from.server(), message.to.server()) else { continue };
-            let letter = Letter {
+            let message = SentMessage {
                 from,
                 to,
                 kind: kind_of(message.payload.kind()),
                 sent: message.id.event,
                 ended: None,
             };
-            if !self.is_part_of_snapshot(&letter, events) {
-                self.heard.letters.push(letter);
+            if !self.is_part_of_snapshot(&message, events) {
+                self.heard.messages.push(message);
             }
         }
         self.messages_heard = cluster.messages().len();
@@ -222,15 +222,15 @@ impl Listener {
 
     /// For a library a snapshot is one message. Our replica sends it in chunks: the first ones at once, and
     /// further ones when an answer arrives.
-    fn is_part_of_snapshot(&self, letter: &Letter, events: &[Event]) -> bool {
+    fn is_part_of_snapshot(&self, message: &SentMessage, events: &[Event]) -> bool {
         let is_answer = |event: &Event| {
-            event.event == letter.sent
+            event.event == message.sent
                 && matches!(&event.what, What::Message(message) if kind_of(message.message) == MessageKind::SnapshotChunkReply)
         };
-        match letter.kind {
+        match message.kind {
             MessageKind::SnapshotChunkReply => true,
             MessageKind::InstallSnapshot => {
-                self.heard.letters.contains(letter) || events.iter().any(is_answer)
+                self.heard.messages.contains(message) || events.iter().any(is_answer)
             }
             _ => false,
         }
@@ -341,9 +341,9 @@ impl Listener {
         let leads = self.shown.get(&server).is_some_and(|shown| shown.role == Role::Leader);
         let forwards = |kind| {
             self.heard
-                .letters
+                .messages
                 .iter()
-                .any(|letter| letter.sent == event.event && letter.from == server && letter.kind == kind)
+                .any(|message| message.sent == event.event && message.from == server && message.kind == kind)
         };
         let act = if forwards(MessageKind::Propose) {
             Act::Propose(server, command)
@@ -375,16 +375,16 @@ impl Listener {
 
     /// The command that has reached a server in this event, if another one has forwarded it.
     fn forwarded_command(&self, event: u64, server: NodeId) -> Option<String> {
-        let has_arrived = |letter: &&Letter| {
-            letter.kind == MessageKind::Propose && letter.to == server && letter.ended == Some(event)
+        let has_arrived = |message: &&SentMessage| {
+            message.kind == MessageKind::Propose && message.to == server && message.ended == Some(event)
         };
-        let letter = self.heard.letters.iter().find(has_arrived)?;
+        let message = self.heard.messages.iter().find(has_arrived)?;
         let from_client = self.heard.acts.iter().find_map(|done| match &done.act {
-            Act::Propose(_, command) if done.event == letter.sent => Some(command.clone()),
+            Act::Propose(_, command) if done.event == message.sent => Some(command.clone()),
             _ => None,
         });
         // A server that leads no more forwards it once again.
-        from_client.or_else(|| self.forwarded_command(letter.sent, letter.from))
+        from_client.or_else(|| self.forwarded_command(message.sent, message.from))
     }
 
     fn hear_message(&mut self, event: &Event, message: &Message, loss: Option<Loss>) {
@@ -417,14 +417,14 @@ impl Listener {
         let is_early = loss.is_none() && !self.started.contains(&to);
         let remark = if is_early { " (the receiver is still starting and may ignore this)" } else { "" };
         let words = format!("{}{remark}", message.words);
-        let under_way = Letter { from, to, kind, sent, ended: None };
+        let under_way = SentMessage { from, to, kind, sent, ended: None };
         // The cluster does not keep what is lost when it is sent.
         if loss == Some(Loss::Cut) && kind != MessageKind::SnapshotChunkReply {
-            self.heard.letters.push(under_way);
+            self.heard.messages.push(under_way);
         }
-        match (self.heard.letters.iter().position(|letter| *letter == under_way), loss) {
+        match (self.heard.messages.iter().position(|message| *message == under_way), loss) {
             (Some(number), loss) => {
-                self.heard.letters[number].ended = Some(event.event);
+                self.heard.messages[number].ended = Some(event.event);
                 let act = loss.map_or(Act::Deliver(number), |loss| Act::Lose(number, loss));
                 self.push(event.event, act, &words);
             }

@@ -10,7 +10,7 @@ use wavetank_sim::{checking::names, cluster::action::Action};
 
 use super::{
     Gap, Schedule, Written,
-    act::{Act, Done, Letter, Names, of_members, short_change},
+    act::{Act, Done, Names, SentMessage, of_members, short_change},
     commented, conversation, numbers,
     sentences::new_leaders,
 };
@@ -50,7 +50,7 @@ impl Schedule {
     fn test(&self, name: &str) -> Written {
         let mut body = self.beginning();
         let mut gaps = Vec::<Gap>::new();
-        for done in conversation::settled(&self.acts, &self.letters) {
+        for done in conversation::settled(&self.acts, &self.messages) {
             let sentence = self.sentence(&done);
             if let Act::Ignore(..) = done.act {
                 body += &commented("//", &format!("{sentence}."));
@@ -158,8 +158,8 @@ impl Schedule {
                 format!("server({}).propose(vec![], {command:?}.into()).unwrap()", server.number())
             }
             Act::Read(server) => format!("read({})", server.number()),
-            Act::Deliver(number) => self.call_with_letter("deliver", *number, done.event)?,
-            Act::Lose(number, _) => self.call_with_letter("take", *number, done.event)?,
+            Act::Deliver(number) => self.call_with_message("deliver", *number, done.event)?,
+            Act::Lose(number, _) => self.call_with_message("take", *number, done.event)?,
             Act::Settle => "settle()".to_owned(),
             Act::Beat(server) => format!("server({}).ping()", server.number()),
             Act::Miss(server) => format!("miss_leader({})", server.number()),
@@ -173,28 +173,29 @@ impl Schedule {
         })
     }
 
-    /// Whether the crate sends the snapshot of this letter at the same moment as the scenario does.
+    /// Whether the crate sends the snapshot of this message at the same moment as the scenario does.
     fn is_snapshot_sent_alike(&self, number: usize) -> bool {
         // It sends another snapshot only after a report on the first, and the tests make none.
-        let is_for_same_server = |other: &Letter| other.is_snapshot() && other.to == self.letters[number].to;
-        let is_first = !self.letters[..number].iter().any(is_for_same_server);
+        let is_for_same_server =
+            |other: &SentMessage| other.is_snapshot() && other.to == self.messages[number].to;
+        let is_first = !self.messages[..number].iter().any(is_for_same_server);
         // Its storage makes a snapshot at once, while a new member of the scenario waits for the next one.
         let is_change =
             |done: &Done| matches!(done.act, Act::Do(Action::Order { control: Control::Change(_), .. }));
         is_first && !self.acts.iter().any(is_change)
     }
 
-    /// A call that names the letter of this number, in this event.
-    fn call_with_letter(&self, method: &str, number: usize, event: u64) -> Option<String> {
-        let letter = self.letters[number];
-        let kind = Names::of(letter.kind)?.in_raft_rs;
-        if letter.is_snapshot() && !self.is_snapshot_sent_alike(number) {
+    /// A call that names the message of this number, in this event.
+    fn call_with_message(&self, method: &str, number: usize, event: u64) -> Option<String> {
+        let message = self.messages[number];
+        let kind = Names::of(message.kind)?.in_raft_rs;
+        if message.is_snapshot() && !self.is_snapshot_sent_alike(number) {
             return None;
         }
-        let earlier = self.letters[..number].iter().filter(|other| other.waits_after(event));
+        let earlier = self.messages[..number].iter().filter(|other| other.waits_after(event));
         let overtaken = earlier
-            .filter(|other| (other.from, other.to, other.kind) == (letter.from, letter.to, letter.kind));
-        let call = format!("{method}({}, {}, {kind})", letter.from.number(), letter.to.number());
+            .filter(|other| (other.from, other.to, other.kind) == (message.from, message.to, message.kind));
+        let call = format!("{method}({}, {}, {kind})", message.from.number(), message.to.number());
         Some(match overtaken.count() {
             0 => call,
             count => format!("overtaking({count}).{call}"),

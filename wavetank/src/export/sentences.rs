@@ -4,7 +4,7 @@ use wavetank_process::raft_core::NodeId;
 
 use super::{
     Schedule,
-    act::{Act, Done, Letter},
+    act::{Act, Done, SentMessage},
     conversation,
 };
 
@@ -25,7 +25,7 @@ impl Schedule {
             }
         }
         text += "t1 = term 1; 1@2 = the entry with term 1 at index 2\n\n";
-        for (number, done) in (1..).zip(conversation::settled(&self.acts, &self.letters)) {
+        for (number, done) in (1..).zip(conversation::settled(&self.acts, &self.messages)) {
             text += &format!("{number}. {}.{}\n", capitalised(self.sentence(&done)), new_leaders(&done));
         }
         if let Some(violation) = &self.violation {
@@ -44,11 +44,11 @@ impl Schedule {
                 format!("{server} receives the command {command:?} but does not propose it")
             }
             Act::Deliver(number) => {
-                let Letter { from, to, .. } = self.letters[*number];
+                let SentMessage { from, to, .. } = self.messages[*number];
                 format!("{to} receives from {from}: {words}")
             }
             Act::Lose(number, _) => {
-                let Letter { from, to, .. } = self.letters[*number];
+                let SentMessage { from, to, .. } = self.messages[*number];
                 format!("{to} does not receive from {from}: {words}")
             }
             Act::Settle => "all messages and their replies are delivered".to_owned(),

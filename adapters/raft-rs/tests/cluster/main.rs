@@ -65,18 +65,18 @@ fn votes_wait_for_the_disk() {
     let mut cluster = Cluster::with_options(3, RaftOptions { pre_vote: false, ..options() });
     cluster.raft(1).campaign().unwrap();
     cluster.drain(1);
-    assert_eq!(kinds(&cluster.mail), [""; 0], "a candidate's own vote is not durable");
+    assert_eq!(kinds(&cluster.in_flight), [""; 0], "a candidate's own vote is not durable");
     cluster.sync(1);
     let requests = cluster.take("RequestVote");
-    assert_eq!(requests.iter().map(|letter| letter.to.number()).collect::<Vec<_>>(), [2, 3]);
+    assert_eq!(requests.iter().map(|envelope| envelope.to.number()).collect::<Vec<_>>(), [2, 3]);
 
     cluster.deliver(&requests[0]);
-    assert_eq!(kinds(&cluster.mail), [""; 0]);
+    assert_eq!(kinds(&cluster.in_flight), [""; 0]);
     let voted = HardState::recovered(Term(1), Some(id(1)));
     assert_eq!(cluster.machine(2).writes[0].hard_state, Some(voted));
     cluster.sync(2);
-    assert_eq!(kinds(&cluster.mail), ["RequestVoteReply"]);
-    let promise = RaftRs::describe(&cluster.mail[0].bytes).unwrap().promise;
+    assert_eq!(kinds(&cluster.in_flight), ["RequestVoteReply"]);
+    let promise = RaftRs::describe(&cluster.in_flight[0].bytes).unwrap().promise;
     assert_eq!(promise, Promise::Vote { candidate: id(1) });
 }
 
@@ -90,7 +90,7 @@ fn acknowledgements_wait_for_the_disk_and_entries_of_a_leader_do_not() {
     assert_eq!(cluster.machine(1).writes.len(), 1);
 
     cluster.deliver(&appends[0]);
-    assert_eq!(kinds(&cluster.mail), [""; 0]);
+    assert_eq!(kinds(&cluster.in_flight), [""; 0]);
     cluster.sync(2);
     let replies = cluster.take("AppendEntriesReply");
     assert_eq!(RaftRs::describe(&replies[0].bytes).unwrap().promise, Promise::Holds { index: LogIndex(2) });
@@ -112,15 +112,15 @@ fn replies_without_a_write_wait_only_for_writes_before_them() {
     let heartbeat = cluster.take("Heartbeat").remove(0);
 
     cluster.deliver(&heartbeat);
-    assert_eq!(kinds(&cluster.mail), ["HeartbeatReply"]);
+    assert_eq!(kinds(&cluster.in_flight), ["HeartbeatReply"]);
     assert_eq!(cluster.machine(2).writes, [], "a heartbeat writes nothing");
 
-    cluster.mail.clear();
+    cluster.in_flight.clear();
     cluster.deliver(&append);
     cluster.deliver(&heartbeat);
-    assert_eq!(kinds(&cluster.mail), [""; 0]);
+    assert_eq!(kinds(&cluster.in_flight), [""; 0]);
     cluster.sync(2);
-    assert_eq!(kinds(&cluster.mail), ["AppendEntriesReply", "HeartbeatReply"]);
+    assert_eq!(kinds(&cluster.in_flight), ["AppendEntriesReply", "HeartbeatReply"]);
 }
 
 #[test]
@@ -131,7 +131,7 @@ fn writes_may_become_durable_together() {
         cluster.propose(1, command);
     }
     let appends: Vec<_> =
-        cluster.take("AppendEntries").into_iter().filter(|letter| letter.to == id(2)).collect();
+        cluster.take("AppendEntries").into_iter().filter(|envelope| envelope.to == id(2)).collect();
     appends.iter().for_each(|append| cluster.deliver(append));
     let writes: Vec<_> = cluster.machine(2).writes.drain(..).collect();
     assert_eq!(writes.len(), 3);
@@ -139,10 +139,10 @@ fn writes_may_become_durable_together() {
     cluster.raft(2).persisted();
     cluster.raft(2).persisted();
     cluster.drain(2);
-    assert_eq!(kinds(&cluster.mail), ["AppendEntriesReply"; 2]);
+    assert_eq!(kinds(&cluster.in_flight), ["AppendEntriesReply"; 2]);
     cluster.raft(2).persisted();
     cluster.drain(2);
-    assert_eq!(kinds(&cluster.mail), ["AppendEntriesReply"; 3]);
+    assert_eq!(kinds(&cluster.in_flight), ["AppendEntriesReply"; 3]);
 }
 
 #[test]
@@ -211,14 +211,14 @@ fn a_vote_survives_a_restart() {
         cluster.sync(number);
     }
     let requests: Vec<_> =
-        cluster.take("RequestVote").into_iter().filter(|letter| letter.to == id(2)).collect();
+        cluster.take("RequestVote").into_iter().filter(|envelope| envelope.to == id(2)).collect();
     cluster.deliver(&requests[0]);
     cluster.sync(2);
     cluster.restart(2);
-    cluster.mail.clear();
+    cluster.in_flight.clear();
     cluster.deliver(&requests[1]);
     cluster.sync(2);
-    assert_eq!(render(&cluster.mail[0].bytes), "RequestVoteReply t1 refused");
+    assert_eq!(render(&cluster.in_flight[0].bytes), "RequestVoteReply t1 refused");
 }
 
 #[test]
@@ -242,7 +242,7 @@ fn messages_keep_to_the_limits() {
         for command in ["a", "b", "c", "d"] {
             cluster.propose(1, command);
         }
-        let sent = cluster.mail.iter().filter(|letter| letter.to == id(2)).count();
+        let sent = cluster.in_flight.iter().filter(|envelope| envelope.to == id(2)).count();
         cluster.settle();
         let most = cluster.trace.iter().map(|line| line.matches('"').count() / 2).max();
         (sent, most, cluster.commands(2).len())
@@ -296,8 +296,8 @@ fn reads_wait_for_a_commit_in_the_term() {
     cluster.drain(1);
     while cluster.observe(1).role != Role::Leader {
         (1..=3).for_each(|number| cluster.sync(number));
-        let letter = cluster.mail.pop_front().unwrap();
-        cluster.deliver(&letter);
+        let envelope = cluster.in_flight.pop_front().unwrap();
+        cluster.deliver(&envelope);
     }
     assert!(matches!(cluster.raft(1).read(request(1)), Err(Refusal::Other(_))));
     cluster.settle();
@@ -310,7 +310,7 @@ fn reads_are_lost_with_the_leadership() {
     cluster.elect(1);
     cluster.raft(1).read(request(1)).unwrap();
     cluster.drain(1);
-    cluster.mail.clear();
+    cluster.in_flight.clear();
     assert_eq!(cluster.machine(1).reads, []);
     // Two election timeouts without an answer: the first still counts what was heard before.
     (0..2 * ELECTION_TIMEOUT).for_each(|_| cluster.tick(1, 1));
@@ -336,7 +336,7 @@ fn leadership_is_transferred() {
         "in between"
     );
     cluster.drain(1);
-    assert_eq!(kinds(&cluster.mail), ["TimeoutNow"]);
+    assert_eq!(kinds(&cluster.in_flight), ["TimeoutNow"]);
     cluster.settle();
     assert_eq!(cluster.observe(2).role, Role::Leader);
     assert!(cluster.trace.iter().any(|line| line == "n2 -> n1 RequestVote t2 last 1@1, for a transfer"));
@@ -351,7 +351,7 @@ fn only_a_leader_takes_commands_and_none_that_are_empty() {
     assert_eq!(cluster.raft(2).propose(command), Err(Refusal::NotLeader { leader: Some(id(1)) }));
     assert!(matches!(cluster.raft(1).propose(Bytes::new()), Err(Refusal::Other(_))));
     cluster.drain(2);
-    assert!(cluster.mail.is_empty(), "nothing is forwarded");
+    assert!(cluster.in_flight.is_empty(), "nothing is forwarded");
     assert_eq!(cluster.observe(1).last, EntryId::new(1, 1));
 }
 
@@ -375,11 +375,11 @@ fn the_timeout_that_was_supplied_is_the_one_that_fires() {
 fn timers_that_expire_during_a_pause_fire_once() {
     let mut cluster = Cluster::new(3);
     cluster.tick(1, 1000);
-    assert_eq!(kinds(&cluster.mail), ["RequestPreVote"; 2]);
+    assert_eq!(kinds(&cluster.in_flight), ["RequestPreVote"; 2]);
     cluster.settle();
     assert_eq!((cluster.observe(1).role, cluster.observe(1).term), (Role::Leader, Term(1)));
     cluster.tick(1, 1000);
-    assert_eq!(kinds(&cluster.mail), ["Heartbeat"; 2]);
+    assert_eq!(kinds(&cluster.in_flight), ["Heartbeat"; 2]);
 }
 
 #[test]
@@ -447,7 +447,7 @@ fn the_digest_tells_states_apart() {
     // One answer of the two that are needed.
     let survey = cluster.take("RequestPreVote").remove(0);
     cluster.deliver(&survey);
-    let reply = cluster.mail.pop_front().unwrap();
+    let reply = cluster.in_flight.pop_front().unwrap();
     cluster.deliver(&reply);
     note(&mut cluster, 1);
     cluster.elect(1);

@@ -76,7 +76,7 @@ pub(crate) struct Machine {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Letter {
+pub(crate) struct Envelope {
     pub(crate) from: NodeId,
     pub(crate) to: NodeId,
     pub(crate) bytes: Bytes,
@@ -84,7 +84,7 @@ pub(crate) struct Letter {
 
 pub(crate) struct Cluster {
     pub(crate) machines: BTreeMap<NodeId, Machine>,
-    pub(crate) mail: VecDeque<Letter>,
+    pub(crate) in_flight: VecDeque<Envelope>,
     /// Everything that was said and the state after every delivery.
     pub(crate) trace: Vec<String>,
     pub(crate) options: RaftOptions,
@@ -97,7 +97,7 @@ impl Cluster {
 
     pub(crate) fn with_options(size: u64, options: RaftOptions) -> Self {
         let mut cluster =
-            Self { machines: BTreeMap::new(), mail: VecDeque::new(), trace: Vec::new(), options };
+            Self { machines: BTreeMap::new(), in_flight: VecDeque::new(), trace: Vec::new(), options };
         for number in 1..=size {
             cluster.start(number, size, blank());
         }
@@ -122,7 +122,7 @@ impl Cluster {
     pub(crate) fn restart(&mut self, number: u64) {
         let size = self.machines.len() as u64;
         let disk = self.machines.remove(&id(number)).unwrap().disk;
-        self.mail.retain(|letter| letter.to != id(number));
+        self.in_flight.retain(|envelope| envelope.to != id(number));
         self.start(number, size, disk);
     }
 
@@ -152,7 +152,7 @@ impl Cluster {
         assert_eq!(snapshots, [], "nothing is compacted");
         for (to, bytes) in sends {
             self.trace.push(format!("{} -> {to} {}", id(number), render(&bytes)));
-            self.mail.push_back(Letter { from: id(number), to, bytes });
+            self.in_flight.push_back(Envelope { from: id(number), to, bytes });
         }
         for write in writes {
             machine.writes.push_back(write);
@@ -175,28 +175,28 @@ impl Cluster {
         self.drain(number);
     }
 
-    pub(crate) fn deliver(&mut self, letter: &Letter) {
-        let Some(machine) = self.machines.get_mut(&letter.to) else { return };
-        machine.raft.step(letter.from, &letter.bytes).unwrap();
-        self.drain(letter.to.number());
+    pub(crate) fn deliver(&mut self, envelope: &Envelope) {
+        let Some(machine) = self.machines.get_mut(&envelope.to) else { return };
+        machine.raft.step(envelope.from, &envelope.bytes).unwrap();
+        self.drain(envelope.to.number());
     }
 
-    /// Takes the letters out of the mail that say `kind`.
-    pub(crate) fn take(&mut self, kind: &str) -> Vec<Letter> {
-        let is_kind = |letter: &Letter| RaftRs::describe(&letter.bytes).unwrap().kind == kind;
-        let (taken, rest) = self.mail.drain(..).partition(is_kind);
-        self.mail = rest;
+    /// Removes the in-flight messages of this kind.
+    pub(crate) fn take(&mut self, kind: &str) -> Vec<Envelope> {
+        let is_kind = |envelope: &Envelope| RaftRs::describe(&envelope.bytes).unwrap().kind == kind;
+        let (taken, rest) = self.in_flight.drain(..).partition(is_kind);
+        self.in_flight = rest;
         Vec::from(taken)
     }
 
-    /// Delivers and syncs until nothing is left to do. Letters from or to `cut` machines are lost.
+    /// Delivers and syncs until nothing is left to do. Messages from or to `cut` machines are lost.
     pub(crate) fn settle_without(&mut self, cut: &[u64]) {
         let numbers: Vec<_> = self.machines.keys().map(|id| id.number()).collect();
         loop {
             numbers.iter().for_each(|&number| self.sync(number));
-            let Some(letter) = self.mail.pop_front() else { break };
-            if !cut.contains(&letter.from.number()) && !cut.contains(&letter.to.number()) {
-                self.deliver(&letter);
+            let Some(envelope) = self.in_flight.pop_front() else { break };
+            if !cut.contains(&envelope.from.number()) && !cut.contains(&envelope.to.number()) {
+                self.deliver(&envelope);
             }
         }
     }
@@ -237,6 +237,6 @@ impl Cluster {
     }
 }
 
-pub(crate) fn kinds(mail: &VecDeque<Letter>) -> Vec<&'static str> {
-    mail.iter().map(|letter| RaftRs::describe(&letter.bytes).unwrap().kind).collect()
+pub(crate) fn kinds(in_flight: &VecDeque<Envelope>) -> Vec<&'static str> {
+    in_flight.iter().map(|envelope| RaftRs::describe(&envelope.bytes).unwrap().kind).collect()
 }

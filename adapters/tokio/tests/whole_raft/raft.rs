@@ -55,16 +55,20 @@ pub(crate) trait Design: Send + Sync + 'static {
         Store::open(boot, describe)
     }
 
-    /// Sends all letters for one server.
-    fn carry(network: Network<Letter>, to: u64, mut letters: Letters) -> impl Future<Output = ()> + Send {
+    /// Sends all envelopes for one server.
+    fn carry(
+        network: Network<Envelope>,
+        to: u64,
+        mut envelopes: Envelopes,
+    ) -> impl Future<Output = ()> + Send {
         async move {
-            while let Some(letter) = letters.recv().await {
-                network.send(to, letter.tag(), &letter);
+            while let Some(envelope) = envelopes.recv().await {
+                network.send(to, envelope.tag(), &envelope);
             }
         }
     }
 
-    /// Begins to receive letters in another way than through the `Application`.
+    /// Begins to receive envelopes in another way than through the `Application`.
     fn listen(_mailbox: Mailbox) {}
 
     #[cfg(feature = "tonic")]
@@ -75,23 +79,23 @@ pub(crate) trait Design: Send + Sync + 'static {
 
 /// A message of the core, and the snapshot that it is about.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Letter {
+pub(crate) struct Envelope {
     from: NodeId,
     bytes: Bytes,
     snapshot: Option<Snapshot>,
 }
 
-impl Letter {
+impl Envelope {
     pub(crate) fn tag(&self) -> Tag {
         let told = RaftCore::describe(&self.bytes).unwrap();
         Tag::new(told.kind, told.term.0).promising(told.promise)
     }
 }
 
-pub(crate) type Letters = mpsc::UnboundedReceiver<Letter>;
+pub(crate) type Envelopes = mpsc::UnboundedReceiver<Envelope>;
 
 enum Input {
-    Letter(Letter),
+    Envelope(Envelope),
     Propose(Bytes, oneshot::Sender<Outcome>),
     Read(Bytes, oneshot::Sender<Outcome>),
     Order(Control, oneshot::Sender<Result<(), Refusal>>),
@@ -102,8 +106,8 @@ enum Input {
 pub(crate) struct Mailbox(mpsc::UnboundedSender<Input>);
 
 impl Mailbox {
-    pub(crate) fn post(&self, letter: Letter) {
-        _ = self.0.send(Input::Letter(letter));
+    pub(crate) fn post(&self, envelope: Envelope) {
+        _ = self.0.send(Input::Envelope(envelope));
     }
 
     async fn ask<T>(&self, input: impl FnOnce(oneshot::Sender<T>) -> Input) -> Option<T> {
@@ -181,8 +185,8 @@ struct Task<D> {
     settings: Settings,
     store: Store<Written>,
     shown: Arc<Mutex<Option<Observation>>>,
-    network: Network<Letter>,
-    peers: BTreeMap<NodeId, mpsc::UnboundedSender<Letter>>,
+    network: Network<Envelope>,
+    peers: BTreeMap<NodeId, mpsc::UnboundedSender<Envelope>>,
     thread: Option<mpsc::UnboundedSender<Job>>,
     /// The snapshot that has arrived last.
     offered: Option<Snapshot>,
@@ -219,8 +223,8 @@ impl<D: Design> Task<D> {
 
     fn handle(&mut self, input: Input) {
         match input {
-            Input::Letter(Letter { from, bytes, snapshot: None }) => _ = self.raft.step(from, &bytes),
-            Input::Letter(Letter { from, bytes, snapshot: Some(snapshot) }) => {
+            Input::Envelope(Envelope { from, bytes, snapshot: None }) => _ = self.raft.step(from, &bytes),
+            Input::Envelope(Envelope { from, bytes, snapshot: Some(snapshot) }) => {
                 _ = self.raft.install_snapshot(from, snapshot.last, &bytes);
                 self.offered = Some(snapshot);
             }
@@ -309,11 +313,11 @@ impl<D: Design> Task<D> {
 
     fn send(&mut self, to: NodeId, bytes: Bytes, snapshot: Option<Snapshot>) {
         let peer = self.peers.entry(to).or_insert_with(|| {
-            let (peer, letters) = mpsc::unbounded_channel();
-            tokio::spawn(D::carry(self.network.clone(), to.number(), letters));
+            let (peer, envelopes) = mpsc::unbounded_channel();
+            tokio::spawn(D::carry(self.network.clone(), to.number(), envelopes));
             peer
         });
-        peer.send(Letter { from: self.settings.boot.id, bytes, snapshot }).unwrap();
+        peer.send(Envelope { from: self.settings.boot.id, bytes, snapshot }).unwrap();
     }
 
     fn answer(&mut self, command: &Bytes, reply: Bytes) {
@@ -400,7 +404,7 @@ impl<D: Design> Application for Server<D> {
     const BLOCKS_IN_PLACE: bool = matches!(D::WRITER, Writer::BlockInPlace);
 
     type Storage = Store<Written>;
-    type Call = Letter;
+    type Call = Envelope;
 
     fn semantics() -> Semantics {
         Semantics { confirms_answers: true, ..Semantics::default() }
@@ -418,7 +422,7 @@ impl<D: Design> Application for Server<D> {
     async fn start(
         settings: Settings,
         store: Self::Storage,
-        network: Network<Letter>,
+        network: Network<Envelope>,
     ) -> Result<Self, String> {
         let raft = RaftCore::start(&settings.boot, recovered(&store))?;
         let shown = Arc::new(Mutex::new((D::RESTORE == Restore::AtOpen).then(|| raft.observe())));
@@ -441,14 +445,14 @@ impl<D: Design> Application for Server<D> {
         Ok(Self { mailbox: Mailbox(inputs), shown, design: PhantomData })
     }
 
-    async fn answer(&self, letter: Letter) -> Option<Answer> {
-        self.mailbox.post(letter);
+    async fn answer(&self, envelope: Envelope) -> Option<Answer> {
+        self.mailbox.post(envelope);
         None
     }
 
-    async fn accept(&self, _sender: Sender<Letter>, mut receiver: Receiver<Letter>) {
-        while let Ok(Some(letter)) = receiver.receive().await {
-            self.mailbox.post(letter);
+    async fn accept(&self, _sender: Sender<Envelope>, mut receiver: Receiver<Envelope>) {
+        while let Ok(Some(envelope)) = receiver.receive().await {
+            self.mailbox.post(envelope);
         }
     }
 

@@ -4,7 +4,7 @@ use std::{io, sync::Mutex, time::Duration};
 
 use bytes::Bytes;
 use on_tonic::{
-    Parcel,
+    Payload,
     other_client::OtherClient,
     other_server::{Other, OtherServer},
 };
@@ -30,7 +30,7 @@ impl<const IS_LISTED: bool> Slow<IS_LISTED> {
     }
 
     async fn call(to: u64, name: &'static str, limit: Option<Duration>) {
-        let mut request = Request::new(Parcel { bytes: name.into() });
+        let mut request = Request::new(Payload { bytes: name.into() });
         if let Some(limit) = limit {
             request.set_timeout(limit);
         }
@@ -41,7 +41,7 @@ impl<const IS_LISTED: bool> Slow<IS_LISTED> {
 
 #[tonic::async_trait]
 impl<const IS_LISTED: bool> Other for Slow<IS_LISTED> {
-    async fn echo(&self, request: Request<Parcel>) -> Result<Response<Parcel>, Status> {
+    async fn echo(&self, request: Request<Payload>) -> Result<Response<Payload>, Status> {
         sleep(3 * self.0).await;
         Self::tell(format!("{} is handled", request.get_ref().bytes.escape_ascii()));
         Ok(Response::new(request.into_inner()))
@@ -55,8 +55,8 @@ impl<const IS_LISTED: bool> Application for Slow<IS_LISTED> {
     type Call = ();
 
     fn rpcs() -> Vec<Rpc> {
-        let tag = |_: &Parcel| Tag::new("Echo", 0);
-        let echo = Rpc::unary("/raft.Other/Echo", Parcel::decode, Parcel::decode, tag, |_, _| {
+        let tag = |_: &Payload| Tag::new("Echo", 0);
+        let echo = Rpc::unary("/raft.Other/Echo", Payload::decode, Payload::decode, tag, |_, _| {
             Tag::new("EchoReply", 0)
         });
         IS_LISTED.then_some(echo).into_iter().collect()

@@ -4,7 +4,7 @@ use raft_core::NodeId;
 
 use super::{
     Environment,
-    mail::{Mail, Selection},
+    mailbox::{EtcdMessage, Selection},
     parse_id,
 };
 use crate::{datadriven::Directive, messages};
@@ -42,23 +42,25 @@ impl Environment {
     pub(super) fn deliver(&mut self, selection: Selection<'_>) -> Result<usize, String> {
         let selected = self.mailbox.take(selection);
         let count = selected.len();
-        for mail in selected {
+        for message in selected {
             let lost = if selection.is_loss { "dropped: " } else { "" };
-            let text = mail.shape().describe("");
+            let text = message.shape().describe("");
             self.output.push_line(&format!("{lost}{text}"));
             if !selection.is_loss {
-                self.hand_over(selection.to, mail)?;
+                self.hand_over(selection.to, message)?;
             }
         }
         Ok(count)
     }
 
-    fn hand_over(&mut self, to: NodeId, mail: Mail) -> Result<(), String> {
+    fn hand_over(&mut self, to: NodeId, message: EtcdMessage) -> Result<(), String> {
         let node = self.node(to)?;
-        let refusal = match mail {
-            Mail::Peer(envelope) => node.act(|raft| raft.step(envelope)).err().map(messages::step_error),
-            Mail::Written { through, notice } => node.on_written(through, &notice)?,
-            Mail::Applied { node: _, entries } => {
+        let refusal = match message {
+            EtcdMessage::Peer(envelope) => {
+                node.act(|raft| raft.step(envelope)).err().map(messages::step_error)
+            }
+            EtcdMessage::Written { through, notice } => node.on_written(through, &notice)?,
+            EtcdMessage::Applied { node: _, entries } => {
                 node.on_applied(&entries)?;
                 None
             }

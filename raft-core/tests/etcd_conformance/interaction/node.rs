@@ -9,7 +9,7 @@ use raft_core::{
 };
 
 use super::{
-    mail::{Mail, Notice, applied_shape},
+    mailbox::{EtcdMessage, Notice, applied_shape},
     outbox::{Append, Before, EtcdReady, Outbox},
 };
 use crate::{
@@ -46,7 +46,7 @@ pub(super) struct Node {
 #[derive(Debug, Default)]
 pub(super) struct Done {
     pub(super) text: String,
-    pub(super) mail: Vec<Mail>,
+    pub(super) sent: Vec<EtcdMessage>,
     pub(super) problem: Option<String>,
 }
 
@@ -141,9 +141,10 @@ impl Node {
         };
         let text = self.describe_ready(&ready);
         let EtcdReady { soft_state: _, messages, append, committed } = ready;
-        let mut done = Done { text, mail: messages.into_iter().map(Mail::Peer).collect(), problem: None };
+        let mut done =
+            Done { text, sent: messages.into_iter().map(EtcdMessage::Peer).collect(), problem: None };
         match self.storage_work {
-            StorageWork::AtOnce => done.problem = self.work_at_once(append, committed, &mut done.mail).err(),
+            StorageWork::AtOnce => done.problem = self.work_at_once(append, committed, &mut done.sent).err(),
             StorageWork::InBackground => {
                 self.append_work.extend(append);
                 self.apply_work.extend(committed);
@@ -157,11 +158,11 @@ impl Node {
         &mut self,
         append: Option<Append>,
         committed: Option<LogSlice>,
-        mail: &mut Vec<Mail>,
+        sent: &mut Vec<EtcdMessage>,
     ) -> Result<(), String> {
         if let Some(append) = append {
             let freed = self.persist(append);
-            mail.extend(freed.into_iter().filter(|mail| matches!(mail, Mail::Peer(_))));
+            sent.extend(freed.into_iter().filter(|message| matches!(message, EtcdMessage::Peer(_))));
         }
         if let Some(entries) = &committed {
             self.apply(entries)?;
@@ -173,7 +174,7 @@ impl Node {
 
     /// Makes writes durable. Returns the messages that waited for them, including promises to this
     /// server itself.
-    fn persist(&mut self, append: Append) -> Vec<Mail> {
+    fn persist(&mut self, append: Append) -> Vec<EtcdMessage> {
         for write in append.writes {
             match self.storage.persist(&write) {
                 Ok(()) => (),
@@ -183,9 +184,9 @@ impl Node {
         }
         let node = self.raft.id();
         let through = self.written();
-        let written = |notice| Mail::Written { through, notice };
+        let written = |notice| EtcdMessage::Written { through, notice };
         let answers = append.answers.into_iter().map(|answer| {
-            if answer.to == node { written(Notice::Promise(answer)) } else { Mail::Peer(answer) }
+            if answer.to == node { written(Notice::Promise(answer)) } else { EtcdMessage::Peer(answer) }
         });
         answers.chain(append.completion.map(written)).collect()
     }
@@ -201,10 +202,10 @@ impl Node {
             return Done { text: "no append work to perform".to_owned(), ..Done::default() };
         };
         let processing = append_order(self.raft.id(), &append).describe("");
-        let mail = self.persist(append);
+        let sent = self.persist(append);
         let responses =
-            mail.iter().map(|mail| format!("{}\n", mail.shape().describe(""))).collect::<String>();
-        Done { text: format!("Processing:\n{processing}\nResponses:\n{responses}"), mail, problem: None }
+            sent.iter().map(|message| format!("{}\n", message.shape().describe(""))).collect::<String>();
+        Done { text: format!("Processing:\n{processing}\nResponses:\n{responses}"), sent, problem: None }
     }
 
     /// Applies the oldest entries in the background.
@@ -216,8 +217,8 @@ impl Node {
         let processing = apply_order(node, &entries).describe("");
         let response = applied_shape(node, &entries).describe("");
         let problem = self.apply(&entries).err();
-        let mail = vec![Mail::Applied { node, entries }];
-        Done { text: format!("Processing:\n{processing}\nResponses:\n{response}\n"), mail, problem }
+        let sent = vec![EtcdMessage::Applied { node, entries }];
+        Done { text: format!("Processing:\n{processing}\nResponses:\n{response}\n"), sent, problem }
     }
 
     /// Applies entries to the state machine, and keeps a snapshot of the result.

@@ -23,7 +23,7 @@ use raft_core::{
     SnapshotMeta, SoftState, Term, Write,
 };
 
-use super::mail::Notice;
+use super::mailbox::Notice;
 use crate::messages::StoredState;
 
 /// The outputs of a replica since the last `Ready`.

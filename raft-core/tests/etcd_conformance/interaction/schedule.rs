@@ -2,7 +2,7 @@
 
 use raft_core::NodeId;
 
-use super::{Environment, bare_ids, mail::Selection, node::Done};
+use super::{Environment, bare_ids, mailbox::Selection, node::Done};
 use crate::datadriven::Directive;
 
 /// After how many rounds the servers must have nothing left to do.
@@ -63,9 +63,9 @@ impl Environment {
 
     /// Prints the output of a server's work, and queues its messages.
     fn publish(&mut self, done: Done) -> Result<(), String> {
-        let Done { text, mail, problem } = done;
+        let Done { text, sent, problem } = done;
         self.output.push(&text);
-        self.mailbox.extend(mail);
+        self.mailbox.extend(sent);
         problem.map_or(Ok(()), Err)
     }
 

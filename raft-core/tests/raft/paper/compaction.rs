@@ -25,9 +25,9 @@ fn compacted_without(cut_off: u64) -> Cluster {
 fn probe(cluster: &mut Cluster) {
     cluster.heal();
     cluster.tick(1, 2);
-    let is_other = |mail: &Envelope| mail.message.kind() != "InstallSnapshot";
-    while let Some(position) = cluster.mail.iter().position(is_other) {
-        let message = cluster.mail.remove(position);
+    let is_other = |envelope: &Envelope| envelope.message.kind() != "InstallSnapshot";
+    while let Some(position) = cluster.in_flight.iter().position(is_other) {
+        let message = cluster.in_flight.remove(position);
         cluster.step(message).expect("a message of a peer");
     }
 }
@@ -242,10 +242,10 @@ fn a_late_write_of_entries_does_not_make_a_snapshot_durable() {
     assert_eq!(cluster.writes(3).len(), 2);
     cluster.flush(3);
     assert_eq!(cluster.raft(3).applied(), LogIndex(1));
-    cluster.mail.clear();
+    cluster.in_flight.clear();
     cluster.flush(3);
     assert_eq!(cluster.raft(3).applied(), LogIndex(9));
-    assert_eq!(cluster.mail, [envelope(3, 1, 1, matched(9))]);
+    assert_eq!(cluster.in_flight, [envelope(3, 1, 1, matched(9))]);
 }
 
 /// A follower that is being sent a snapshot gets nothing else until its leader hears of the result.
@@ -256,7 +256,7 @@ fn replication_pauses_while_a_snapshot_is_in_flight() {
     let _lost = cluster.take(1, 3, "InstallSnapshot");
     cluster.propose(1, "z");
     cluster.tick(1, 2);
-    let sent: Vec<_> = cluster.mail.iter().filter(|mail| mail.to == node(3)).collect();
+    let sent: Vec<_> = cluster.in_flight.iter().filter(|envelope| envelope.to == node(3)).collect();
     assert_eq!(sent, [&envelope(1, 3, 1, heartbeat(1, None))]);
     cluster.settle();
     assert_eq!(pending_snapshot(&cluster), Some(3));
@@ -318,7 +318,7 @@ fn a_silent_follower_is_sent_no_snapshot() {
             cluster.tell(1, 3, 1, stale_term());
         }
         cluster.propose(1, "z");
-        let sent = cluster.mail.iter().any(|mail| mail.message.kind() == "InstallSnapshot");
+        let sent = cluster.in_flight.iter().any(|envelope| envelope.message.kind() == "InstallSnapshot");
         assert_eq!(sent, is_heard);
     }
 }

@@ -55,7 +55,7 @@ fn a_learner_does_not_count_for_a_commit() {
 fn a_learner_does_not_count_in_an_election() {
     let mut cluster = with_learner();
     cluster.campaign(1);
-    assert!(cluster.mail.iter().all(|mail| mail.to != node(4)), "{:?}", cluster.mail);
+    assert!(cluster.in_flight.iter().all(|envelope| envelope.to != node(4)), "{:?}", cluster.in_flight);
     cluster.tell(1, 4, 1, pre_vote(true));
     assert_eq!(cluster.raft(1).role(), RoleKind::PreCandidate);
     cluster.tell(1, 2, 1, pre_vote(true));
@@ -74,7 +74,7 @@ fn a_learner_does_not_count_for_reads_or_check_quorum() {
     cluster.tell(1, 2, 1, heartbeat_reply(Some(1)));
     assert_eq!(cluster.take_reads(1), [ReadState::Confirmed { id, index: LogIndex(1) }]);
     cluster.tick(1, 10);
-    cluster.mail.clear();
+    cluster.in_flight.clear();
     for _ in 0..10 {
         cluster.tell(1, 4, 1, heartbeat_reply(None));
         cluster.act(1, Raft::tick);
@@ -155,7 +155,7 @@ fn a_joint_leader_must_hear_from_both_majorities() {
         let mut cluster = joint();
         cluster.elect(1);
         cluster.tick(1, 10);
-        cluster.mail.clear();
+        cluster.in_flight.clear();
         for follower in followers {
             cluster.tell(1, *follower, 1, heartbeat_reply(None));
         }

@@ -16,12 +16,12 @@ fn a_leader_sends_heartbeats_to_all_followers_at_each_interval() {
     let mut cluster = Cluster::plain(3);
     cluster.elect(1);
     cluster.tick(1, 1);
-    assert_eq!(cluster.mail, [], "the interval is 2 ticks");
+    assert_eq!(cluster.in_flight, [], "the interval is 2 ticks");
     cluster.tick(1, 1);
     let beat = |to| envelope(1, to, 1, heartbeat(1, None));
-    assert_eq!(cluster.mail, [beat(2), beat(3)]);
+    assert_eq!(cluster.in_flight, [beat(2), beat(3)]);
     cluster.tick(1, 2);
-    assert_eq!(cluster.mail, [beat(2), beat(3), beat(2), beat(3)]);
+    assert_eq!(cluster.in_flight, [beat(2), beat(3), beat(2), beat(3)]);
 }
 
 /// A follower that hears nothing for an election timeout campaigns: it enters the next term, votes
@@ -36,7 +36,7 @@ fn a_follower_that_hears_nothing_starts_an_election() {
     assert_eq!(cluster.raft(1).term(), Term(3));
     assert_eq!(cluster.raft(1).hard_state().vote(), Some(node(1)));
     let request = |to| envelope(1, to, 3, request_vote(at(2, 2)));
-    assert_eq!(cluster.mail, [request(2), request(3)]);
+    assert_eq!(cluster.in_flight, [request(2), request(3)]);
 }
 
 /// An election starts only if the server hears nothing. Messages of a leader restart its timer, and
@@ -147,7 +147,7 @@ fn a_new_leader_contacts_all_followers_immediately() {
     let mut cluster = Cluster::plain(3);
     cluster.campaign(1);
     let sent = cluster.tell(1, 2, 1, vote(true));
-    let heard: Vec<_> = sent.iter().map(|mail| (mail.to, mail.message.kind())).collect();
+    let heard: Vec<_> = sent.iter().map(|envelope| (envelope.to, envelope.message.kind())).collect();
     assert_eq!(heard, [(node(2), "AppendEntries"), (node(3), "AppendEntries")]);
 }
 
@@ -172,11 +172,11 @@ fn a_candidate_starts_a_new_election_after_a_timeout() {
     let mut cluster = Cluster::plain(4);
     cluster.campaign(1);
     cluster.tell(1, 2, 1, vote(false));
-    cluster.mail.clear();
+    cluster.in_flight.clear();
     cluster.tick(1, 10);
     assert_eq!(cluster.raft(1).role(), RoleKind::Candidate);
     assert_eq!(cluster.raft(1).term(), Term(2));
-    assert_eq!(cluster.mail.len(), 3);
+    assert_eq!(cluster.in_flight.len(), 3);
     cluster.tell(1, 3, 2, vote(true));
     assert_eq!(cluster.raft(1).role(), RoleKind::Candidate, "a new count");
     cluster.tell(1, 2, 2, vote(true));

@@ -108,12 +108,12 @@ fn a_new_configuration_reevaluates_the_commit_index() {
     let mut cluster = leader_of(4);
     cluster.propose_change(1, change(&[remove(4)]));
     cluster.propose(1, "x");
-    cluster.mail.clear();
+    cluster.in_flight.clear();
     cluster.tell(1, 2, 1, matched(3));
     assert_eq!(cluster.commit(1), 1, "two of four");
     let sent = cluster.tell(1, 3, 1, matched(2));
     assert_eq!(cluster.commit(1), 3, "two of three");
-    assert!(sent.iter().any(|mail| mail.to == node(2)), "and the others are told: {sent:?}");
+    assert!(sent.iter().any(|envelope| envelope.to == node(2)), "and the others are told: {sent:?}");
 }
 
 /// When a server is removed, the remaining ones may already have confirmed a read.
@@ -122,7 +122,7 @@ fn a_new_configuration_reevaluates_pending_reads() {
     let mut cluster = leader_of(2);
     cluster.propose_change(1, change(&[remove(2)]));
     let id = cluster.act(1, Raft::read_index).expect("it leads");
-    cluster.mail.clear();
+    cluster.in_flight.clear();
     cluster.tell(1, 2, 1, matched(2));
     assert_configured(&cluster, &voters(&[1]), &[1]);
     assert_eq!(cluster.take_reads(1), [ReadState::Confirmed { id, index: LogIndex(1) }]);
@@ -149,7 +149,7 @@ fn a_new_leader_refuses_changes_until_it_has_applied_its_inherited_log() {
     let to_2 = cluster.take(1, 2, "AppendEntries");
     cluster.step(to_2).expect("a message of a peer");
     cluster.cut_off(1);
-    cluster.mail.clear();
+    cluster.in_flight.clear();
     cluster.campaign(2);
     cluster.tell(2, 3, 2, vote(true));
     assert_eq!(cluster.raft(2).role(), RoleKind::Leader);
@@ -225,7 +225,7 @@ fn a_removed_leader_keeps_leading_if_configured() {
     cluster.elect(1);
     cluster.propose_change(1, change(&[remove(1)]));
     cluster.propose(1, "x");
-    cluster.mail.clear();
+    cluster.in_flight.clear();
     cluster.tell(1, 2, 1, matched(2));
     assert_eq!(cluster.raft(1).role(), RoleKind::Leader);
     let refused = cluster.act(1, |raft| raft.propose("y".into()));
@@ -291,7 +291,7 @@ fn a_new_leader_leaves_a_joint_configuration() {
     // configuration.
     cluster.tell(2, 1, 1, heartbeat(2, None));
     cluster.cut_off(1);
-    cluster.mail.clear();
+    cluster.in_flight.clear();
     assert_configured(&cluster, &joint(&[1, 2], &[1, 2, 3], Leave::Automatic), &[1, 2]);
     cluster.heal();
     cluster.crash(1);
@@ -344,8 +344,8 @@ fn a_new_leader_applies_its_log_before_it_proposes_to_leave_a_joint_configuratio
     cluster.propose_change(1, through_joint(Transition::JointImplicit, &[remove(3)]));
     cluster.propose(1, "x");
     // Server 2 gets all entries, but is told that they are committed only up to the change.
-    while let Some(position) = cluster.mail.iter().position(|mail| mail.to != node(3)) {
-        let mut message = cluster.mail.remove(position);
+    while let Some(position) = cluster.in_flight.iter().position(|envelope| envelope.to != node(3)) {
+        let mut message = cluster.in_flight.remove(position);
         if let Message::AppendEntries { commit, .. } = &mut message.message {
             *commit = LogIndex(2).min(*commit);
         }

@@ -10,7 +10,7 @@ fn a_leader_sends_its_entries_before_they_are_durable() {
     cluster.slow_disk(1);
     cluster.propose(1, "1@2");
     assert_eq!(cluster.writes(1).len(), 1);
-    assert_eq!(cluster.mail[0], envelope(1, 2, 1, append(at(1, 1), &[1], 1)));
+    assert_eq!(cluster.in_flight[0], envelope(1, 2, 1, append(at(1, 1), &[1], 1)));
 }
 
 /// Any majority is enough, with or without the leader.

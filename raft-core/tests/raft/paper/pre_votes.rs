@@ -11,7 +11,7 @@ fn a_pre_vote_changes_neither_term_nor_vote() {
     assert_eq!(cluster.raft(1).term(), Term(2));
     assert_eq!(cluster.raft(1).hard_state().vote(), None);
     let question = |to| envelope(1, to, 3, request_pre_vote(at(1, 1)));
-    assert_eq!(cluster.mail, [question(2), question(3)]);
+    assert_eq!(cluster.in_flight, [question(2), question(3)]);
 }
 
 #[test]
@@ -137,9 +137,9 @@ fn a_stale_pre_vote_request_is_rejected_with_the_current_term() {
 fn a_pre_vote_without_an_answer_is_repeated() {
     let mut cluster = Cluster::new(3);
     cluster.tick(1, 10);
-    cluster.mail.clear();
+    cluster.in_flight.clear();
     cluster.tick(1, 10);
-    assert_eq!(cluster.mail.len(), 2, "{:?}", cluster.mail);
+    assert_eq!(cluster.in_flight.len(), 2, "{:?}", cluster.in_flight);
     assert_eq!(cluster.raft(1).role(), RoleKind::PreCandidate);
     assert_eq!(cluster.raft(1).term(), Term(0));
 }

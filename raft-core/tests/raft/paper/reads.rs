@@ -17,8 +17,8 @@ fn a_read_waits_until_a_quorum_confirms_the_leadership() {
     let mut cluster = Cluster::new(5);
     cluster.elect(1);
     read(&mut cluster);
-    assert_eq!(cluster.mail.len(), 4, "{:?}", cluster.mail);
-    assert_eq!(cluster.mail[0], envelope(1, 2, 1, heartbeat(1, Some(1))));
+    assert_eq!(cluster.in_flight.len(), 4, "{:?}", cluster.in_flight);
+    assert_eq!(cluster.in_flight[0], envelope(1, 2, 1, heartbeat(1, Some(1))));
     assert_eq!(cluster.take_reads(1), []);
     cluster.tell(1, 2, 1, heartbeat_reply(Some(1)));
     cluster.tell(1, 2, 1, heartbeat_reply(Some(1)));
@@ -86,9 +86,9 @@ fn a_new_leader_answers_only_after_its_first_commit() {
     cluster.campaign(1);
     cluster.tell(1, 2, 2, pre_vote(true));
     cluster.tell(1, 2, 2, vote(true));
-    cluster.mail.clear();
+    cluster.in_flight.clear();
     read(&mut cluster);
-    assert_eq!(cluster.mail, []);
+    assert_eq!(cluster.in_flight, []);
     cluster.tell(1, 2, 2, heartbeat_reply(None));
     assert_eq!(cluster.take_reads(1), []);
     cluster.tell(1, 2, 2, matched(2));
@@ -102,7 +102,7 @@ fn a_lost_round_is_repeated_with_the_heartbeats() {
     let mut cluster = Cluster::new(3);
     cluster.elect(1);
     read(&mut cluster);
-    cluster.mail.clear();
+    cluster.in_flight.clear();
     cluster.tick(1, 2);
     cluster.settle();
     assert_eq!(cluster.take_reads(1), [confirmed(1, 1)]);
@@ -125,7 +125,7 @@ fn the_answer_to_an_earlier_leadership_confirms_nothing() {
     let mut cluster = Cluster::plain(3);
     cluster.elect(1);
     read(&mut cluster);
-    cluster.mail.clear();
+    cluster.in_flight.clear();
     cluster.elect(2);
     cluster.elect(1);
     cluster.take_reads(1);

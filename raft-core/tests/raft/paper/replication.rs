@@ -10,7 +10,7 @@ fn a_command_is_sent_to_all_followers_immediately() {
     cluster.elect(1);
     assert_eq!(cluster.propose(1, "1@2"), at(1, 2));
     let entry = |to| envelope(1, to, 1, append(at(1, 1), &[1], 1));
-    assert_eq!(cluster.mail, [entry(2), entry(3)]);
+    assert_eq!(cluster.in_flight, [entry(2), entry(3)]);
 }
 
 /// An entry is committed when more than half of all servers hold it, together with everything
@@ -20,7 +20,7 @@ fn an_entry_on_a_majority_commits_along_with_all_earlier_entries() {
     for (size, needed) in [(1, 0), (2, 1), (3, 1), (4, 2), (5, 2)] {
         let mut cluster = Cluster::plain(size);
         cluster.elect(1);
-        cluster.mail.clear();
+        cluster.in_flight.clear();
         cluster.propose(1, "a");
         cluster.propose(1, "b");
         for follower in 2..2 + needed {

@@ -63,7 +63,7 @@ fn figure_8_loses_nothing_that_was_committed() {
     cluster.deliver_to(3);
     cluster.deliver_to(1);
     assert_eq!(cluster.raft(1).role(), RoleKind::Leader);
-    cluster.mail.clear();
+    cluster.in_flight.clear();
     cluster.heal();
     cluster.cut_off(1);
     cluster.campaign(5); // in term 4, in which the others have voted

@@ -9,7 +9,7 @@ fn an_up_to_date_target_gets_timeout_now_immediately() {
     let mut cluster = Cluster::new(3);
     cluster.elect(1);
     cluster.act(1, |raft| raft.transfer_leadership(node(3))).unwrap();
-    assert_eq!(cluster.mail, [envelope(1, 3, 1, Message::TimeoutNow)]);
+    assert_eq!(cluster.in_flight, [envelope(1, 3, 1, Message::TimeoutNow)]);
 }
 
 /// Its election needs no pre-vote, and voters take part although they hear from a leader.
@@ -20,7 +20,7 @@ fn the_target_is_elected_although_the_leader_is_alive() {
     cluster.act(1, |raft| raft.transfer_leadership(node(3))).unwrap();
     cluster.deliver_to(3);
     let request = Message::RequestVote { last: at(1, 1), transfer: true, committed: Some(at(1, 1)) };
-    assert_eq!(cluster.mail, [envelope(3, 1, 2, request.clone()), envelope(3, 2, 2, request)]);
+    assert_eq!(cluster.in_flight, [envelope(3, 1, 2, request.clone()), envelope(3, 2, 2, request)]);
     cluster.settle();
     assert_eq!(cluster.raft(3).role(), RoleKind::Leader);
     assert_eq!(cluster.raft(1).leader(), Some(node(3)));
@@ -32,12 +32,12 @@ fn the_target_is_elected_although_the_leader_is_alive() {
 fn a_follower_that_is_behind_is_brought_up_to_date_first() {
     let mut cluster = Cluster::new(3);
     cluster.elect(1);
-    cluster.mail.clear();
+    cluster.in_flight.clear();
     cluster.propose(1, "a");
-    cluster.mail.clear();
+    cluster.in_flight.clear();
     cluster.act(1, |raft| raft.transfer_leadership(node(3))).unwrap();
     let question = envelope(1, 3, 1, append(at(1, 2), &[], 1));
-    assert_eq!(cluster.mail, [question], "did it get what was sent?");
+    assert_eq!(cluster.in_flight, [question], "did it get what was sent?");
     let sent = cluster.tell(1, 3, 1, matched(2));
     assert_eq!(sent.last(), Some(&envelope(1, 3, 1, Message::TimeoutNow)));
 }
@@ -66,9 +66,9 @@ fn another_target_replaces_the_first() {
     cluster.act(1, |raft| raft.transfer_leadership(node(3))).unwrap();
     cluster.act(1, |raft| raft.transfer_leadership(node(2))).unwrap();
     assert_eq!(cluster.raft(1).transferee(), Some(node(2)));
-    cluster.mail.clear();
+    cluster.in_flight.clear();
     cluster.act(1, |raft| raft.transfer_leadership(node(2))).unwrap();
-    assert_eq!(cluster.mail, [], "it is under way");
+    assert_eq!(cluster.in_flight, [], "it is under way");
 }
 
 /// A leader aborts a transfer by transferring the leadership to itself.
@@ -89,7 +89,7 @@ fn a_transfer_ends_with_the_leadership() {
     let mut cluster = Cluster::plain(3);
     cluster.elect(1);
     cluster.act(1, |raft| raft.transfer_leadership(node(3))).unwrap();
-    cluster.mail.clear();
+    cluster.in_flight.clear();
     cluster.elect(2);
     cluster.elect(1);
     assert_eq!(cluster.raft(1).transferee(), None);
@@ -113,7 +113,7 @@ fn a_refused_transfer_says_why() {
 fn only_a_follower_acts_on_timeout_now() {
     let mut cluster = Cluster::plain(3);
     cluster.campaign(1);
-    cluster.mail.clear();
+    cluster.in_flight.clear();
     cluster.tell(1, 2, 1, Message::TimeoutNow);
     assert_eq!(cluster.raft(1).term(), Term(1), "a candidate stands already");
     cluster.tell(1, 2, 1, vote(true));

@@ -7,7 +7,7 @@ use crate::messages::{self, Party, Shape};
 
 /// An item in the queue.
 #[derive(Debug)]
-pub(super) enum Mail {
+pub(super) enum EtcdMessage {
     /// A message from server to server. It can be dropped.
     Peer(Envelope),
     /// The answer of a server's own storage when a background write is done. It is never dropped.
@@ -67,7 +67,7 @@ impl Notice {
     }
 }
 
-impl Mail {
+impl EtcdMessage {
     /// The printed fields.
     pub(super) fn shape(&self) -> Shape<'_> {
         match self {
@@ -102,7 +102,7 @@ pub(super) fn applied_shape(node: NodeId, entries: &LogSlice) -> Shape<'_> {
 /// The queue, oldest first.
 #[derive(Debug, Default)]
 pub(super) struct Mailbox {
-    mail: Vec<Mail>,
+    messages: Vec<EtcdMessage>,
 }
 
 /// The messages that a directive selects.
@@ -116,28 +116,28 @@ pub(super) struct Selection<'a> {
 }
 
 impl Selection<'_> {
-    fn includes(&self, mail: &Mail) -> bool {
-        mail.to() == self.to
-            && !(self.is_loss && mail.is_local())
-            && self.kind.is_none_or(|kind| mail.shape().kind == kind)
+    fn includes(&self, message: &EtcdMessage) -> bool {
+        message.to() == self.to
+            && !(self.is_loss && message.is_local())
+            && self.kind.is_none_or(|kind| message.shape().kind == kind)
     }
 }
 
 impl Mailbox {
     pub(super) fn post(&mut self, envelope: Envelope) {
-        self.mail.push(Mail::Peer(envelope));
+        self.messages.push(EtcdMessage::Peer(envelope));
     }
 
-    pub(super) fn extend(&mut self, mail: impl IntoIterator<Item = Mail>) {
-        self.mail.extend(mail);
+    pub(super) fn extend(&mut self, sent: impl IntoIterator<Item = EtcdMessage>) {
+        self.messages.extend(sent);
     }
 
     pub(super) fn has_any(&self, selection: Selection<'_>) -> bool {
-        self.mail.iter().any(|mail| selection.includes(mail))
+        self.messages.iter().any(|message| selection.includes(message))
     }
 
     /// Takes the selected messages out of the queue, in order.
-    pub(super) fn take(&mut self, selection: Selection<'_>) -> Vec<Mail> {
-        self.mail.extract_if(.., |mail| selection.includes(mail)).collect()
+    pub(super) fn take(&mut self, selection: Selection<'_>) -> Vec<EtcdMessage> {
+        self.messages.extract_if(.., |message| selection.includes(message)).collect()
     }
 }
