@@ -11,7 +11,14 @@ part_tests() {
         step "cargo test -p $package compiles nothing" compiles_nothing test --no-run --package "$package"
     done
     step "cargo test" cargo test --locked --no-fail-fast
+    step "the random test replays one seed" replays_one_seed
     [[ -n ${ETCD_RAFT_DIR:-} ]] || not_tested "etcd's test files. This needs ETCD_RAFT_DIR"
+}
+
+replays_one_seed() {
+    local trace
+    trace=$(WAVETANK_SEED=32 cargo test --locked --test simulation random_histories -- --nocapture)
+    [[ $trace == *"seed 32: "*AppendEntries* ]] || { echo "error: the test printed no trace of seed 32" >&2; return 1; }
 }
 
 part_more_tests() {

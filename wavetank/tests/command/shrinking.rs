@@ -109,8 +109,11 @@ fn the_failure_in_the_readme_shrinks_as_shown() {
     let mut lines = session.lines().take_while(|line| *line != "```");
     let (path, options) = lines.next().and_then(|line| line.split_once(' ')).expect("it has options");
     let path = format!("{}/../{path}", env!("CARGO_MANIFEST_DIR"));
-    let told =
-        sandbox.wavetank(&Vec::from_iter(["shrink", &path].into_iter().chain(options.split(' ')))).exited(1);
+    // As with `cargo run`, the command has Cargo's variable, and the shell that is its parent does not.
+    let mut shell = std::process::Command::new("sh");
+    shell.env_remove("CARGO_PKG_NAME").current_dir(&sandbox.0);
+    shell.args(["-c", r#"CARGO_PKG_NAME=wavetank "$0" "$@"; exit $?"#, env!("CARGO_BIN_EXE_wavetank")]);
+    let told = crate::sandbox::told(shell.args(["shrink", &path]).args(options.split(' '))).exited(1);
     for line in lines.filter(|line| line.trim() != "...") {
         told.says(line);
     }
