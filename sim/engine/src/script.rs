@@ -12,7 +12,7 @@
 //! # Adding a step or a condition
 //!
 //! Add a variant to [`Step`] in `language/step.rs`. The compiler then requires a row in
-//! `language/table.rs`, the servers and durations that the step names, an action in
+//! `language/table.rs`, the servers and clients that the step names, an action in
 //! `script/player/action.rs`, and a translation for `wavetank export`. A step that takes time or
 //! consists of several actions needs an arm in `Player::step` instead of an action. The tests
 //! require a scenario or test that uses the step, and a row in `docs/reference.md`, which

@@ -56,6 +56,10 @@ mod tests {
             let example = Step::example(name).unwrap_or_else(|| panic!("`{name}` has no example"));
             let step = example.parse::<Step>().unwrap();
             assert_eq!(step.name(), *name);
+            // Validation limits the durations in a step, so `duration` must not overlook one.
+            if let Some(written) = example.split('"').find_map(|text| text.parse().ok()) {
+                assert_eq!(step.duration(), Some(written), "{example}");
+            }
             assert_eq!(step.to_string().parse(), Ok(step));
         }
     }

@@ -452,63 +452,7 @@ impl Step {
             | Self::RunFor(span)
             | Self::RunUntil { within: span, .. }
             | Self::RunUntilDisk { within: span, .. } => Some(*span),
-            Self::Campaign(..)
-            | Self::Transfer { .. }
-            | Self::ForgetLeader(..)
-            | Self::Unreachable { .. }
-            | Self::Update { .. }
-            | Self::Change(..)
-            | Self::Leave(..)
-            | Self::Snapshot(..)
-            | Self::Compact(..)
-            | Self::Deliver(..)
-            | Self::Redeliver(..)
-            | Self::Drop(..)
-            | Self::Duplicate(..)
-            | Self::Hold(..)
-            | Self::Release(..)
-            | Self::Partition(..)
-            | Self::Cut { .. }
-            | Self::Mend { .. }
-            | Self::Heal
-            | Self::Crash(..)
-            | Self::Stop(..)
-            | Self::Terminate(..)
-            | Self::Damage(..)
-            | Self::LosePower(..)
-            | Self::Restart(..)
-            | Self::ChangeVersion(..)
-            | Self::Abandon(..)
-            | Self::BackUp(..)
-            | Self::Mistake(..)
-            | Self::Correct(..)
-            | Self::Pause(..)
-            | Self::Preempt(..)
-            | Self::Resume(..)
-            | Self::Wake(..)
-            | Self::Stall(..)
-            | Self::Complete(..)
-            | Self::Busy(..)
-            | Self::Fail(..)
-            | Self::Fill(..)
-            | Self::Tear(..)
-            | Self::Rot(..)
-            | Self::MendDisk(..)
-            | Self::Put(..)
-            | Self::Get(..)
-            | Self::Cas(..)
-            | Self::Append(..)
-            | Self::Ask { .. }
-            | Self::Retry { .. }
-            | Self::Choose(..)
-            | Self::Together(..)
-            | Self::Settle
-            | Self::SettleAmong(..)
-            | Self::Elect { .. }
-            | Self::RunAmong { .. }
-            | Self::Recover
-            | Self::Expect(..)
-            | Self::ExpectRule(..) => None,
+            _ => None,
         }
     }
 
