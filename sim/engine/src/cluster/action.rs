@@ -304,12 +304,41 @@ pub enum Demand {
     History,
 }
 
+/// What an action acts on.
+enum Target {
+    /// A server's process or disk.
+    Server(NodeId),
+    /// Only the times at which a server acts.
+    Timing(NodeId),
+    /// The link from one server to another.
+    Link(NodeId, NodeId),
+    /// The whole network, or a message in flight.
+    Network,
+    /// The clients, or the cluster as a whole.
+    Cluster,
+}
+
 impl Action {
     /// Returns the servers that this action affects.
     pub fn servers(&self) -> Vec<NodeId> {
+        match self.target() {
+            Target::Server(server) | Target::Timing(server) => vec![server],
+            Target::Link(from, to) => vec![from, to],
+            Target::Network | Target::Cluster => Vec::new(),
+        }
+    }
+
+    /// Whether a recording has this action. It needs no faults of the network or of timing, because the
+    /// recorded inputs and clocks show their effects.
+    pub(super) fn is_recorded(&self) -> bool {
+        matches!(self.target(), Target::Server(_) | Target::Cluster)
+    }
+
+    fn target(&self) -> Target {
         match *self {
-            Self::Cut { from, to } | Self::Mend { from, to } => vec![from, to],
-            Self::Deliver(message) | Self::Redeliver(message) => Vec::from_iter(message.to.server()),
+            Self::Deliver(message) | Self::Redeliver(message) => {
+                message.to.server().map_or(Target::Cluster, Target::Server)
+            }
             Self::DeliverOld { to: server, .. }
             | Self::Answer { server, .. }
             | Self::Wake(server)
@@ -321,7 +350,6 @@ impl Action {
             | Self::Damage { server, .. }
             | Self::LosePower { server, .. }
             | Self::Abandon(server)
-            | Self::KeepFault { server, .. }
             | Self::BackUp(server)
             | Self::Mistake { server, .. }
             | Self::Correct(server)
@@ -329,79 +357,29 @@ impl Action {
             | Self::Preempt { server, .. }
             | Self::Resume(server)
             | Self::Order { server, .. }
-            | Self::Skew { server, .. }
             | Self::SetDisk { server, .. }
             | Self::BreakDisk { server, .. }
             | Self::MendDisk(server)
-            | Self::Stall { server, .. }
-            | Self::Busy { server, .. } => vec![server],
+            | Self::Busy { server, .. } => Target::Server(server),
+            Self::KeepFault { server, .. } | Self::Skew { server, .. } | Self::Stall { server, .. } => {
+                Target::Timing(server)
+            }
+            Self::Cut { from, to } | Self::Mend { from, to } => Target::Link(from, to),
             Self::MendAll
             | Self::SetNetwork(_)
             | Self::Drop(_)
             | Self::Duplicate(_)
             | Self::Hold(_)
             | Self::Release(_)
-            | Self::Delay { .. }
-            | Self::Settle
+            | Self::Delay { .. } => Target::Network,
+            Self::Settle
             | Self::SettleAmong(_)
             | Self::AddClient(_)
             | Self::StopClients
             | Self::Ask { .. }
             | Self::Retry { .. }
             | Self::GiveUp(_)
-            | Self::Claim(_) => Vec::new(),
-        }
-    }
-
-    /// Whether a recording has this action.
-    pub(super) fn is_recorded(&self) -> bool {
-        match self {
-            Self::Deliver(_)
-            | Self::DeliverOld { .. }
-            | Self::Redeliver(_)
-            | Self::Answer { .. }
-            | Self::Wake(_)
-            | Self::Start(_)
-            | Self::ChangeVersion { .. }
-            | Self::Crash(_)
-            | Self::Stop(_)
-            | Self::Terminate(_)
-            | Self::Damage { .. }
-            | Self::LosePower { .. }
-            | Self::Abandon(_)
-            | Self::BackUp(_)
-            | Self::Mistake { .. }
-            | Self::Correct(_)
-            | Self::Pause(_)
-            | Self::Preempt { .. }
-            | Self::Resume(_)
-            | Self::Order { .. }
-            | Self::SetDisk { .. }
-            | Self::BreakDisk { .. }
-            | Self::MendDisk(_)
-            | Self::Busy { .. }
-            | Self::Settle
-            | Self::SettleAmong(_)
-            | Self::AddClient(_)
-            | Self::StopClients
-            | Self::Ask { .. }
-            | Self::Retry { .. }
-            | Self::GiveUp(_)
-            | Self::Claim(_) => true,
-            // Faults of the network, and what only delays a server. The recorded inputs and clocks show their
-            // effects.
-            Self::Cut { .. }
-            | Self::Mend { .. }
-            | Self::MendAll
-            | Self::SetNetwork(_)
-            | Self::Drop(_)
-            | Self::Duplicate(_)
-            | Self::Hold(_)
-            | Self::Release(_)
-            | Self::Delay { .. }
-            | Self::KeepFault { .. }
-            | Self::Skew { .. }
-            | Self::Stall { .. } => false,
+            | Self::Claim(_) => Target::Cluster,
         }
     }
 }
