@@ -4,9 +4,9 @@
 //! implementations may define their own kinds. Code that branches on the kind first converts the
 //! string to a [`MessageKind`].
 
-/// Makes the enum, and the ways to and from its names.
+/// Makes the enum, the ways to and from its names, and the purpose of each kind.
 macro_rules! kinds {
-    ($($(#[$about:meta])+ $kind:ident,)+) => {
+    ($($(#[$about:meta])+ $kind:ident: $purpose:ident,)+) => {
         /// The kind of a message. Traces show the name of the variant.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         #[non_exhaustive]
@@ -38,6 +38,15 @@ macro_rules! kinds {
                     Self::Other => "Other",
                 }
             }
+
+            #[inline]
+            const fn purpose(self) -> Purpose {
+                match self {
+                    $(Self::$kind => Purpose::$purpose,)+
+                    Self::OtherReply => Purpose::OtherReply,
+                    Self::Other => Purpose::Other,
+                }
+            }
         }
     };
 }
@@ -45,45 +54,45 @@ macro_rules! kinds {
 kinds! {
     /// Asks whether the receiver would vote for the sender. It carries the term that the sender
     /// would campaign in.
-    RequestPreVote,
+    RequestPreVote: Other,
     /// Indicates that the sender would vote for the candidate.
-    RequestPreVoteReply,
+    RequestPreVoteReply: OtherReply,
     /// Requests a vote.
-    RequestVote,
+    RequestVote: Other,
     /// Grants or refuses a vote.
-    RequestVoteReply,
+    RequestVoteReply: OtherReply,
     /// Sent by a leader to replicate entries. It may be empty.
-    AppendEntries,
+    AppendEntries: Leading,
     /// Accepts or rejects entries.
-    AppendEntriesReply,
+    AppendEntriesReply: Following,
     /// A heartbeat from a leader. It never carries entries.
-    Heartbeat,
+    Heartbeat: Leading,
     /// The response to a heartbeat.
-    HeartbeatReply,
+    HeartbeatReply: Following,
     /// Instructs a follower to start an election immediately.
-    TimeoutNow,
+    TimeoutNow: Other,
     /// All or part of a snapshot, sent by the implementation itself.
-    InstallSnapshot,
+    InstallSnapshot: Snapshot,
     /// The response to an `InstallSnapshot`.
-    InstallSnapshotReply,
+    InstallSnapshotReply: OtherReply,
     /// A snapshot chunk, sent by a [`Replica`](crate::Replica) on behalf of its Raft.
-    SnapshotChunk,
+    SnapshotChunk: Snapshot,
     /// Reports how much of a snapshot has been received.
-    SnapshotChunkReply,
+    SnapshotChunkReply: OtherReply,
     /// A command that a follower forwards to its leader.
-    Propose,
+    Propose: Other,
     /// A read request that a follower forwards to its leader.
-    ReadIndex,
+    ReadIndex: Other,
     /// Carries the index at which a forwarded read can be served.
-    ReadIndexReply,
+    ReadIndexReply: OtherReply,
     /// A leadership transfer request that a follower forwards to its leader.
-    TransferLeader,
+    TransferLeader: Other,
     /// A request from a client.
-    Request,
+    Request: Other,
     /// A response to a client.
-    Reply,
+    Reply: OtherReply,
     /// Bytes of the TCP connections between two servers of a service.
-    Tcp,
+    Tcp: Other,
 }
 
 /// What a kind of message is for.
@@ -99,31 +108,6 @@ enum Purpose {
 }
 
 impl MessageKind {
-    #[inline]
-    const fn purpose(self) -> Purpose {
-        match self {
-            Self::AppendEntries | Self::Heartbeat => Purpose::Leading,
-            Self::AppendEntriesReply | Self::HeartbeatReply => Purpose::Following,
-            Self::InstallSnapshot | Self::SnapshotChunk => Purpose::Snapshot,
-            Self::RequestPreVoteReply
-            | Self::RequestVoteReply
-            | Self::InstallSnapshotReply
-            | Self::SnapshotChunkReply
-            | Self::ReadIndexReply
-            | Self::Reply
-            | Self::OtherReply => Purpose::OtherReply,
-            Self::RequestPreVote
-            | Self::RequestVote
-            | Self::TimeoutNow
-            | Self::Propose
-            | Self::ReadIndex
-            | Self::TransferLeader
-            | Self::Request
-            | Self::Tcp
-            | Self::Other => Purpose::Other,
-        }
-    }
-
     /// Returns `true` for the messages that a leader sends during normal operation: entries and
     /// heartbeats.
     #[inline]
