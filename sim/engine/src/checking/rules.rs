@@ -232,41 +232,17 @@ pub fn find(name: &str) -> Result<&'static Rule, String> {
     })
 }
 
-/// A field of [`Semantics`] that demands rules.
-#[derive(Clone, Copy)]
-enum DemandingField {
-    StepsDownAsEtcd,
-    ConfirmsAnswers,
-    AnswersEveryRequest,
-}
-
-impl DemandingField {
-    /// The field that demands a rule, if there is one.
-    fn of(rule: &str) -> Option<Self> {
-        match rule {
-            "leadership-kept" | "deaf-leader-steps-down" | "heard-leader-followed" | "old-reply-ignored" => {
-                Some(Self::StepsDownAsEtcd)
-            }
-            "answer-current" | "answer-confirmed" | "answer-recent" => Some(Self::ConfirmsAnswers),
-            "request-answered" => Some(Self::AnswersEveryRequest),
-            _ => None,
+/// The name and the value of the field of [`Semantics`] that demands a rule, if there is one.
+fn demanding_field(rule: &str, semantics: &Semantics) -> Option<(&'static str, bool)> {
+    match rule {
+        "leadership-kept" | "deaf-leader-steps-down" | "heard-leader-followed" | "old-reply-ignored" => {
+            Some(("steps_down_as_etcd", semantics.steps_down_as_etcd))
         }
-    }
-
-    const fn field(self) -> &'static str {
-        match self {
-            Self::StepsDownAsEtcd => "steps_down_as_etcd",
-            Self::ConfirmsAnswers => "confirms_answers",
-            Self::AnswersEveryRequest => "answers_every_request",
+        "answer-current" | "answer-confirmed" | "answer-recent" => {
+            Some(("confirms_answers", semantics.confirms_answers))
         }
-    }
-
-    const fn is_made(self, semantics: &Semantics) -> bool {
-        match self {
-            Self::StepsDownAsEtcd => semantics.steps_down_as_etcd,
-            Self::ConfirmsAnswers => semantics.confirms_answers,
-            Self::AnswersEveryRequest => semantics.answers_every_request,
-        }
+        "request-answered" => Some(("answers_every_request", semantics.answers_every_request)),
+        _ => None,
     }
 }
 
@@ -281,7 +257,7 @@ fn needs_enforcing(rule: &str) -> bool {
 /// Returns the name of the [`Semantics`] field that makes this rule mandatory, or `None` if no
 /// field controls the rule. Unless that field is set, breaking the rule only produces a warning.
 pub fn declaration(rule: &str) -> Option<&'static str> {
-    DemandingField::of(rule).map(DemandingField::field)
+    demanding_field(rule, &Semantics::default()).map(|(name, _)| name)
 }
 
 /// Returns `true` if every rule of this check depends on a declaration or a design that many
@@ -316,8 +292,8 @@ impl<'a> Consequence<'a> {
         if let Some(deviation) = deviations.find(|rule| semantics.deviations.contains_key(*rule)) {
             return Self::Allowed(deviation);
         }
-        let is_declared = match DemandingField::of(rule) {
-            Some(demand) => demand.is_made(semantics),
+        let is_declared = match demanding_field(rule, semantics) {
+            Some((_, is_set)) => is_set,
             None => !needs_enforcing(rule),
         };
         if is_declared || enforces.contains(rule) { Self::Failure } else { Self::Warning }
