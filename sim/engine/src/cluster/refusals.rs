@@ -39,7 +39,7 @@ impl World {
         let about = About {
             // Set the rule only if it is enforced. Older known-failure files list this bug without
             // a rule, and an entry matches only if its rule is equal.
-            rule: observed.enforces.contains(rule).then(|| rule.to_owned()),
+            rule: observed.declared.enforces.contains(rule).then(|| rule.to_owned()),
             detail: Some(rule.into()),
             symptom: Some("refused-write-took-effect".into()),
             client: Some(request.client),

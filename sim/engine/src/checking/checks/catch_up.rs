@@ -467,7 +467,7 @@ mod tests {
         server.sends_chunks = true;
         assert_eq!(server.consequence(&rule), Consequence::Failure);
         server.sends_chunks = false;
-        server.enforces.insert(rule.clone());
+        std::sync::Arc::make_mut(&mut server.declared).enforces.insert(rule.clone());
         assert_eq!(server.consequence(&rule), Consequence::Failure);
     }
 

@@ -65,7 +65,7 @@ impl CommitDurability {
             }
         }
         let committer = cluster.iter().find(|server| server.id == *by);
-        let quorum = committer.map(|server| server.commit_quorum).unwrap_or_default();
+        let quorum = committer.map(|server| server.declared.setup.commit_quorum).unwrap_or_default();
         let is_quorum = |members: &Arc<Members>| members.is_commit_quorum(quorum, |id| holders.contains(&id));
         if counted_by.iter().any(is_quorum) {
             return Finding::Holds;

@@ -214,7 +214,7 @@ fn is_held_by_quorum(
         false => server.durable().map(|log| log.holds(index, entry)),
     };
     let holds = |id| cluster.iter().any(|server| server.id == id && disk(server) == Some(true));
-    members.is_commit_quorum(leader.commit_quorum, holds)
+    members.is_commit_quorum(leader.declared.setup.commit_quorum, holds)
 }
 
 impl BuiltIn for ConfigurationSafety {

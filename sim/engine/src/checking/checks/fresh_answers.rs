@@ -94,7 +94,7 @@ fn check_confirmation(answer: &Answer<'_>, server: &ObservedServer, cluster: &[O
     }
     // Unless the implementation says that it confirms each answer, it may have a lease of its own.
     // So an answer that no lease explains breaks a rule of its own.
-    let confirms = server.semantics.confirms_answers || server.enforces.contains("answer-confirmed");
+    let confirms = server.semantics.confirms_answers || server.declared.enforces.contains("answer-confirmed");
     let rule = if confirms || has_heard_lately { "answer-confirmed" } else { "answer-recent" };
     let client = answer.id.client;
     let (since, has_heard) = match has_heard_lately || (confirms && !server.has_leases) {
@@ -120,7 +120,8 @@ fn is_majority(
     server: &ObservedServer,
     cluster: &[ObservedServer],
 ) -> bool {
-    let is_quorum = |members: &Arc<Members>| members.is_commit_quorum(server.commit_quorum, has_heard);
+    let is_quorum =
+        |members: &Arc<Members>| members.is_commit_quorum(server.declared.setup.commit_quorum, has_heard);
     // The members may have changed since the request. A server that has restarted begins with
     // older members, and the leader that confirms a read for another server may already have
     // later members.

@@ -3,8 +3,7 @@
 use std::{collections::BTreeSet, convert::Infallible, fmt, hash::Hash, ops::Range, sync::Arc};
 
 use wavetank_process::{
-    CommitQuorum, Declaration, DeclarationSyntax, InForce, LocalTime, Observation, Role, Semantics,
-    StateHasher,
+    Declaration, DeclarationSyntax, InForce, LocalTime, Observation, Role, Semantics, StateHasher,
     disk::FileName,
     raft_core::{Configuration, EntryId, LogIndex, NodeId, Term},
 };
@@ -39,16 +38,8 @@ pub struct ObservedServer {
     pub gives_up_as_etcd: bool,
     /// The ways in which the implementation's design differs from etcd's.
     pub semantics: Semantics,
-    /// How many voters it needs as a leader to commit an entry.
-    pub(crate) commit_quorum: CommitQuorum,
-    /// The rules whose warnings fail a run.
-    pub(crate) enforces: BTreeSet<String>,
-    /// See [`Declaration::has_chosen_configuration`](wavetank_process::Declaration).
-    pub(crate) has_chosen_configuration: bool,
-    /// See [`Declaration::is_program`].
-    pub(crate) is_program: bool,
-    /// Whether the implementation's interface says that a refused request never takes effect.
-    pub(crate) has_final_refusals: bool,
+    /// What the running version of the implementation declares.
+    pub(crate) declared: Arc<Declaration>,
     /// The configuration most recently reported by the process, if any.
     pub claimed: Option<Configuration>,
     /// The members by which the process counts, if it has reported them with its last change.
@@ -109,17 +100,11 @@ pub struct ObservedServer {
 }
 
 impl ObservedServer {
-    /// Takes what the checks need of a declaration: at first, and after each change of the version.
+    /// Takes the declaration: at first, and after each change of the version.
     pub(crate) fn declare(&mut self, declared: &Declaration) {
         self.semantics = declared.semantics.clone();
-        self.commit_quorum = declared.setup.commit_quorum;
         self.gives_up_as_etcd = declared.semantics.steps_down_as_etcd;
-        self.enforces = declared.enforces.clone();
-        self.has_chosen_configuration = declared.has_chosen_configuration;
-        self.is_program = declared.is_program;
-        // The released pipe protocol does not guarantee that `refuse` is final, but the Go packages do.
-        let is_go = declared.vocabulary.declarations == DeclarationSyntax::Go;
-        self.has_final_refusals = is_go || !declared.is_program;
+        self.declared = Arc::new(declared.clone());
     }
 
     /// Records the state of the server's process, and returns its previous state. A new process has none.
@@ -137,14 +122,16 @@ impl ObservedServer {
 
     /// Returns what follows if this server breaks the rule.
     pub(super) fn consequence<'r>(&self, rule: &'r str) -> Consequence<'r> {
+        let Declaration { enforces, is_program, vocabulary, .. } = &*self.declared;
         let is_promised = match rule {
             // The limit of this rule was measured with the chunks of `Replica`. Others may retry for longer.
             "snapshot-needed" => self.sends_chunks,
-            "refusal-final" => self.has_final_refusals,
+            // The released pipe protocol does not guarantee that `refuse` is final, but the Go packages do.
+            "refusal-final" => !is_program || vocabulary.declarations == DeclarationSyntax::Go,
             _ => true,
         };
-        let only_warns = !is_promised && !self.enforces.contains(rule);
-        match Consequence::of(rule, &self.semantics, &self.enforces) {
+        let only_warns = !is_promised && !enforces.contains(rule);
+        match Consequence::of(rule, &self.semantics, enforces) {
             Consequence::Failure if only_warns => Consequence::Warning,
             consequence => consequence,
         }
@@ -164,7 +151,7 @@ impl ObservedServer {
     pub(crate) fn share(&self) -> Self {
         Self {
             semantics: self.semantics.clone(),
-            enforces: self.enforces.clone(),
+            declared: Arc::clone(&self.declared),
             claimed: self.claimed.clone(),
             claimed_in_force: self.claimed_in_force.clone(),
             configurations: self.configurations.clone(),
@@ -185,11 +172,7 @@ impl ObservedServer {
             election_timeout: _,
             gives_up_as_etcd: _,
             semantics: _,
-            commit_quorum: _,
-            enforces: _,
-            has_chosen_configuration: _,
-            is_program: _,
-            has_final_refusals: _,
+            declared: _,
             // The process reports this anew when it applies entries.
             claimed: _,
             // The process reports this anew before a check reads it.
@@ -253,11 +236,7 @@ impl ObservedServer {
             election_timeout: Span::ZERO,
             gives_up_as_etcd: false,
             semantics: Semantics::default(),
-            commit_quorum: CommitQuorum::default(),
-            enforces: BTreeSet::new(),
-            has_chosen_configuration: false,
-            is_program: false,
-            has_final_refusals: true,
+            declared: Arc::default(),
             claimed: None,
             claimed_in_force: None,
             has_leases: false,
@@ -355,7 +334,7 @@ impl ObservedServer {
 
     /// Whether the implementation has left open when a membership change takes effect.
     pub(super) fn has_default_design(&self) -> bool {
-        !self.has_chosen_configuration && self.semantics.configuration == InForce::default()
+        !self.declared.has_chosen_configuration && self.semantics.configuration == InForce::default()
     }
 
     /// A hint for the message of a violation. If the latest configuration in the log would give a

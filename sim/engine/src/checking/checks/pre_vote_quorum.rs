@@ -440,7 +440,7 @@ mod tests {
         assert_eq!(replies(with_voter(), &behind, 6, 0), Finding::Unconcerned, "it may be a refusal");
 
         let mut programs = with_voter();
-        programs[1].is_program = true;
+        Arc::make_mut(&mut programs[1].declared).is_program = true;
         let Finding::Violated(details) = replies(programs, &behind, 6, 0) else { panic!("it is granted") };
         assert!(details.message.contains("hint: if this reply is a rejection"), "{details:?}");
     }

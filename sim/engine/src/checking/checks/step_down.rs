@@ -240,7 +240,7 @@ impl Leader {
         let next = LocalTime(server.clock.0 + 1);
         let has_contact = |id: NodeId| self.contact.0.get(&id).is_some_and(|at| since < *at);
         let is_heard = |id| id == server.id || self.has_heard(id, since, next) || has_contact(id);
-        if members.is_commit_quorum(server.commit_quorum, is_heard) {
+        if members.is_commit_quorum(server.declared.setup.commit_quorum, is_heard) {
             // An implementation that does not declare CheckQuorum may have none.
             return if server.gives_up_as_etcd { Finding::Holds } else { Finding::Trivial };
         }

@@ -45,7 +45,7 @@ impl VoteRequest {
             return false;
         }
         // The pipe demands another name for refusals.
-        if voter.is_program {
+        if voter.declared.is_program {
             return true;
         }
         // With etcd's rules, a refusal has the same name, and the voter's own term. A lone voter may
