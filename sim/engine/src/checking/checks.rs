@@ -99,17 +99,8 @@ pub use votes::Votes;
 #[doc(hidden)]
 pub use crate::compat::checks::*;
 
-/// A server that a check remembers only to mention it in its messages. For a [search](crate::exhaustive),
-/// states are the same if they differ in nothing else.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Mentioned(NodeId);
-
-impl Hash for Mentioned {
-    fn hash<H: Hasher>(&self, _: &mut H) {}
-}
-
-/// A value on which only warnings depend. A [search](crate::exhaustive) reports none, so states are the
-/// same if they differ in nothing else.
+/// A value that does not distinguish the states of a [search](crate::exhaustive), such as one on which only
+/// warnings or the wording of a violation depend.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Unhashed<T>(pub(crate) T);
 

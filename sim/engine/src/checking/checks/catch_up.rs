@@ -10,7 +10,7 @@ use wavetank_process::{
     raft_core::{LogIndex, NodeId, Term},
 };
 
-use super::{BuiltIn, Fact, FactKind, Finding, ObservedServer};
+use super::{BuiltIn, Fact, FactKind, Finding, ObservedServer, Unhashed};
 use crate::checking::names;
 
 /// Checks that a leader sends entries or a snapshot, not just heartbeats, to a member that responds
@@ -67,22 +67,14 @@ struct Outdated {
 }
 
 /// Chunks of snapshots that follow each other within an election timeout, by the leader's clock.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Hash)]
 struct Needless {
     since: LocalTime,
     last: LocalTime,
-    /// All messages between the two since then.
-    to_member: Traffic,
-    to_leader: Traffic,
-}
-
-impl Hash for Needless {
-    /// Leaves out the messages. They matter only when much time has passed, and in model checking none does.
-    /// With them, each exchange would lead to a new state.
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        let Self { since, last, to_member: _, to_leader: _ } = self;
-        (since, last).hash(state);
-    }
+    /// All messages between the two since then. They matter only when much time has passed, and in model
+    /// checking none does. If they were hashed, each exchange would lead to a new state.
+    to_member: Unhashed<Traffic>,
+    to_leader: Unhashed<Traffic>,
 }
 
 /// The messages of one link.
@@ -199,14 +191,14 @@ impl CatchUp {
             self.needless.remove(&pair);
             return Finding::Unconcerned;
         };
-        let none = Traffic::default();
+        let none = Unhashed::default();
         let begins = Needless { since: server.clock, last: server.clock, to_member: none, to_leader: none };
         let needless = self.needless.entry(pair).or_insert(begins);
         if needless.last.after(server.election_timeout.0) < server.clock {
             *needless = begins;
         }
         needless.last = server.clock;
-        let is_unheard = needless.to_member.is_mostly_lost() || needless.to_leader.is_mostly_lost();
+        let is_unheard = needless.to_member.0.is_mostly_lost() || needless.to_leader.0.is_mostly_lost();
         if is_unheard || server.clock < needless.since.after((server.election_timeout * MAX_TIMEOUTS).0) {
             return Finding::Holds;
         }
@@ -222,10 +214,10 @@ impl CatchUp {
     /// Counts a message on this link, if one of its ends sends the other needless snapshots.
     fn count(&mut self, from: NodeId, to: NodeId, add: fn(&mut Traffic)) {
         if let Some(needless) = self.needless.get_mut(&(from, to)) {
-            add(&mut needless.to_member);
+            add(&mut needless.to_member.0);
         }
         if let Some(needless) = self.needless.get_mut(&(to, from)) {
-            add(&mut needless.to_leader);
+            add(&mut needless.to_leader.0);
         }
     }
 

@@ -9,9 +9,12 @@
 
 use std::sync::Arc;
 
-use wavetank_process::{InForce, Observation, Role, Writes, raft_core::LogIndex};
+use wavetank_process::{
+    InForce, Observation, Role, Writes,
+    raft_core::{LogIndex, NodeId},
+};
 
-use super::{BuiltIn, Configurations, Fact, FactKind, Finding, Mentioned, ObservedServer, most_serious};
+use super::{BuiltIn, Configurations, Fact, FactKind, Finding, ObservedServer, Unhashed, most_serious};
 use crate::checking::{
     members::{Members, Servers},
     names,
@@ -36,7 +39,7 @@ pub struct ConfigurationSafety {
 struct Agreed {
     configurations: Configurations,
     /// The server that has applied the most entries, and its applied index.
-    by: Mentioned,
+    by: Unhashed<NodeId>,
     applied: LogIndex,
 }
 
@@ -46,7 +49,7 @@ impl ConfigurationSafety {
     fn compare(&mut self, server: &ObservedServer, applied: LogIndex) -> Finding {
         let agreed = self.agreed.get_or_insert_with(|| Agreed {
             configurations: Configurations::founding(Arc::clone(server.configurations.at(LogIndex(0)))),
-            by: Mentioned(server.id),
+            by: Unhashed(server.id),
             applied: LogIndex(0),
         });
         let members = server.configurations.at(applied);
@@ -79,7 +82,7 @@ impl ConfigurationSafety {
             before = Arc::clone(after);
             agreed.configurations.enter(*index, Arc::clone(after));
         }
-        (agreed.by, agreed.applied) = (Mentioned(server.id), applied);
+        (agreed.by, agreed.applied) = (Unhashed(server.id), applied);
         Finding::Trivial
     }
 }

@@ -7,7 +7,7 @@ use wavetank_process::{
     raft_core::{LogIndex, NodeId, Term},
 };
 
-use super::{About, BuiltIn, Fact, FactKind, Finding, Mentioned, ObservedServer, most_serious};
+use super::{About, BuiltIn, Fact, FactKind, Finding, ObservedServer, Unhashed, most_serious};
 use crate::checking::{audit::AuditEntry, names};
 
 /// Checks that committed entries are identical on all servers throughout the run, and that servers
@@ -21,7 +21,7 @@ pub struct StateMachineSafety {
     compared: LiteMap<NodeId, LogIndex>,
     /// For each applied index, the digest of the state machine, and the first server that has
     /// applied this index.
-    state_machines: LiteMap<LogIndex, (u128, Mentioned)>,
+    state_machines: LiteMap<LogIndex, (u128, Unhashed<NodeId>)>,
 }
 
 /// What is known of a committed entry.
@@ -32,7 +32,7 @@ struct CommittedEntry {
     /// beginning of a log.
     digest: Option<u64>,
     /// The server that committed the entry first.
-    by: Mentioned,
+    by: Unhashed<NodeId>,
 }
 
 impl StateMachineSafety {
@@ -62,7 +62,7 @@ impl StateMachineSafety {
             compared = log.base.index;
             finding = self.compare(
                 compared,
-                CommittedEntry { term: log.base.term, digest: None, by: Mentioned(server.id) },
+                CommittedEntry { term: log.base.term, digest: None, by: Unhashed(server.id) },
             );
         }
         while compared < now.commit && !matches!(finding, Finding::Violated(_)) {
@@ -71,7 +71,7 @@ impl StateMachineSafety {
             let Some(AuditEntry { term, digest }) = log.entry(compared.next()) else { break };
             compared = compared.next();
             finding = self
-                .compare(compared, CommittedEntry { term, digest: Some(digest), by: Mentioned(server.id) });
+                .compare(compared, CommittedEntry { term, digest: Some(digest), by: Unhashed(server.id) });
         }
         self.compared.insert(server.id, compared);
         finding
@@ -84,10 +84,11 @@ impl StateMachineSafety {
             self.committed.resize(length, None);
         }
         let first = self.committed[length - 1].get_or_insert(entry);
-        let (Mentioned(by), is_first) = (first.by, first.by == entry.by);
+        let Unhashed(by) = first.by;
+        let is_first = by == entry.by.0;
         let differs = first.digest.zip(entry.digest).is_some_and(|(first, other)| first != other);
         if first.term != entry.term || differs {
-            let second = if by == entry.by.0 { "later".to_owned() } else { entry.by.0.to_string() };
+            let second = if is_first { "later".to_owned() } else { entry.by.0.to_string() };
             return Finding::violated(format!(
                 "{by} committed an entry from {} at index {index}, but {second} committed a different entry \
                  from {}",
@@ -107,8 +108,8 @@ impl StateMachineSafety {
         if now.applied == LogIndex(0) || now.machine_digest == Observation::NOT_RESTORED {
             return Finding::Unconcerned;
         }
-        let shown = (now.machine_digest, Mentioned(id));
-        let &mut (digest, Mentioned(first)) = self.state_machines.entry(now.applied).or_insert(shown);
+        let shown = (now.machine_digest, Unhashed(id));
+        let &mut (digest, Unhashed(first)) = self.state_machines.entry(now.applied).or_insert(shown);
         if digest != now.machine_digest {
             let index = now.applied;
             let mut known = self.state_machines.iter();
