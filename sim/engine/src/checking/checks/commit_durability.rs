@@ -94,6 +94,7 @@ impl CommitDurability {
         .breaks(rule)
     }
 
+    /// Records what a server knows to be committed, and counts its copies if no server knew this before.
     fn note_and_count(
         &mut self,
         server: &ObservedServer,
@@ -102,7 +103,21 @@ impl CommitDurability {
         cluster: &[ObservedServer],
     ) -> Finding {
         let counted_from = before.map(|before| self.counted_from(server, before, now));
-        if self.note(server, counted_from, now, cluster) { self.count(cluster) } else { Finding::Unconcerned }
+        let known = self.latest.as_ref().map_or(LogIndex(0), |latest| latest.index);
+        if now.commit <= known {
+            return Finding::Unconcerned;
+        }
+        let Some(entry) = server.written().and_then(|log| log.entry(now.commit)) else {
+            return Finding::Unconcerned;
+        };
+        self.latest = Some(KnownCommit {
+            index: now.commit,
+            entry,
+            by: server.id,
+            counted_by: self.counted_by(server, counted_from, now, cluster),
+            replaced: replaced_after(known, server, now),
+        });
+        self.count(cluster)
     }
 
     /// The applied index of a server when it committed the entries that it now shows as committed.
@@ -154,29 +169,6 @@ impl CommitDurability {
                 .cloned()
                 .collect(),
         }
-    }
-
-    /// Records what a server knows to be committed. Returns `true` if no server knew this before.
-    fn note(
-        &mut self,
-        server: &ObservedServer,
-        counted_from: Option<LogIndex>,
-        now: &Observation,
-        cluster: &[ObservedServer],
-    ) -> bool {
-        let known = self.latest.as_ref().map_or(LogIndex(0), |latest| latest.index);
-        if now.commit <= known {
-            return false;
-        }
-        let Some(entry) = server.written().and_then(|log| log.entry(now.commit)) else { return false };
-        self.latest = Some(KnownCommit {
-            index: now.commit,
-            entry,
-            by: server.id,
-            counted_by: self.counted_by(server, counted_from, now, cluster),
-            replaced: replaced_after(known, server, now),
-        });
-        true
     }
 }
 
