@@ -108,6 +108,15 @@ impl<T> Hash for Unhashed<T> {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
+/// How an event has changed one server: a [`Fact::Observed`] with its server and its cluster.
+#[derive(Clone, Copy)]
+struct Transition<'a> {
+    server: &'a ObservedServer,
+    before: &'a Observation,
+    now: &'a Observation,
+    cluster: &'a [ObservedServer],
+}
+
 /// The leader of the latest term that has one.
 pub(crate) fn leader(cluster: &[ObservedServer]) -> Option<&ObservedServer> {
     let leading = cluster.iter().filter_map(|server| {

@@ -7,7 +7,7 @@
 
 use wavetank_process::{Observation, Role};
 
-use super::{BuiltIn, Fact, FactKind, Finding, ObservedServer};
+use super::{BuiltIn, Fact, FactKind, Finding, ObservedServer, Transition};
 use crate::checking::names;
 
 /// Checks that the entry at a leader's new commit index is from the leader's current term.
@@ -23,12 +23,7 @@ fn may_have_inherited(server: &ObservedServer, now: &Observation, cluster: &[Obs
     now.commit <= server.told_commit || (server.members().is_only_voter(server.id) && 1 < cluster.len())
 }
 
-fn evaluate(
-    server: &ObservedServer,
-    before: &Observation,
-    now: &Observation,
-    cluster: &[ObservedServer],
-) -> Finding {
+fn evaluate(Transition { server, before, now, cluster }: Transition<'_>) -> Finding {
     let leads = before.role == Role::Leader && now.role == Role::Leader && before.term == now.term;
     if !leads || now.commit <= before.commit {
         return Finding::Unconcerned;
@@ -62,8 +57,9 @@ impl BuiltIn for CommitTerm {
     const WANTS: &[FactKind] = &[FactKind::Changed];
 
     fn check(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) -> Finding {
+        let server = &cluster[position];
         match fact {
-            Fact::Observed { before, now } => evaluate(&cluster[position], before, now, cluster),
+            Fact::Observed { before, now } => evaluate(Transition { server, before, now, cluster }),
             _ => Finding::Unconcerned,
         }
     }

@@ -14,7 +14,9 @@ use wavetank_process::{
     raft_core::{LogIndex, NodeId},
 };
 
-use super::{BuiltIn, Configurations, Fact, FactKind, Finding, ObservedServer, Unhashed, most_serious};
+use super::{
+    BuiltIn, Configurations, Fact, FactKind, Finding, ObservedServer, Transition, Unhashed, most_serious,
+};
 use crate::checking::{
     members::{Members, Servers},
     names,
@@ -155,12 +157,7 @@ fn wrong_members(server: &ObservedServer, reported: &Members, end: &str, members
 /// Whether the majorities of a configuration that a leader has just appended overlap with those of
 /// every other configuration that may still be in force: the last committed one, and those after it
 /// in the log.
-fn check_new_changes(
-    server: &ObservedServer,
-    before: &Observation,
-    now: &Observation,
-    cluster: &[ObservedServer],
-) -> Finding {
+fn check_new_changes(Transition { server, before, now, cluster }: Transition<'_>) -> Finding {
     let Some(log) = server.written().filter(|_| now.role == Role::Leader) else {
         return Finding::Unconcerned;
     };
@@ -237,7 +234,7 @@ impl BuiltIn for ConfigurationSafety {
         let now = match fact {
             Fact::Observed { before, now } => {
                 if before.last != now.last {
-                    new_changes = check_new_changes(server, before, now, cluster);
+                    new_changes = check_new_changes(Transition { server, before, now, cluster });
                 }
                 if now.applied <= before.applied {
                     return most_serious([new_changes, check_members_in_force(server, now)]);

@@ -13,7 +13,7 @@ use wavetank_process::{
     raft_core::{NodeId, Term},
 };
 
-use super::{BuiltIn, Fact, FactKind, Finding, ObservedServer};
+use super::{BuiltIn, Fact, FactKind, Finding, ObservedServer, Transition};
 use crate::checking::{members::listed, names};
 
 /// Checks that a new leader received votes in its term from a majority of its configuration. A
@@ -47,13 +47,7 @@ impl ElectionQuorum {
     /// Counts the votes of a leader by the configuration that it had when it won. That
     /// configuration may have changed by the end of the event, so a majority of any configuration
     /// that was in force during the event is enough.
-    fn count(
-        &self,
-        leader: &ObservedServer,
-        before: &Observation,
-        now: &Observation,
-        cluster: &[ObservedServer],
-    ) -> Finding {
+    fn count(&self, Transition { server: leader, before, now, cluster }: Transition<'_>) -> Finding {
         if leader.semantics.configuration == InForce::WhenAppended && leader.written().is_none() {
             // The configuration by which the leader counted is only in its log, which cannot be
             // read.
@@ -112,7 +106,7 @@ impl BuiltIn for ElectionQuorum {
             Fact::Observed { before, now }
                 if now.role == Role::Leader && self.led.insert(id, now.term) != Some(now.term) =>
             {
-                return self.count(&cluster[position], before, now, cluster);
+                return self.count(Transition { server: &cluster[position], before, now, cluster });
             }
             _ => (),
         }

@@ -10,12 +10,12 @@ use std::collections::BTreeSet;
 use litemap::LiteMap;
 
 use wavetank_process::{
-    Description, MessageKind, Observation, Role,
+    Description, MessageKind, Role,
     raft_core::{EntryId, NodeId, Term},
 };
 
 use super::{
-    BuiltIn, Fact, Finding, ObservedServer, Unhashed,
+    BuiltIn, Fact, Finding, ObservedServer, Transition, Unhashed,
     vote_request::{VoteRequest, misnamed_refusal},
 };
 use crate::{
@@ -93,13 +93,8 @@ impl PreVote {
         self.present = Some(from);
     }
 
-    fn evaluate(
-        &self,
-        server: &ObservedServer,
-        before: &Observation,
-        now: &Observation,
-        grants_name_next_term: bool,
-    ) -> Finding {
+    fn evaluate(&self, transition: Transition<'_>, grants_name_next_term: bool) -> Finding {
+        let Transition { server, before, now, .. } = transition;
         let stands = matches!(now.role, Role::Candidate | Role::Leader) && before.term < now.term;
         if before.role != Role::PreCandidate || !stands {
             return Finding::Unconcerned;
@@ -230,7 +225,8 @@ impl BuiltIn for PreVoteQuorum {
         }
         let pre_vote = &mut self.pre_votes[position];
         self.grants_name_next_term |= now.term < pre_vote.named;
-        let finding = pre_vote.evaluate(server, before, now, self.grants_name_next_term);
+        let transition = Transition { server, before, now, cluster };
+        let finding = pre_vote.evaluate(transition, self.grants_name_next_term);
         // The event is over.
         (pre_vote.present, pre_vote.released, pre_vote.named) = (None, false, Term(0));
         pre_vote.has_asked = false;
@@ -243,7 +239,7 @@ impl BuiltIn for PreVoteQuorum {
 mod tests {
     use std::sync::Arc;
 
-    use wavetank_process::Promise;
+    use wavetank_process::{Observation, Promise};
 
     use super::*;
     use crate::checking::{

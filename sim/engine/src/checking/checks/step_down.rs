@@ -19,7 +19,7 @@ use wavetank_process::{
 };
 
 use super::{
-    BuiltIn, Fact, FactKind, Finding, ObservedServer, Unhashed,
+    BuiltIn, Fact, FactKind, Finding, ObservedServer, Transition, Unhashed,
     vote_request::{VoteRequest, misnamed_refusal},
 };
 use crate::{
@@ -144,7 +144,7 @@ impl Follower {
 
     /// A follower campaigns. Its timer may have expired before it handled the message of this
     /// event.
-    fn check_campaign(&self, server: &ObservedServer, before: &Observation, now: &Observation) -> Finding {
+    fn check_campaign(&self, Transition { server, before, now, .. }: Transition<'_>) -> Finding {
         let lately = ago(server, server.election_timeout / 2);
         let is_told = lately < self.told || server.told_to_campaign.is_some_and(|told| lately < told);
         let has_had_leader = self.term != Term(0);
@@ -184,13 +184,7 @@ impl Follower {
 
 impl Leader {
     /// Notes that a server leads, and with which members.
-    fn note(
-        &mut self,
-        server: &ObservedServer,
-        before: &Observation,
-        now: &Observation,
-        cluster: &[ObservedServer],
-    ) {
+    fn note(&mut self, Transition { server, before, now, cluster }: Transition<'_>) {
         if (before.role, before.term) != (now.role, now.term) {
             *self = Self { since: server.clock, ..Self::default() };
         }
@@ -254,13 +248,7 @@ impl Leader {
 }
 
 impl StepDown {
-    fn evaluate(
-        &self,
-        position: usize,
-        server: &ObservedServer,
-        before: &Observation,
-        now: &Observation,
-    ) -> Finding {
+    fn evaluate(&self, position: usize, Transition { server, before, now, .. }: Transition<'_>) -> Finding {
         let leader = &self.leaders[position];
         let configurations = || server.in_force(before, now);
         let is_voter = configurations().all(|members| members.votes(server.id));
@@ -402,14 +390,8 @@ impl StepDown {
     }
 
     /// A server has entered a later term, perhaps at the request of a candidate.
-    fn check_new_term(
-        &self,
-        position: usize,
-        before: &Observation,
-        now: &Observation,
-        cluster: &[ObservedServer],
-    ) -> Finding {
-        let server = &cluster[position];
+    fn check_new_term(&self, position: usize, transition: Transition<'_>) -> Finding {
+        let Transition { server, before, now, cluster } = transition;
         let is_obeyed = |request: &VoteRequest| {
             !request.is_pre_vote && request.is_present(server) && request.term == now.term
         };
@@ -502,19 +484,20 @@ impl BuiltIn for StepDown {
                 self.check_pre_vote(position, *to, message, cluster)
             }
             Fact::Observed { before, now } => {
+                let transition = Transition { server, before, now, cluster };
                 let finding = match before.role {
                     _ if before.term < now.term && now.role == Role::Follower => {
-                        self.check_new_term(position, before, now, cluster)
+                        self.check_new_term(position, transition)
                     }
-                    Role::Leader => self.evaluate(position, server, before, now),
+                    Role::Leader => self.evaluate(position, transition),
                     Role::Follower if now.role != Role::Follower => {
-                        self.followers[position].check_campaign(server, before, now)
+                        self.followers[position].check_campaign(transition)
                     }
                     _ => Finding::Unconcerned,
                 };
                 self.followers[position].names_leaders.0 |= now.leader.is_some();
                 if now.role == Role::Leader {
-                    self.leaders[position].note(server, before, now, cluster);
+                    self.leaders[position].note(transition);
                 }
                 finding
             }
