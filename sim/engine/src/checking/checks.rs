@@ -83,7 +83,7 @@ pub use leader_completeness::LeaderCompleteness;
 pub use log_matching::LogMatching;
 pub use monotonic::Monotonic;
 pub use observed::ObservedServer;
-pub(crate) use observed::SharedAuditor;
+pub(crate) use observed::{CampaignCounts, SharedAuditor};
 pub use pre_vote_quorum::PreVoteQuorum;
 pub use promises::Promises;
 pub use recovery::Recovery;

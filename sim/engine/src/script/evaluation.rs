@@ -26,13 +26,17 @@ impl Condition {
             Self::Outgoing(server, voters) => scene.has_members(*server, |of| &of.outgoing, voters),
             Self::Learners(server, learners) => scene.has_members(*server, |of| &of.learners, learners),
             Self::ToLearn(server, learners) => scene.has_members(*server, |of| &of.learners_next, learners),
-            Self::Joint(server) => scene.is_joint(*server),
-            Self::AutoLeave(server) => scene.leaves_by_itself(*server),
+            Self::Joint(server) => scene.has_configuration(*server, |of| of.is_joint()),
+            Self::AutoLeave(server) => {
+                scene.has_configuration(*server, |of| of.is_joint() && of.leaves_by_itself)
+            }
             Self::Refuses(server, reason) => scene.has_refused(*server, reason),
             Self::Commit(server, index) => scene.has_committed(*server, |commit| commit == *index),
             Self::CommitAtLeast(server, index) => scene.has_committed(*server, |commit| *index <= commit),
             Self::Log(server, terms) => scene.has_log(*server, "", ObservedServer::written, terms),
-            Self::DurableLog(server, terms) => scene.has_log(*server, " on the disk", ObservedServer::durable, terms),
+            Self::DurableLog(server, terms) => {
+                scene.has_log(*server, " on the disk", ObservedServer::durable, terms)
+            }
             Self::LaterTerm(server, other) => scene.is_in_later_term(*server, *other),
             Self::HoldsLogOf(server, other) => scene.holds_log_of(*server, *other),
             Self::CommitsLogOf(server, other) => scene.commits_log_of(*server, *other),
@@ -42,15 +46,13 @@ impl Condition {
             Self::Halted(server) => {
                 scene.has_status(*server, |status| matches!(status, Status::Halted { .. }))
             }
-            Self::Answer(client, words) => scene.came_out(
-                *client,
-                |how, recorder| matches!(how, Some(Operation::Done(answer)) if recorder.answer(answer).as_ref() == Ok(words)),
-            ),
-            Self::Waiting(client) => scene.came_out(*client, |how, _| matches!(how, Some(Operation::Open))),
-            Self::Unknown(client) => scene.came_out(*client, |how, _| matches!(how, Some(Operation::TimedOut))),
-            Self::Refused(client) => {
-                scene.came_out(*client, |how, _| matches!(how, Some(Operation::Refused { .. })))
-            }
+            Self::Answer(client, words) => scene.came_out(*client, |how| match how {
+                Operation::Done(answer) => scene.cluster.recorder().answer(answer).as_ref() == Ok(words),
+                _ => false,
+            }),
+            Self::Waiting(client) => scene.came_out(*client, |how| *how == Operation::Open),
+            Self::Unknown(client) => scene.came_out(*client, |how| *how == Operation::TimedOut),
+            Self::Refused(client) => scene.came_out(*client, |how| matches!(how, Operation::Refused { .. })),
             Self::Not(condition) => match condition.evaluate(scene) {
                 Ok(()) => Err(Instead::Otherwise(condition.as_fact(scene)?)),
                 Err(Instead::Otherwise(_)) => Ok(()),

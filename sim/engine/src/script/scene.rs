@@ -6,14 +6,11 @@ use super::{ClientName, RoleName, Server};
 use crate::{
     checking::{
         audit::DurableState,
-        checks::ObservedServer,
+        checks::{CampaignCounts, ObservedServer},
         members::{Members, Servers, listed},
     },
     cluster::{Cluster, Status, action::Demand},
-    environment::{
-        client::{Recorder, Status as Operation},
-        time::Span,
-    },
+    environment::{client::Status as Operation, time::Span},
 };
 
 /// The state that a condition can depend on: the cluster and the steps taken so far.
@@ -38,16 +35,8 @@ pub(super) struct PastSteps {
 impl PastSteps {
     /// Starts counting campaigns anew. A role alone would hide one that begins and ends within a step.
     pub(super) fn watch_campaigns(&mut self, servers: &[ObservedServer]) {
-        let counts =
-            |of: &ObservedServer| CampaignCounts { begun: of.campaigns_begun, lost: of.elections_lost };
-        self.campaigns = servers.iter().map(counts).collect();
+        self.campaigns = servers.iter().map(|server| server.campaigns).collect();
     }
-}
-
-#[derive(Clone, Copy, Debug, Default)]
-struct CampaignCounts {
-    begun: u64,
-    lost: u64,
 }
 
 /// How many messages were sent in some time.
@@ -118,13 +107,6 @@ impl<'a> Scene<'a> {
         let unjudged = || Instead::Unjudged(format!("{} is not running", server.id));
         Ok((server.id, server.observation.ok_or_else(unjudged)?))
     }
-
-    /// The position of a client.
-    pub(super) fn place(&self, ClientName(number): ClientName) -> Result<usize, Instead> {
-        self.cluster
-            .find_client(ClientId(number))
-            .map_err(|_| Instead::Unjudged(format!("there is no c{number}")))
-    }
 }
 
 /// Roles, terms and votes.
@@ -161,13 +143,13 @@ impl Scene<'_> {
 
     pub(super) fn has_begun_campaign(&self, server: Server) -> Evaluation {
         let (id, _) = self.observation(server)?;
-        let has_begun = self.campaigns_before_step(server)?.begun < self.server(server)?.campaigns_begun;
+        let has_begun = self.campaigns_before_step(server)?.begun < self.server(server)?.campaigns.begun;
         equal(has_begun, true, |_| format!("{id} began no campaign in the latest step"))
     }
 
     pub(super) fn has_lost_election(&self, server: Server) -> Evaluation {
         let (id, _) = self.observation(server)?;
-        let has_lost = self.campaigns_before_step(server)?.lost < self.server(server)?.elections_lost;
+        let has_lost = self.campaigns_before_step(server)?.lost < self.server(server)?.campaigns.lost;
         equal(has_lost, true, |_| format!("{id} lost no election in the latest step"))
     }
 
@@ -230,16 +212,9 @@ impl Scene<'_> {
         })
     }
 
-    pub(super) fn is_joint(&self, server: Server) -> Evaluation {
+    pub(super) fn has_configuration(&self, server: Server, is_expected: fn(&Members) -> bool) -> Evaluation {
         let (id, members) = self.members(server)?;
-        equal(members.is_joint(), true, |_| format!("for {id} the members are {members}"))
-    }
-
-    pub(super) fn leaves_by_itself(&self, server: Server) -> Evaluation {
-        let (id, members) = self.members(server)?;
-        equal(members.is_joint() && members.leaves_by_itself, true, |_| {
-            format!("for {id} the members are {members}")
-        })
+        equal(is_expected(members), true, |_| format!("for {id} the members are {members}"))
     }
 
     /// Whether a server refused the last request for a change, for this reason.
@@ -314,15 +289,12 @@ impl Scene<'_> {
     }
 
     /// Whether a client's last request has the expected outcome.
-    pub(super) fn came_out(
-        &self,
-        name: ClientName,
-        expected: impl FnOnce(Option<&Operation>, &dyn Recorder) -> bool,
-    ) -> Evaluation {
-        let client = self.cluster.client(self.place(name)?);
-        let id = client.id();
-        let status = client.status();
-        if expected(status, self.cluster.recorder()) {
+    pub(super) fn came_out(&self, name: ClientName, expected: impl FnOnce(&Operation) -> bool) -> Evaluation {
+        let id = ClientId(name.0);
+        let unknown = |_| Instead::Unjudged(format!("there is no {id}"));
+        let position = self.cluster.find_client(id).map_err(unknown)?;
+        let status = self.cluster.client(position).status();
+        if status.is_some_and(expected) {
             return Ok(());
         }
         Err(Instead::Otherwise(match status {

@@ -89,14 +89,20 @@ pub struct ObservedServer {
     pub(crate) led: BTreeSet<Term>,
     /// Whether the latest process that was observed has had any role other than follower.
     pub(crate) has_campaigned: bool,
-    /// How often a running process of the server has stopped being a follower.
-    pub(crate) campaigns_begun: u64,
-    /// How often one has voted for itself, and then stopped being a candidate without having won.
-    pub(crate) elections_lost: u64,
+    pub(crate) campaigns: CampaignCounts,
     /// Reads everything that the process has handed to its disk, synced or not.
     pub(crate) written: Option<SharedAuditor>,
     /// Reads what would survive a loss of power now.
     pub(crate) durable: Option<SharedAuditor>,
+}
+
+/// The campaigns of all processes of a server.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct CampaignCounts {
+    /// How often a running process has stopped being a follower.
+    pub(crate) begun: u64,
+    /// How often one has voted for itself, and then stopped being a candidate without having won.
+    pub(crate) lost: u64,
 }
 
 impl ObservedServer {
@@ -114,8 +120,8 @@ impl ObservedServer {
         self.has_campaigned = campaigned_earlier || now.role != Role::Follower;
         if let Some(before) = before.filter(|before| before.role != now.role) {
             let was_candidate = before.role == Role::Candidate && before.vote == Some(self.id);
-            self.campaigns_begun += u64::from(before.role == Role::Follower);
-            self.elections_lost += u64::from(was_candidate && now.role != Role::Leader);
+            self.campaigns.begun += u64::from(before.role == Role::Follower);
+            self.campaigns.lost += u64::from(was_candidate && now.role != Role::Leader);
         }
         before
     }
@@ -202,8 +208,7 @@ impl ObservedServer {
             led,
             // Only the conditions of a script read this.
             has_campaigned: _,
-            campaigns_begun: _,
-            elections_lost: _,
+            campaigns: _,
             written: _,
             durable: _,
         } = self;
@@ -259,8 +264,7 @@ impl ObservedServer {
             told_commit: LogIndex(0),
             led: BTreeSet::new(),
             has_campaigned: false,
-            campaigns_begun: 0,
-            elections_lost: 0,
+            campaigns: CampaignCounts::default(),
             written: None,
             durable: None,
         }

@@ -19,7 +19,7 @@ impl Player {
         match *step {
             Step::Campaign(server) | Step::Transfer { to: server, .. } => scene.leads(server).is_ok(),
             Step::Retry { client, .. } => {
-                scene.came_out(client, |status, _| matches!(status, Some(Status::Done(_)))).is_ok()
+                scene.came_out(client, |status| matches!(status, Status::Done(_))).is_ok()
             }
             Step::Snapshot(server) => scene.find(server).is_ok_and(|position| self.has_snapshot(position)),
             Step::MendDisk(server) => scene.find(server).is_ok_and(|position| self.has_failed(position)),
