@@ -2,7 +2,7 @@
 //! rolling upgrades, or allows or enforces a [rule](crate::invariants).
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeMap,
     ops::RangeInclusive,
     sync::{Arc, OnceLock},
 };
@@ -34,11 +34,8 @@ struct Derived {
     /// The old version and the new one, or the only one.
     versions: Vec<Arc<dyn Implementation>>,
     upgrade: Upgrade,
-    /// The rules that may be broken, each with the reason.
-    deviations: BTreeMap<String, String>,
-    /// The rules whose warnings fail a run.
-    enforces: BTreeSet<String>,
-    recovery_factor: Option<u64>,
+    /// Changes what the wrapped implementation declares.
+    amend: Arc<dyn Fn(&mut Declaration) + Send + Sync>,
     declaration: OnceLock<Declaration>,
 }
 
@@ -49,9 +46,7 @@ impl Derived {
             name: program.name().to_owned(),
             versions: vec![program],
             upgrade: Upgrade::OneWay,
-            deviations: BTreeMap::new(),
-            enforces: BTreeSet::new(),
-            recovery_factor: None,
+            amend: Arc::new(|_| ()),
             declaration: OnceLock::new(),
         }
     }
@@ -68,8 +63,9 @@ pub fn deviating(
     reason: &str,
 ) -> Result<Arc<dyn Implementation>, String> {
     invariants::find(rule)?;
-    let deviations = BTreeMap::from([(rule.to_owned(), reason.to_owned())]);
-    Ok(Arc::new(Derived { deviations, ..Derived::of(program) }))
+    let deviation = (rule.to_owned(), reason.to_owned());
+    let amend = move |declared: &mut Declaration| declared.semantics.deviations.extend([deviation.clone()]);
+    Ok(Arc::new(Derived { amend: Arc::new(amend), ..Derived::of(program) }))
 }
 
 /// Wraps an implementation so that breaking the given [rule](crate::invariants) fails the run
@@ -79,13 +75,15 @@ pub fn deviating(
 /// Returns an error if the rule does not exist.
 pub fn enforcing(program: Arc<dyn Implementation>, rule: &str) -> Result<Arc<dyn Implementation>, String> {
     invariants::find(rule)?;
-    let enforces = BTreeSet::from([rule.to_owned()]);
-    Ok(Arc::new(Derived { enforces, ..Derived::of(program) }))
+    let rule = rule.to_owned();
+    let amend = move |declared: &mut Declaration| _ = declared.enforces.insert(rule.clone());
+    Ok(Arc::new(Derived { amend: Arc::new(amend), ..Derived::of(program) }))
 }
 
 /// Wraps an implementation so that it has this [`recovery_factor`](wavetank_process::Setup::recovery_factor).
 pub fn with_recovery_factor(program: Arc<dyn Implementation>, factor: u64) -> Arc<dyn Implementation> {
-    Arc::new(Derived { recovery_factor: Some(factor), ..Derived::of(program) })
+    let amend = move |declared: &mut Declaration| declared.setup.recovery_factor = Some(factor);
+    Arc::new(Derived { amend: Arc::new(amend), ..Derived::of(program) })
 }
 
 /// Creates an implementation that undergoes a rolling upgrade. All servers start with the old
@@ -187,9 +185,7 @@ impl Implementation for Derived {
     fn declaration(&self) -> &Declaration {
         self.declaration.get_or_init(|| {
             let mut declaration = self.versions[0].declared();
-            declaration.semantics.deviations.extend(self.deviations.clone());
-            declaration.enforces.extend(self.enforces.clone());
-            declaration.setup.recovery_factor = self.recovery_factor.or(declaration.setup.recovery_factor);
+            (self.amend)(&mut declaration);
             if let Some(new) = self.versions.get(1).map(|new| new.declared()) {
                 declaration.members_change &= new.members_change;
                 declaration.endures.retain(|fault| new.endures.contains(fault));
@@ -208,11 +204,6 @@ impl Implementation for Derived {
 
     fn version(&self, version: u64) -> Option<Arc<dyn Implementation>> {
         let [only] = &*self.versions else { return self.versions.get(version as usize - 1).cloned() };
-        Some(Arc::new(Self {
-            deviations: self.deviations.clone(),
-            enforces: self.enforces.clone(),
-            recovery_factor: self.recovery_factor,
-            ..Self::of(only.version(version)?)
-        }))
+        Some(Arc::new(Self { amend: Arc::clone(&self.amend), ..Self::of(only.version(version)?) }))
     }
 }
