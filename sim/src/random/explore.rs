@@ -183,6 +183,13 @@ pub struct Richness {
     pub snapshots: u64,
 }
 
+/// Adds each value of `later` to the total with the same name.
+fn merge<V: Default>(totals: &mut BTreeMap<String, V>, later: BTreeMap<String, V>, add: fn(&mut V, V)) {
+    for (name, value) in later {
+        add(totals.entry(name).or_default(), value);
+    }
+}
+
 impl Summary {
     /// Returns the total number of runs.
     pub fn runs(&self) -> u64 {
@@ -331,28 +338,14 @@ impl Summary {
         self.failed_unserved.extend(later.failed_unserved);
         self.events += later.events;
         self.virtual_nanoseconds += later.virtual_nanoseconds;
-        for (name, counters) in later.faults {
-            self.faults.entry(name).or_default().add(counters);
-        }
-        for (name, counters) in later.checks {
-            self.checks.entry(name).or_default().add(counters);
-        }
-        for (rule, count) in later.allowed {
-            *self.allowed.entry(rule).or_default() += count;
-        }
-        for (rule, warned) in later.warnings {
-            self.warnings.entry(rule).or_default().append(warned);
-        }
-        for (place, has_crashed) in later.crash_places {
-            *self.crash_places.entry(place).or_default() |= has_crashed;
-        }
-        for (line, warned) in later.logged_problems {
-            self.logged_problems.entry(line).or_default().append(warned);
-        }
         self.changes += later.changes;
-        for (branch, count) in later.branches {
-            *self.branches.entry(branch).or_default() += count;
-        }
+        merge(&mut self.faults, later.faults, FaultCounters::add);
+        merge(&mut self.checks, later.checks, CheckCounters::add);
+        merge(&mut self.allowed, later.allowed, |sum, count| *sum += count);
+        merge(&mut self.warnings, later.warnings, Warned::append);
+        merge(&mut self.crash_places, later.crash_places, |any, has_crashed| *any |= has_crashed);
+        merge(&mut self.logged_problems, later.logged_problems, Warned::append);
+        merge(&mut self.branches, later.branches, |sum, count| *sum += count);
         self.richness.append(&mut later.richness);
     }
 
