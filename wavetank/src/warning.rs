@@ -39,7 +39,7 @@ use crate::{
 };
 
 /// A rule that runs have broken.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Default, Serialize)]
 pub(crate) struct Warning {
     rule: String,
     /// How many runs have broken it.
@@ -113,18 +113,14 @@ impl Warning {
         Some(Self {
             rule: rule.to_owned(),
             runs: 1,
-            seed: None,
-            question: None,
-            run: None,
-            has_failed: false,
             message: text.to_owned(),
-            steps: Vec::new(),
             to_fail,
             to_allow,
             can_declare: syntax != DeclarationSyntax::None,
             declaration: invariants::declaration(rule),
             implementation: implementation.name().to_owned(),
             report: report::indented(&format!("Rule: {text}")),
+            ..Self::default()
         })
     }
 

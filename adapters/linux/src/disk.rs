@@ -40,7 +40,7 @@ pub(crate) const PERMISSIONS: u32 = 0o7777;
 
 const USUAL_UMASK: u32 = 0o022;
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Disk {
     files: Rc<RefCell<Files>>,
     /// In nanoseconds since 1970.
@@ -114,20 +114,7 @@ impl Disk {
             umask: USUAL_UMASK,
             working_folder: TOP,
             uses: BTreeMap::from([(TOP, 1)]),
-            last_parents: BTreeMap::new(),
-            maps: Vec::new(),
-            map_changes: Vec::new(),
-            remapped: Vec::new(),
-            stale: Vec::new(),
-            owed_errors: Vec::new(),
-            locks: Locks::default(),
-            is_full: false,
-            refusals: 0,
-            syncs: 0,
-            digest: 0,
-            keeps_shared_memory: false,
-            unread_damage: Vec::new(),
-            old_temporary_files: Vec::new(),
+            ..Self::default()
         }
     }
 

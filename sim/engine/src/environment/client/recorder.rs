@@ -416,10 +416,8 @@ impl<W: Workload> Recorder for Recorded<W> {
             clients: self.clients.clone(),
             history,
             online,
-            is_brief: self.is_brief,
-            learns: self.learns,
             resent: self.resent.clone(),
-            first_bad: self.first_bad,
+            ..*self
         }))
     }
 
