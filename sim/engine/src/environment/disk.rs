@@ -587,12 +587,6 @@ impl SectorDisk {
     pub fn unsynced_bytes(&self) -> u64 {
         self.files.values().map(|file| file.unsynced_bytes()).sum::<u64>() + self.names.unsynced() as u64
     }
-
-    /// Whether a request is under way.
-    #[cfg(test)]
-    fn has_open_requests(&self) -> bool {
-        !self.open.is_empty()
-    }
 }
 
 #[cfg(test)]

@@ -620,12 +620,6 @@ impl<P: Clone> Network<P> {
         self.slots.len()
     }
 
-    /// Whether nothing is in flight.
-    #[cfg(test)]
-    fn is_empty(&self) -> bool {
-        self.slots.is_empty()
-    }
-
     fn update(&mut self, id: MessageId, change: impl FnOnce(&mut InFlight<P>)) -> bool {
         self.slots.get_mut(&id).map(|slot| change(&mut Arc::make_mut(slot).message)).is_some()
     }

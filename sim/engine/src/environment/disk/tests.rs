@@ -80,7 +80,7 @@ impl Bench {
         );
         assert_eq!(self.disk.durable(&log()), self.disk.cached(&log()));
         assert_eq!(self.disk.unsynced_bytes(), 0);
-        assert!(!self.disk.has_open_requests());
+        assert!(self.disk.open.is_empty());
         report
     }
 }
@@ -89,7 +89,7 @@ impl Bench {
 fn a_write_is_read_once_it_completes_and_durable_once_it_is_synced() {
     let mut bench = Bench::new();
     let id = bench.submit(write(0, vec![7; 700]));
-    assert!(bench.disk.has_open_requests());
+    assert!(!bench.disk.open.is_empty());
     assert!(bench.disk.cached(&log()).is_empty());
     assert_eq!(bench.disk.complete(id), Ok(Response::Written));
     assert_eq!((bench.disk.cached(&log()), bench.disk.durable(&log())), (&[7; 700][..], &[][..]));
@@ -195,7 +195,7 @@ fn a_crash_of_the_process_keeps_what_completed_and_nothing_else() {
     let report = bench.disk.crash(Crash::Process, SERVER, &mut Choices::new(Random::new(1)));
     assert_eq!(report, CrashReport { requests_abandoned: 2, writes_abandoned: 1, ..CrashReport::default() });
     assert_eq!((bench.disk.cached(&log()), bench.disk.durable(&log())), (&sectors(2, 1)[..], &[][..]));
-    assert!(!bench.disk.has_open_requests());
+    assert!(bench.disk.open.is_empty());
     let report = bench.lose_power(&[(UNSYNCED, 0, 1), (UNSYNCED, 1, 1)]);
     assert_eq!(report.bytes_lost, 1_024, "it was still not durable");
     assert_eq!(bench.run(sync()), Response::Synced);

@@ -44,7 +44,7 @@ fn without_faults_it_delivers_everything_once_after_a_millisecond() {
     assert_eq!((message.from, message.to, message.payload), (client, server(1), "put"));
     assert_eq!(network.deliver(id, message.due), Delivery::Delivered(message));
     assert_eq!(network.deliver(id, Time(1_000_005)), Delivery::Gone);
-    assert!(network.is_empty());
+    assert!(network.slots.is_empty());
     let expected = NetworkCounters { sent: 1, delivered: 1, ..NetworkCounters::default() };
     assert_eq!(network.counters(), expected);
 }
@@ -236,7 +236,7 @@ fn every_kind_of_fault_takes_effect_about_as_often_as_asked() {
     assert!((900..1_100).contains(&lost), "{lost}");
     assert!((800..1_000).contains(&duplicated), "{duplicated}");
     assert!(5_000 < reordered, "{reordered}");
-    assert!(network.copies.is_empty() && network.is_empty());
+    assert!(network.copies.is_empty() && network.slots.is_empty());
 }
 
 #[test]
