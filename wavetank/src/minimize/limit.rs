@@ -65,18 +65,13 @@ impl Effort {
     /// The effort that is left after this time.
     #[cfg(feature = "cli")]
     pub(crate) fn after(self, spent: Duration) -> Self {
-        match self {
-            Self::Usual => Self::Usual,
-            Self::For(time) => Self::For(time.saturating_sub(spent)),
-        }
+        Self::of(self.time().map(|time| time.saturating_sub(spent)))
     }
 
     /// The effort for one of this many failures. Only a time is shared.
     pub(crate) fn share(self, failures: usize) -> Self {
-        match self {
-            Self::Usual => Self::Usual,
-            Self::For(time) => Self::For(time / u32::try_from(failures.max(1)).unwrap_or(u32::MAX)),
-        }
+        let shares = u32::try_from(failures.max(1)).unwrap_or(u32::MAX);
+        Self::of(self.time().map(|time| time / shares))
     }
 
     /// The limit for a failure that is reported in full, from now on, and not after a cutoff.

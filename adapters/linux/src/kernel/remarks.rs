@@ -5,10 +5,7 @@ use std::{mem, net::SocketAddrV4, ops::Range};
 use wavetank_fs::disk::TOP;
 
 use super::Kernel;
-use crate::{
-    disk::{Damage, Follow, Path},
-    network::{MAX_SERVERS, ip_of},
-};
+use crate::disk::{Damage, Follow, Path};
 
 /// Something that the kernel has noticed about its process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,9 +60,7 @@ impl Kernel {
     }
 
     pub(super) fn note_dial(&mut self, address: SocketAddrV4) {
-        let ip = *address.ip();
-        let own = (ip.is_loopback() || ip.is_unspecified()).then_some(self.settings.server);
-        let server = own.or_else(|| (1..=MAX_SERVERS).find(|server| ip_of(*server) == ip));
+        let server = self.network.server_at(*address.ip());
         let is_of_client = self.network.last_private_id.is_some();
         self.remarks.push(Remark::Dials { address, server, is_of_client });
     }

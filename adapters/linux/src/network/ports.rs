@@ -25,7 +25,7 @@ fn may_share(new: &Socket, old: &Socket) -> bool {
 }
 
 impl Network {
-    pub(super) fn server_at(&self, ip: Ipv4Addr) -> Option<u64> {
+    pub(crate) fn server_at(&self, ip: Ipv4Addr) -> Option<u64> {
         if ip.is_loopback() || ip.is_unspecified() {
             return Some(self.server);
         }

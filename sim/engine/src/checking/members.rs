@@ -139,13 +139,11 @@ impl Members {
     fn moved(&self, outgoing: Servers, changes: &[MemberChange]) -> Option<Self> {
         let (mut incoming, mut learners) = (self.incoming.clone(), self.learners.clone());
         for change in changes {
-            let (MemberChange::AddVoter(id)
-            | MemberChange::AddLearner(id)
-            | MemberChange::Remove(id)
-            | MemberChange::Update(id)) = change;
-            if let MemberChange::Update(_) = change {
+            let (MemberChange::AddVoter(id) | MemberChange::AddLearner(id) | MemberChange::Remove(id)) =
+                change
+            else {
                 continue;
-            }
+            };
             incoming.remove(id);
             learners.remove(id);
             match change {

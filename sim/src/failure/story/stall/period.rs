@@ -131,12 +131,10 @@ impl<'t> Period<'t> {
     /// Whether a server gets a message of a leader that may be the leader of its term.
     pub(super) fn hears_leader(&self, server: NodeId) -> bool {
         let term = self.first_state(server).term;
-        self.events().iter().any(|event| match &event.what {
-            What::Message(message) if message.to == server.into() => {
-                let kind = message.known_kind();
-                (kind.is_of_leader() || kind.has_snapshot()) && Some(term) <= message.term
-            }
-            _ => false,
+        let arrived = self.events().iter().filter_map(arrival);
+        arrived.filter(|message| message.to == server.into()).any(|message| {
+            let kind = message.known_kind();
+            (kind.is_of_leader() || kind.has_snapshot()) && Some(term) <= message.term
         })
     }
 }
