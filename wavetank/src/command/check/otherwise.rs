@@ -53,38 +53,37 @@ impl Otherwise {
         let recording = recorded.summary();
         let Taken { reading, initial, .. } = taken;
         let mut ways = vec![taken.clone()];
-        let mut add = |way: &dyn Fn(&Taken) -> Taken| ways.extend(ways.iter().map(way).collect::<Vec<_>>());
+        let mut add = |option: &[&str], supposing: &str, change: &dyn Fn(&mut Taken)| {
+            for mut way in ways.clone() {
+                way.options.extend(option.iter().map(|word| (*word).to_owned()));
+                way.supposing.push(supposing.to_owned());
+                change(&mut way);
+                ways.push(way);
+            }
+        };
         let first_bad = match verdict {
             Verdict::Unknown { .. } => return None,
             Verdict::Linearizable { .. } => {
                 if !reading.failed_cas_compared && 0 < recording.unexplained_cas {
                     let supposing = "every failed `:cas` means that the comparison found a different value";
-                    add(&|way| {
-                        way.with(&["--strict-cas"], supposing, |way| way.reading.failed_cas_compared = true)
-                    });
+                    add(&["--strict-cas"], supposing, &|way| way.reading.failed_cas_compared = true);
                 }
                 None
             }
             Verdict::Violation(violation) => {
                 if recording.mixes_quotes && !reading.ignores_quotes {
                     let supposing = "a quoted number equals the same number without quotes";
-                    add(&|way| {
-                        way.with(&["--ignore-quotes"], supposing, |way| way.reading.ignores_quotes = true)
-                    });
+                    add(&["--ignore-quotes"], supposing, &|way| way.reading.ignores_quotes = true);
                 }
                 if initial.is_none()
                     && let Some(value) = recorded.initial()
                 {
                     let supposing = format!("every key initially holds `{value}`");
-                    add(&|way| {
-                        way.with(&["--initial", &value], &supposing, |way| way.initial = Some(value.clone()))
-                    });
+                    add(&["--initial", &value], &supposing, &|way| way.initial = Some(value.clone()));
                 }
                 if 0 < recording.nil_reads && !reading.nil_is_unknown {
                     let supposing = "`:read nil` means that the value is unknown";
-                    add(&|way| {
-                        way.with(&["--nil-unknown"], supposing, |way| way.reading.nil_is_unknown = true)
-                    });
+                    add(&["--nil-unknown"], supposing, &|way| way.reading.nil_is_unknown = true);
                 }
                 Some(violation.first_bad.0)
             }
@@ -93,11 +92,7 @@ impl Otherwise {
         // only matter if they can explain a violation.
         let is_doubtful = recording.order == Order::DoubtfulFile;
         if is_doubtful || first_bad.is_some() && recording.order == Order::File && 0 < recording.disorder_ns {
-            add(&|way| {
-                way.with(&["--by-time"], "the events happened in timestamp order", |way| {
-                    way.by_time = true;
-                })
-            });
+            add(&["--by-time"], "the events happened in timestamp order", &|way| way.by_time = true);
         }
         // An initial value is only a guess. It also explains a read that stands above its write.
         let (certain, guessed): (Vec<_>, Vec<_>) = ways.into_iter().partition(|way| way.initial == *initial);

@@ -33,12 +33,4 @@ impl Taken {
         let bare = initial.trim_matches('"');
         Some(if self.reading.ignores_quotes && bare.parse::<f64>().is_ok() { bare } else { initial })
     }
-
-    pub(super) fn with(&self, option: &[&str], supposing: &str, change: impl Fn(&mut Self)) -> Self {
-        let mut taken = self.clone();
-        taken.options.extend(option.iter().map(|word| (*word).to_owned()));
-        taken.supposing.push(supposing.to_owned());
-        change(&mut taken);
-        taken
-    }
 }
