@@ -27,9 +27,8 @@ part_more_tests() {
 
 part_tutorial() {
     # The tutorial edits the sources, so it runs in a copy. That needs its own, incremental build.
-    local copy=$CARGO_TARGET_DIR/tutorial
-    mkdir -p "$copy"
-    find "$copy" -mindepth 1 -maxdepth 1 ! -name target -exec rm -rf {} +
+    copy=$(mktemp -d)
+    trap 'rm -rf "$copy"' EXIT
     git ls-files -z | xargs -0 cp --no-dereference --parents --target-directory "$copy"
     git -C "$copy" init --quiet
     git -C "$copy" add --all

@@ -19,7 +19,7 @@ fn harness() -> Harness {
 /// `WAVETANK_SEED=32` replays one seed with its trace, and `WAVETANK_SEEDS=10000` runs more seeds.
 #[test]
 fn random_histories() {
-    let _turn = Turn::wait_for(1);
+    let _turn = Turn::take();
     let summary = harness().seeds(0..100).run();
     assert_rich(&summary);
 }
@@ -27,7 +27,7 @@ fn random_histories() {
 /// A seed always produces the same run.
 #[test]
 fn replay_of_one_seed() {
-    let _turn = Turn::wait_for(2);
+    let _turn = Turn::take();
     let first = harness().replay(17);
     let second = harness().replay(17);
     assert!(first.trace() == second.trace(), "seed 17 produced two different traces");
@@ -36,7 +36,7 @@ fn replay_of_one_seed() {
 /// proptest generates scripts of elections, requests, lost messages, partitions and crashes.
 #[test]
 fn scripts_from_proptest() {
-    let _turn = Turn::wait_for(3);
+    let _turn = Turn::take();
     let config = ProptestConfig {
         cases: 100,
         rng_seed: RngSeed::Fixed(1),
@@ -51,7 +51,7 @@ fn scripts_from_proptest() {
 /// The exam has a scripted test for each bug that is known from other Rafts.
 #[test]
 fn the_exam() {
-    let _turn = Turn::wait_for(4);
+    let _turn = Turn::take();
     harness().quiet().exam();
 }
 
@@ -59,6 +59,6 @@ fn the_exam() {
 /// new and changed traces.
 #[test]
 fn traces_of_scenarios() {
-    let _turn = Turn::wait_for(5);
+    let _turn = Turn::take();
     wavetank::assert_golden_traces!(harness(), "../../scenarios");
 }

@@ -17,6 +17,7 @@
 //! files, closed output streams and signals.
 
 mod exit;
+mod shell;
 mod invocation;
 mod style;
 mod format;
@@ -26,7 +27,6 @@ mod mistake;
 mod output;
 mod render;
 mod trace;
-mod shell;
 mod programs;
 mod go_module;
 mod lab;

@@ -1,48 +1,53 @@
-//! Stops the tests at the first failure, which Rust's test runner cannot do.
+//! Runs tests one at a time, in alphabetical order, and stops at the first failure.
 //!
-//! Most bugs fail several of the tests, and each test would shrink and print its own report.
+//! Most bugs fail several of the tests, and each test would shrink and print its own report. A test only
+//! waits for others that have started, so any of them can be filtered out, ignored or renamed.
 
 use std::{
-    env, panic,
-    sync::{Condvar, Mutex, MutexGuard},
+    collections::BTreeSet,
+    panic,
+    sync::{
+        Condvar, Mutex,
+        atomic::{AtomicBool, Ordering},
+    },
     thread,
+    time::Duration,
 };
 
-/// The number of the test whose turn it is. A test that fails poisons the lock.
-static CURRENT: Mutex<u32> = Mutex::new(1);
+/// The runner starts tests in alphabetical order, but their threads may overtake each other by this much.
+const HEAD_START: Duration = Duration::from_millis(200);
+
+/// The names of the tests that are running or waiting.
+static STARTED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
 static TURN_ENDED: Condvar = Condvar::new();
+static HAS_FAILED: AtomicBool = AtomicBool::new(false);
 
 /// Keeps the later tests waiting until it is dropped.
-pub(crate) struct Turn(Option<MutexGuard<'static, u32>>);
+pub(crate) struct Turn {
+    test: String,
+}
 
 impl Turn {
-    /// Waits for the tests with lower numbers, and fails without a report if one of them has failed.
-    ///
-    /// Number the tests from 1 in alphabetical order, because the runner starts them in that order.
-    pub(crate) fn wait_for(number: u32) -> Self {
-        if is_filtered() {
-            return Self(None);
-        }
-        match CURRENT.lock().and_then(|current| TURN_ENDED.wait_while(current, |current| *current < number)) {
-            Ok(current) => Self(Some(current)),
+    /// Waits for the earlier tests, and fails without a report if one of them has failed.
+    pub(crate) fn take() -> Self {
+        let turn = Self { test: thread::current().name().unwrap_or_default().to_owned() };
+        STARTED.lock().unwrap().insert(turn.test.clone());
+        thread::sleep(HEAD_START);
+        drop(TURN_ENDED.wait_while(STARTED.lock().unwrap(), |started| started.first() != Some(&turn.test)));
+        if HAS_FAILED.load(Ordering::SeqCst) {
             // Unlike `panic!`, this prints nothing.
-            Err(_) => panic::resume_unwind(Box::new("an earlier test has failed")),
+            panic::resume_unwind(Box::new("an earlier test has failed"));
         }
+        turn
     }
 }
 
 impl Drop for Turn {
     fn drop(&mut self) {
-        let Some(current) = &mut self.0 else { return };
-        if thread::panicking() {
+        if thread::panicking() && !HAS_FAILED.swap(true, Ordering::SeqCst) {
             eprintln!("note: any later tests in this file were not run, and are listed as failed");
         }
-        **current += 1;
+        STARTED.lock().unwrap().remove(&self.test);
         TURN_ENDED.notify_all();
     }
-}
-
-/// Whether the arguments may leave out a test, for which the others would then wait forever.
-fn is_filtered() -> bool {
-    env::args().skip(1).any(|word| !word.starts_with('-') || word.starts_with("--skip"))
 }

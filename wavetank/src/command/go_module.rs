@@ -19,7 +19,7 @@ pub(super) fn script() -> Result<Command, Mistake> {
     let mut script = Command::new("/bin/sh");
     script.arg(unpack()?.join("wavetank-go"));
     // Its messages name the command that the user has typed.
-    script.env("WAVETANK_GO_NAME", "wavetank go");
+    script.env("WAVETANK_GO_NAME", format!("{} go", super::invocation::command()));
     Ok(script)
 }
 

@@ -10,6 +10,7 @@ use std::{
     sync::OnceLock,
 };
 
+use super::shell::quoted;
 use crate::cargo;
 
 const WAVETANK: &str = "wavetank";
@@ -39,6 +40,14 @@ pub(super) fn detect_custom() {
 fn built_in_with_cargo() -> Option<String> {
     package_run_by_cargo().filter(|package| package == WAVETANK)?;
     let mut command = "cargo run".to_owned();
+    let workspace = Path::new(&env::var_os("CARGO_MANIFEST_DIR")?).parent()?.to_owned();
+    if !env::current_dir().ok()?.starts_with(&workspace) {
+        command += &format!(" --manifest-path {}", quoted(workspace.join("Cargo.toml").to_str()?));
+    }
+    // Only the build of the whole workspace has this feature, from `quality/features`.
+    if !cfg!(feature = "proptest") {
+        command += " -p wavetank";
+    }
     match env::current_exe().ok()?.parent()?.file_name()?.to_str()? {
         "debug" => (),
         "release" => command += " --release",

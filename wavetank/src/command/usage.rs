@@ -200,7 +200,7 @@ fn with_quoted_program<A: Parser>(words: &[OsString], error: &Error) -> Option<S
     (first + 2..=words.len().min(first + MAX_WORDS)).find_map(|end| {
         let program = programs::with_slash(&shlex::try_join(words[first..end].iter().copied()).ok()?)?;
         let command = invocation::command();
-        let meant = [&[&*command], &words[1..first], &[&*program], &words[end..]].concat();
+        let meant = [&[command], &words[1..first], &[&*program], &words[end..]].concat();
         A::try_parse_from(&meant).ok()?;
         // The command may have several words, so it is not quoted.
         Some(format!("{command} {}", shlex::try_join(meant[1..].iter().copied()).ok()?))

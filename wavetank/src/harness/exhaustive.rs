@@ -64,7 +64,6 @@ impl Harness {
                 if told < periods {
                     told = periods;
                     let Searched { states, depth, .. } = searched;
-                    // Test runners capture `eprintln!`, but not direct writes.
                     self.announce(&format!("{name}: {states} states, up to {depth} steps deep"));
                 }
                 memory.excess().map_or(ControlFlow::Continue(()), ControlFlow::Break)

@@ -264,7 +264,7 @@ impl BrokenScenario {
         place::usual_directory().join(self.place.script_file_name()).with_extension("html")
     }
 
-    /// Writes the HTML trace. If that fails, the report leaves it out.
+    /// Writes the HTML trace. If that fails, the report links to none, and not to an earlier one.
     pub(super) fn write_page(&self, scenario: &Scenario) {
         let drawing = Drawing {
             name: scenario.name().to_owned(),
@@ -275,6 +275,7 @@ impl BrokenScenario {
             command: self.command(),
         };
         let title = format!("{} on {}", scenario.name(), self.program);
+        _ = fs::remove_file(self.page_path());
         WrittenFile::write(self.page_path(), &page::page(&title, &[drawing]));
     }
 }

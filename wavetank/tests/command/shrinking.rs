@@ -112,6 +112,7 @@ fn the_failure_in_the_readme_shrinks_as_shown() {
     // As with `cargo run`, the command has Cargo's variable, and the shell that is its parent does not.
     let mut shell = std::process::Command::new("sh");
     shell.env_remove("CARGO_PKG_NAME").current_dir(&sandbox.0);
+    shell.env("CARGO_MANIFEST_DIR", sandbox.0.canonicalize().unwrap().join("wavetank"));
     shell.args(["-c", r#"CARGO_PKG_NAME=wavetank "$0" "$@"; exit $?"#, env!("CARGO_BIN_EXE_wavetank")]);
     let told = crate::sandbox::told(shell.args(["shrink", &path]).args(options.split(' '))).exited(1);
     for line in lines.filter(|line| line.trim() != "...") {

@@ -70,7 +70,7 @@ fn assert_faults_strike(summary: &Summary) {
     let core = implementation::built_in().remove(0);
     let kinds = FaultKind::ALL.iter().filter(|kind| kind.applies_to(&*core));
     let faults = kinds.map(|kind| kind.name()).chain(RATES).collect::<BTreeSet<_>>();
-    // A lasting fault counts only if it was felt, and a test above runs each of them.
+    // A lasting fault counts only if it was felt, and `seeds/random.rs` runs each of them.
     let struck = summary.faults.keys().map(String::as_str).filter(|name| !name.starts_with("lasting_"));
     // This one is too rare for so few seeds. See `aims.rs`.
     let struck = struck.filter(|name| *name != "early_campaign");

@@ -6,13 +6,15 @@ use clap::Args;
 use serde::Serialize;
 use wavetank_service::coverage::{Coverage, Profile};
 
-use crate::command::{files, mistake::Mistake, output::Output, render::count};
+use crate::command::{files, invocation, mistake::Mistake, output::Output, render::count};
 
 /// A profile of `go tool cover` begins with this.
 const MODE: &str = "mode: ";
 /// Seeds that add less than one in this many statements are not worth their time.
 const NEGLIGIBLE: u64 = 50;
-pub(super) const HOW_TO_COUNT: &str = "build the Go service with `wavetank go build -cover`";
+pub(super) fn how_to_count() -> String {
+    format!("build the Go service with `{} go build -cover`", invocation::command())
+}
 
 #[derive(Debug, Default, Args)]
 pub(in crate::command) struct CoverageFile {
@@ -37,7 +39,9 @@ impl CoverageFile {
     pub(super) fn check(&self, builds: usize) -> Result<(), Mistake> {
         match (&self.coverage, builds) {
             (None, _) | (_, 1) => Ok(()),
-            (_, 0) => Err(Mistake::with_advice("--coverage needs runs with coverage counters", HOW_TO_COUNT)),
+            (_, 0) => {
+                Err(Mistake::with_advice("--coverage needs runs with coverage counters", how_to_count()))
+            }
             _ => Err(Mistake::with_advice(
                 "a profile cannot combine different sources",
                 "build only one version with -cover",

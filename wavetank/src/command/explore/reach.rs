@@ -4,7 +4,7 @@ use serde::Serialize;
 
 use super::{
     Exploration,
-    code::{CodeReport, HOW_TO_COUNT},
+    code::{CodeReport, how_to_count},
 };
 use crate::{
     command::{
@@ -76,7 +76,7 @@ pub(super) fn print(found: &Exploration<'_>, is_service: bool, output: &mut Outp
             "code coverage: unknown for a binary. Features that its client does not use are not tested",
         );
     } else if is_service && found.code.is_empty() {
-        output.line(format_args!("code coverage: unknown. To see what never ran, {HOW_TO_COUNT}"));
+        output.line(format_args!("code coverage: unknown. To see what never ran, {}", how_to_count()));
     }
     if let Some(Places { reached, crashed }) = places(found) {
         output.line(format_args!(
