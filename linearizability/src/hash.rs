@@ -21,31 +21,39 @@ pub(crate) fn mix(hash: u64, word: u64) -> u64 {
     (product >> 64) as u64 ^ product as u64
 }
 
+// Inlined, because a dev build optimises the simulator, but not this package.
 impl Hasher for FixedHasher {
+    #[inline]
     fn finish(&self) -> u64 {
         self.0
     }
 
+    #[inline]
     fn write(&mut self, bytes: &[u8]) {
         self.0 = xxh3_64_with_seed(bytes, self.0);
     }
 
+    #[inline]
     fn write_u8(&mut self, byte: u8) {
         self.0 = mix(self.0, u64::from(byte));
     }
 
+    #[inline]
     fn write_u16(&mut self, word: u16) {
         self.0 = mix(self.0, u64::from(word));
     }
 
+    #[inline]
     fn write_u32(&mut self, word: u32) {
         self.0 = mix(self.0, u64::from(word));
     }
 
+    #[inline]
     fn write_u64(&mut self, word: u64) {
         self.0 = mix(self.0, word);
     }
 
+    #[inline]
     fn write_usize(&mut self, word: usize) {
         self.0 = mix(self.0, word as u64);
     }
