@@ -160,7 +160,7 @@ fn another_implementation_plays_them_as_well() {
 /// What was found in published code is still there, and the core survives it.
 #[cfg(feature = "raft-rs")]
 #[test]
-fn what_was_found_in_published_code_is_not_in_the_core() {
+fn bugs_found_in_published_code_are_not_in_the_core() {
     let mut programs = implementation::find(&["raft-rs".to_owned()]).expect("the feature brings it");
     found::assert_only_in(programs.remove(0), "raft-rs");
 }
@@ -186,8 +186,10 @@ fn the_core_reaches_every_question_that_its_design_allows() {
         assert!(scenario.breaks().is_some(), "{}", scenario.name());
         let is_listed = NOT_REACHED.contains(&scenario.name());
         match scenario::examine(&scenario, Subject::new(&core())).verdict {
-            Ok(Verdict::Inconclusive(reason)) => panic!("{} is inconclusive: {reason}", scenario.name()),
-            Ok(_) => assert!(!is_listed, "{} is reached: remove it from NOT_REACHED", scenario.name()),
+            Ok(Verdict::Pass) => {
+                assert!(!is_listed, "{} is reached: remove it from NOT_REACHED", scenario.name())
+            }
+            Ok(verdict) => panic!("{}: {verdict}", scenario.name()),
             Err(reason) => assert!(is_listed, "{reason}"),
         }
     }

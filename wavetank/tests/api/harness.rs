@@ -186,8 +186,8 @@ fn a_violation_says_what_where_and_what_next() {
 }
 
 #[test]
-fn a_run_that_stays_long_is_told_by_its_end() {
-    let (_, told) = this_test_again("run_panics_with_all_of_it", "WAVETANK_SHRINK", "0");
+fn an_unshrunk_report_shows_the_last_events() {
+    let (_, told) = this_test_again("run_panics_with_the_report", "WAVETANK_SHRINK", "0");
     assert_says(
         &told,
         &[
@@ -220,7 +220,7 @@ fn the_scenario_of_a_failure_fails_until_the_bug_is_gone() {
         panic!("{failed}")
     };
     let path = path.to_str().expect("it has a plain name");
-    let (passed, told) = this_test_again("run_panics_with_all_of_it", "WAVETANK_SCENARIO", path);
+    let (passed, told) = this_test_again("run_panics_with_the_report", "WAVETANK_SCENARIO", path);
     assert!(passed, "this test expects a panic: {told}");
     assert_says(&told, &["\n# ", "faulty violates Panic in ", "60 inputs are too many"]);
     let (passed, told) =
@@ -234,7 +234,7 @@ fn a_test_does_what_the_command_can() {
     let (passed, told) = this_test_again(test, "WAVETANK", "explore --seeds 12 --first-seed 3");
     assert!(passed, "{told}");
     assert_says(&told, &["passed: 12 seeds of faulty: 12 passed"]);
-    let (passed, told) = this_test_again("run_panics_with_all_of_it", "WAVETANK", "replay 3");
+    let (passed, told) = this_test_again("run_panics_with_the_report", "WAVETANK", "replay 3");
     assert!(!passed, "{told}");
     assert_says(&told, &["60 inputs are too many", "steps to reproduce", "`replay 3` found a failure"]);
 }
@@ -243,7 +243,7 @@ fn a_test_does_what_the_command_can() {
 fn shrinking_ends_with_a_line_that_says_where_the_scenario_is() {
     let path = env::temp_dir().join(format!("wavetank-harness-{}.ron", std::process::id()));
     let words = format!("shrink 3 --json --save {}", path.display());
-    let (_, told) = this_test_again("run_panics_with_all_of_it", "WAVETANK", &words);
+    let (_, told) = this_test_again("run_panics_with_the_report", "WAVETANK", &words);
     let line = told.lines().find(|line| line.starts_with('{')).expect("a line of JSON");
     let line: serde_json::Value = serde_json::from_str(line).expect("it is one");
     assert_eq!(line["scenario"], path.to_str().expect("a plain name"));
@@ -299,7 +299,7 @@ fn a_file_that_cannot_be_written_hides_nothing() {
 
 #[test]
 #[should_panic(expected = " violates Panic")]
-fn run_panics_with_all_of_it() {
+fn run_panics_with_the_report() {
     panicking().directory(Path::new(env!("CARGO_TARGET_TMPDIR")).join("harness")).run();
 }
 
@@ -313,7 +313,7 @@ fn this_test_with(name: &str, variables: &[(&str, &str)]) -> (bool, String) {
 
 #[test]
 fn one_seed_is_replayed_with_its_trace() {
-    let (passed, told) = this_test_again("run_panics_with_all_of_it", "WAVETANK_SEED", "3");
+    let (passed, told) = this_test_again("run_panics_with_the_report", "WAVETANK_SEED", "3");
     assert!(passed, "{told}");
     assert_says(&told, &["seed 3: 3 servers", "RequestVote", "Panic: 60 inputs are too many (n"]);
     let (passed, told) =
@@ -361,18 +361,18 @@ fn a_nightly_job_plays_the_saved_scenarios_and_new_seeds() {
     let (_, told) = this_test_again("a_scenario_beside_the_test_is_played_first", "WAVETANK_SEEDS", "0");
     assert_says(&told, &["violates Panic", "panic.ron"]);
     let variables = [("WAVETANK_FIRST_SEED", "20270101000000000"), ("WAVETANK_SHRINK", "0")];
-    let (_, told) = this_test_with("run_panics_with_all_of_it", &variables);
+    let (_, told) = this_test_with("run_panics_with_the_report", &variables);
     assert_says(&told, &["seed 20270101000000000 of faulty"]);
 }
 
 #[test]
-fn a_program_that_is_not_the_same_twice_is_told_why_that_is_bad() {
+fn nondeterminism_fails_with_an_explanation() {
     let text = failure(&harness(Wrong::CountsAmbiently));
     assert_says(&text, &["seed 3 is not deterministic", "HashMap", "the simulator supply election timeouts"]);
 }
 
 #[test]
-fn what_cannot_be_judged_fails_unless_it_is_allowed() {
+fn inconclusive_runs_fail_unless_they_are_allowed() {
     let text = failure(&harness(Wrong::SpeaksDarkly));
     assert_says(
         &text,
@@ -411,7 +411,7 @@ fn idle_checks_and_faults_fail_unless_they_are_allowed() {
 
 #[test]
 fn a_misspelt_name_in_allow_idle_gets_a_warning() {
-    let (passed, told) = this_test_with("a_test_allows_what_does_not_exist", &[]);
+    let (passed, told) = this_test_with("a_test_allows_an_unknown_check_to_be_idle", &[]);
     assert!(passed, "{told}");
     assert_says(
         &told,
@@ -421,7 +421,7 @@ fn a_misspelt_name_in_allow_idle_gets_a_warning() {
 }
 
 #[test]
-fn a_test_allows_what_does_not_exist() {
+fn a_test_allows_an_unknown_check_to_be_idle() {
     harness(Wrong::Nothing).allow_idle("Recovry").allow_idle("transfer").run();
 }
 
@@ -430,7 +430,7 @@ fn few() -> Amount {
 }
 
 #[test]
-fn a_test_that_makes_no_sense_is_told_so() {
+fn an_invalid_test_configuration_is_refused() {
     assert_says(
         &failure(&harness(Wrong::Nothing).seeds(4..4)),
         &["the seed range 4..4 is empty", "seeds(0..200)"],
@@ -441,7 +441,7 @@ fn a_test_that_makes_no_sense_is_told_so() {
 }
 
 #[test]
-fn a_given_configuration_is_run_and_told_as_given() {
+fn run_one_uses_and_reports_the_given_configuration() {
     let options = wavetank::swarm::RunOptions::choose_from(
         &FaultModel { voters: Amount::exactly(3), storm_events: few(), ..FaultModel::without_faults() },
         &*implementation::built_in()[0],

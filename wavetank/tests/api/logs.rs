@@ -95,7 +95,7 @@ fn talkative() -> Arc<dyn Implementation> {
 }
 
 #[test]
-fn lines_of_three_crates_stand_below_the_message_that_brought_them_about() {
+fn log_lines_of_three_crates_follow_their_event() {
     let file = "Scenario(story: \"n2 votes.\", cluster: (voters: 3, pre_vote: false), \
                 script: [campaign(n1), deliver(kind: RequestVote, to: n2), expect(vote(n2, n1))])";
     let scenario = scenario::parse("vote.ron", file).expect("it can be read");
@@ -126,7 +126,7 @@ fn a_line_of_json_has_the_level_and_the_words_as_they_were() {
 }
 
 #[test]
-fn a_run_is_the_same_whether_anybody_logs_or_listens() {
+fn logging_does_not_change_a_run() {
     let hash = |program: &Arc<dyn Implementation>, trace: bool| {
         run::run_seed_of(program, 7, Keep { trace, ..Keep::default() }).hash
     };

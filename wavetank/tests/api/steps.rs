@@ -360,7 +360,7 @@ fn play_on(raft: &[Arc<dyn Implementation>], source: &str) -> scenario::Outcome 
 }
 
 #[test]
-fn messages_are_moved_as_told() {
+fn message_steps_take_effect() {
     MESSAGES.into_iter().for_each(|(cluster, script)| play(cluster, script));
 }
 
@@ -370,7 +370,7 @@ fn faults_of_servers_and_disks_take_effect() {
 }
 
 #[test]
-fn by_hand_nothing_happens_by_itself() {
+fn manual_scheduling_runs_only_explicit_steps() {
     BY_HAND.iter().for_each(|(cluster, script)| play(cluster, script));
 }
 
@@ -414,7 +414,7 @@ fn a_campaign_is_remembered_until_the_server_restarts() {
 }
 
 #[test]
-fn clients_ask_as_told() {
+fn client_steps_send_their_requests() {
     CLIENTS.into_iter().for_each(|(cluster, script)| play(cluster, script));
 }
 
@@ -439,7 +439,7 @@ fn a_step_whose_goal_is_reached_is_passed_over_and_named() {
 }
 
 #[test]
-fn a_past_is_where_a_server_begins() {
+fn a_server_starts_from_its_given_state() {
     let given =
         "given: [(server: n1, term: 5, vote: n3, log: [1, 1, 4], commit: 2), (server: n2, log: [1, 1])],";
     let claims = "expect(term(n1, 5)), expect(vote(n1, n3)), expect(log(n1, [1, 1, 4])), expect(commit(n1, 2)), \
@@ -453,7 +453,7 @@ const UPGRADE: &str = "crash(n1), change_version(n1, 2), restart(n1), campaign(n
                        change_version(n1, 1), restart(n1)";
 
 #[test]
-fn a_server_is_upgraded_as_told() {
+fn a_step_upgrades_a_server() {
     let [old] = core();
     let upgrade = [implementation::upgrade(Arc::clone(&old), old, implementation::Upgrade::OneWay)];
     let source =

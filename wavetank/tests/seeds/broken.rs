@@ -272,7 +272,7 @@ fn a_run_that_never_ends_or_takes_all_memory_is_named() {
 /// It asks only the first voters, and does not know when it asks for votes on behalf of a leader that hands over. So the
 /// members stay, and nobody is told to hand over.
 #[test]
-fn what_an_adapter_promises_leaves_when_it_is_written() {
+fn a_promise_is_sent_once_its_write_is_durable() {
     let model = FaultModel { transfers: Amount::NONE, changes: Amount::NONE, ..FaultModel::default() };
     let harness = Harness::implementation(adapter::<adapters::AsksWithItsVote>()).faults(model);
     for seed in 0..8 {
@@ -281,7 +281,7 @@ fn what_an_adapter_promises_leaves_when_it_is_written() {
 }
 
 #[test]
-fn a_moment_that_no_run_reaches_is_named() {
+fn an_unreached_coverage_point_is_reported() {
     let program = adapter::<adapters::NamesMoments>();
     let mut summary = wavetank::explore::Summary::default();
     (0..4).for_each(|seed| summary.add(seed, crate::passing::seed(&program, seed)));
@@ -344,14 +344,14 @@ fn a_program_without_an_auditor_is_told_which_checks_are_idle() {
 /// What people read when a run has failed: a few steps that show what is wrong, and pass when it is
 /// mended. They are the same on one thread.
 #[test]
-fn failing_runs_come_down_to_scenarios() {
+fn failing_runs_shrink_to_scenarios() {
     hunt::comes_down(&adapter::<adapters::ForgetsVoteAtRestart>(), "Recovery", 3, true);
     hunt::comes_down(&adapter::<messages::VotesForEverybody>(), "Votes", 3, false);
 }
 
 #[test]
 #[ignore = "needs many runs"]
-fn failures_of_every_part_come_down_to_scenarios() {
+fn failures_of_every_part_shrink_to_scenarios() {
     let programs = [
         (adapter::<messages::ChangesCommands>(), "LogMatching", 4),
         (adapter::<adapters::ReadsLocally>(), "FreshAnswers", 2),

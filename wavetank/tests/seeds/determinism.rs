@@ -129,7 +129,7 @@ fn listed(options: &RunOptions, check: Option<Box<dyn Check>>) -> Cluster {
 
 /// After every tenth of a run, a copy of its cluster does all that is left.
 #[test]
-fn a_copy_goes_on_like_the_original() {
+fn a_forked_cluster_continues_like_the_original() {
     for seed in 0..2 * seeds() {
         let (options, report) = recorded("raft-core", seed);
         let list = &report.recording;
@@ -169,7 +169,7 @@ impl Check for Uncopied {
 }
 
 #[test]
-fn what_cannot_be_copied_is_named() {
+fn a_failed_fork_names_the_part_that_cannot_be_copied() {
     let (options, _) = recorded("raft-core", 0);
     let refused = listed(&options, Some(Box::new(Uncopied))).fork().expect_err("this check has no copy");
     assert_eq!(refused.to_string(), "the check Uncopied cannot be copied");
@@ -210,7 +210,7 @@ fn a_run_that_an_earlier_version_has_saved_is_the_same_run() {
 /// One thing of each kind is left out. It may make no difference (a timer that would have been set anew), but not each of
 /// three.
 #[test]
-fn without_one_of_its_actions_it_is_another_run() {
+fn removing_a_recorded_action_changes_the_hash() {
     let kinds: [fn(&Action) -> bool; 4] = [
         |action| matches!(action, Action::Deliver(_)),
         |action| matches!(action, Action::Answer { .. }),

@@ -142,7 +142,7 @@ fn assert_lost_with_power(explained: &Explained) {
 
 #[test]
 #[ignore = "needs many runs"]
-fn the_share_jumps_at_the_event_that_did_the_damage() {
+fn the_failure_rate_jumps_at_the_decisive_event() {
     let program = scarred();
     let (seed, done) = failing_run(&program);
     assert_lost_with_power(&explained(&program, seed, Origin::Seed(seed), ENOUGH).expect("it fails"));
@@ -164,7 +164,7 @@ fn an_explanation_does_not_depend_on_the_number_of_threads() {
 }
 
 #[test]
-fn what_does_not_fail_is_not_explained() {
+fn a_passing_run_is_not_explained() {
     let sound = implementation::built_in().remove(0);
     assert!(explained(&sound, 0, Origin::Seed(0), 1).is_none());
 }

@@ -126,7 +126,7 @@ fn a_new_format_waits_for_the_last_member_that_cannot_read_it() {
 
 /// Servers return to the first format, or join with it, when the others already write the second one.
 #[test]
-fn what_cannot_be_read_is_refused_and_never_misread() {
+fn an_unknown_format_is_refused_and_never_misread() {
     let old = implementation::custom_replica::<RaftCore, WalStore, FirstFormat>(Audit::of_log);
     // Alone, a member writes the new format as soon as it runs the new version.
     let model = FaultModel { voters: Amount::exactly(1), spares: Amount::exactly(2), ..restarts(8) };

@@ -74,7 +74,7 @@ fn differences(golden: &str, now: &[String]) -> Vec<String> {
 }
 
 #[test]
-fn a_hash_that_differs_is_told() {
+fn a_changed_hash_is_reported() {
     let now = ["raft-core 0 aa 10\n".to_owned(), "raft-core 1 bb 20\n".to_owned()];
     assert_eq!(differences("raft-core 0 aa 10\nraft-core 1 bb 20\n", &now), [""; 0]);
     assert_eq!(

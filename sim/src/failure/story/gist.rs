@@ -7,7 +7,7 @@ use wavetank_engine::{
     environment::network::Endpoint,
 };
 use wavetank_process::{
-    Observation,
+    Observation, Role,
     raft_core::{EntryId, LogIndex, NodeId},
 };
 
@@ -26,6 +26,7 @@ pub(super) enum Gist<'t> {
         roles: Option<[&'static str; 2]>,
         /// With the end of the voter's log, unless it votes for itself.
         vote: Option<(NodeId, Option<EntryId>)>,
+        forgotten_vote: Option<NodeId>,
         leader: Option<NodeId>,
         commit: Option<LogIndex>,
         applied: Option<LogIndex>,
@@ -55,7 +56,8 @@ impl<'t> Gist<'t> {
             server,
             roles: (is_new_term || before.role != now.role).then(|| [before.role.name(), now.role.name()]),
             vote: vote.map(|candidate| (candidate, (candidate != server).then_some(now.last))),
-            leader: now.leader.filter(|_| before.leader != now.leader),
+            forgotten_vote: before.vote.filter(|_| !is_new_term && now.vote.is_none()),
+            leader: now.leader.filter(|_| before.leader != now.leader && now.role == Role::Follower),
             commit: (before.commit != now.commit).then_some(now.commit),
             applied: (before.applied != now.applied).then_some(now.applied),
         }
@@ -70,4 +72,19 @@ fn of_message(Message { from, to, term, words, .. }: &Message) -> MessageGist<'_
     let contents =
         with_previous.filter(|(word, previous)| Some(*word) != term.as_deref() && *previous != "tick");
     (*from, *to, contents.map(|(word, _)| word).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_forgotten_vote_is_no_repetition() {
+        let server = NodeId::new(1).unwrap();
+        let step_down = |kept_vote| {
+            let before = Observation { role: Role::Candidate, vote: Some(server), ..Observation::default() };
+            Gist::of_change(server, &before, &Observation { role: Role::Follower, vote: kept_vote, ..before })
+        };
+        assert!(step_down(None) != step_down(Some(server)));
+    }
 }

@@ -17,7 +17,7 @@ fn gated(harness: Harness) -> Result<u64, Failure> {
 
 /// The test runs itself again to accept the failure, since that takes an environment variable.
 #[test]
-fn a_test_fails_only_for_what_its_file_does_not_know() {
+fn a_test_fails_only_for_unknown_failures() {
     if std::env::var_os("WAVETANK_ACCEPT").is_some() {
         gated(panicking()).expect("every failure is accepted");
         return;
@@ -25,7 +25,7 @@ fn a_test_fails_only_for_what_its_file_does_not_know() {
     _ = fs::remove_file(file());
     assert!(matches!(gated(panicking()), Err(Failure::KnownFailures(_))));
 
-    let name = "known::a_test_fails_only_for_what_its_file_does_not_know";
+    let name = "known::a_test_fails_only_for_unknown_failures";
     assert_says(&this_test_again(name, "WAVETANK_ACCEPT", "1").1, &["1 added, 0 removed"]);
     let later = harness(Wrong::Panics { after: 75 }).seeds(20..22);
     assert!(2 <= gated(later).expect("only a number in its message differs"));

@@ -33,7 +33,7 @@ fn a_raft_that_hides_its_kinds_passes() {
 }
 
 #[test]
-fn a_test_warns_of_what_no_message_has_said() {
+fn a_test_warns_about_undescribed_messages() {
     let told = printed_by("a_raft_that_hides_its_acknowledgements_passes");
     assert_says(&told, &["warning: faulty commits entries, but", "`Promise::Holds`"]);
     assert_says(&told, &["limits these checks: Promises, Monotonic"]);
