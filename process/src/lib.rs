@@ -26,6 +26,8 @@ pub mod preemption;
 #[doc(hidden)] // Internal.
 pub mod service_branches;
 #[doc(hidden)] // Internal.
+pub mod counter;
+#[doc(hidden)] // Internal.
 pub mod service;
 mod state_hasher;
 mod message_kind;

@@ -59,6 +59,8 @@ pub enum Notice {
     Finished(u64, Ending),
     /// Adds to a counter. It does not appear in the trace.
     Counted(&'static str),
+    /// The same for a counter with data.
+    Incremented(crate::counter::Counter),
     /// Something that does not fail the run, but that the user has to know. An example may follow a colon.
     Warning(String),
     /// The process has logged this much more.

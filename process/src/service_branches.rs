@@ -51,33 +51,6 @@ pub const DISK_LOST: &str = "disk_lost";
 pub const ASSERTIONS_ON: &str = "assertions_on";
 /// An assertion has failed after a disk error or damage, which it may not expect.
 pub const ASSERTION_EXCUSED: &str = "assertion_excused";
-/// Prefixes for an assertion's name. The first marks an assertion that must hold in some run, and
-/// the second one that has held.
-pub const ASSERTION_WANTED: &str = "assertion_wanted: ";
-pub const ASSERTION_HELD: &str = "assertion_held: ";
-
-/// The prefix for the name of a Linux feature that a binary has requested, and that is not simulated.
-pub const REFUSED: &str = "refused: ";
-
-/// Such a name may be this prefix, followed by a path that exists only on the user's computer.
-pub const UNMOUNTED: &str = "unmounted ";
-
-/// Returns the lines with which the report of a failure lists such names.
-pub fn line_about_gaps(names: &[String]) -> Vec<String> {
-    let paths = Vec::from_iter(names.iter().filter_map(|name| name.strip_prefix(UNMOUNTED)));
-    let features =
-        Vec::from_iter(names.iter().map(String::as_str).filter(|name| !name.starts_with(UNMOUNTED)));
-    let lists = [
-        ("the server looked for these paths, which your computer has but `mounts` lacks", paths),
-        ("wavetank refused these", features),
-    ];
-    let filled = lists.iter().filter(|(_, items)| !items.is_empty());
-    filled.map(|(heading, items)| format!("{heading}: {}", items.join(", "))).collect()
-}
-
-/// These prefixes are followed by the text of a warning, and by a server that was down during a successful write.
-pub const WARNING: &str = "warning: ";
-pub const SERVED_WITHOUT: &str = "served_without: ";
 pub const SERVED_WITHOUT_FIRST_LEADER: &str = "served_without_first_leader";
 /// A run had enough founders to tolerate the loss of one.
 pub const HAS_MINORITY: &str = "has_minority";
@@ -93,10 +66,6 @@ pub const SHORT_READ: &str = "short_read";
 pub const LOG_FILE_WRITTEN: &str = "log_file_written";
 /// All members were restarted before the final reads.
 pub const FINAL_RESTART: &str = "final_restart";
-/// The prefix for a place at which a file is changed. The count is that of the crashes there.
-pub const CRASH_PLACE: &str = "crash_place: ";
-/// The prefix for a warning or an error in a server's log, without the parts that vary.
-pub const LOGGED_PROBLEM: &str = "logged_problem: ";
 
 /// Returns an equal string that is never freed. Each is allocated only once.
 pub fn interned(name: &str) -> &'static str {
@@ -111,13 +80,4 @@ pub fn interned(name: &str) -> &'static str {
         names.insert(name.to_owned().leak());
     }
     names.get(name).expect("it was inserted")
-}
-
-/// Names the counter of the servers that had this value of a setting.
-pub fn setting(name: &str, value: &str) -> &'static str {
-    interned(&format!("setting: {name}={value}"))
-}
-
-pub fn served_without(server: u64, founders: u64) -> &'static str {
-    interned(&format!("{SERVED_WITHOUT}n{server} of {founders}"))
 }

@@ -475,7 +475,7 @@ impl Harness {
 
     /// Sets the output directory for the text traces, HTML traces and scenarios of failed runs. By
     /// default, scenarios are saved next to the test's source file, and all other files go to the
-    /// build directory.
+    /// build directory. The HTML trace of a failed script always goes there.
     pub fn directory(mut self, directory: impl Into<PathBuf>) -> Self {
         self.directory = Some(directory.into());
         self
@@ -556,7 +556,8 @@ impl Harness {
         let mistaken = |mistake| Failure::Mistake(Box::new(mistake));
         let scenario = scenario::load(path).map_err(mistaken)?;
         let breakpoint = shows_trace.then(Breakpoint::from_environment).transpose()?;
-        let (Outcome { verdict, trace, events, .. }, tally) = play::play_warned(&scenario, self.subject());
+        let (Outcome { verdict, trace, events, .. }, tally) =
+            play::play_warned(&scenario, self.subject(), play::TRACE.into());
         if shows_trace {
             print_trace(&trace);
         }

@@ -6,7 +6,7 @@ use std::cell::{Cell, RefCell};
 use wavetank_sim::{
     checking::{invariants::Warnings, names},
     cluster::{
-        Cluster, Keep, Subject, Tally,
+        Cluster, Journal, Keep, Subject, Tally,
         event::{Event, Fingerprint, What},
     },
     random::run::{self, Report, Verdict},
@@ -21,6 +21,9 @@ use crate::{
     },
     precondition::{self, Moment},
 };
+
+/// Keeps only the trace.
+pub(crate) const TRACE: Keep = Keep { trace: true, recording: false, messages: false };
 
 /// The result of running a scenario.
 #[derive(Clone, Debug)]
@@ -55,12 +58,12 @@ impl Outcome {
 
 /// Runs a scenario and returns its outcome.
 pub fn play(scenario: &Scenario, subject: Subject<'_>) -> Outcome {
-    play_with(scenario, subject, &as_written).0
+    play_with(scenario, subject, TRACE, &as_written).0
 }
 
 /// Like [`play`], and also returns the counters of the run, which include its warnings.
-pub(crate) fn play_warned(scenario: &Scenario, subject: Subject<'_>) -> (Outcome, Tally) {
-    let (outcome, watched) = play_with(scenario, subject, &as_written);
+pub(crate) fn play_warned(scenario: &Scenario, subject: Subject<'_>, journal: Journal) -> (Outcome, Tally) {
+    let (outcome, watched) = play_with(scenario, subject, journal, &as_written);
     (outcome, watched.tally)
 }
 
@@ -88,7 +91,7 @@ pub fn examine(scenario: &Scenario, subject: Subject<'_>) -> Outcome {
         return ask(scenario, subject).outcome;
     }
     let take = |player: &mut Player, _, scripted: &Scripted| set_the_scene(scenario, player, scripted);
-    let (mut outcome, watched) = play_with(scenario, subject, &take);
+    let (mut outcome, watched) = play_with(scenario, subject, TRACE, &take);
     outcome.verdict = outcome.verdict.map(|verdict| watched.unless_blind(scenario, verdict));
     outcome
 }
@@ -179,7 +182,7 @@ pub(crate) fn ask(question: &Scenario, subject: Subject<'_>) -> Asked {
         played
     };
     let declared = subject.programs[0].declared();
-    let (mut outcome, watched) = play_with(&question.as_one_script(), subject, &take);
+    let (mut outcome, watched) = play_with(&question.as_one_script(), subject, TRACE, &take);
     if let Ok(Verdict::Fail(violation)) = &mut outcome.verdict
         && violation.check == names::EXPECTATION
         && let Some(unmet) = unmet.take()
@@ -252,7 +255,7 @@ pub fn play_negated(scenario: &Scenario, subject: Subject<'_>, step: usize) -> O
         Err(Failure::Expectation(Instead::Otherwise(_))) if position == step => Ok(()),
         played => played,
     };
-    play_with(scenario, subject, &negated).0
+    play_with(scenario, subject, TRACE, &negated).0
 }
 
 /// Runs a scenario with the step at position `step` replaced by the given expectation.
@@ -274,8 +277,8 @@ pub fn play_expecting(
 /// # Errors
 /// When the script has a mistake, such as a step that cannot be taken.
 #[cfg(feature = "cli")]
-pub(crate) fn replay(scenario: &Scenario, subject: Subject<'_>, keep: Keep) -> Result<Report, Mistake> {
-    let (played, _, report) = scenario.play_whole(player(scenario, subject, keep)?, &as_written);
+pub(crate) fn replay(scenario: &Scenario, subject: Subject<'_>, journal: Journal) -> Result<Report, Mistake> {
+    let (played, _, report) = scenario.play_whole(player(scenario, subject, journal)?, &as_written);
     played.map(|()| report)
 }
 
@@ -317,9 +320,14 @@ pub(crate) fn set_up(
 ///
 /// # Errors
 /// When the implementation cannot begin with what is `given`.
-pub(crate) fn player(scenario: &Scenario, subject: Subject<'_>, keep: Keep) -> Result<Player, Mistake> {
+pub(crate) fn player(
+    scenario: &Scenario,
+    subject: Subject<'_>,
+    journal: impl Into<Journal>,
+) -> Result<Player, Mistake> {
     check_settings(scenario, &subject)?;
-    Ok(Player::new(scenario.cluster(), &given::files(scenario, subject.programs)?, subject, keep))
+    let files = given::files(scenario, subject.programs)?;
+    Ok(Player::with_journal(scenario.cluster(), &files, subject, journal.into()))
 }
 
 /// Takes the step at a position of `script`.
@@ -368,9 +376,13 @@ fn check_settings(scenario: &Scenario, subject: &Subject<'_>) -> Result<(), Mist
 }
 
 /// Plays a scenario, and takes the steps of `script` with this function.
-fn play_with(scenario: &Scenario, subject: Subject<'_>, take: Take<'_>) -> (Outcome, Watched) {
-    let keep = Keep { trace: true, ..Keep::default() };
-    let (played, passed_over, report) = match player(scenario, subject, keep) {
+fn play_with(
+    scenario: &Scenario,
+    subject: Subject<'_>,
+    journal: impl Into<Journal>,
+    take: Take<'_>,
+) -> (Outcome, Watched) {
+    let (played, passed_over, report) = match player(scenario, subject, journal) {
         Ok(player) => scenario.play_whole(player, take),
         Err(mistake) => return (Outcome::refused(mistake), Watched::default()),
     };

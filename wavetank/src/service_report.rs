@@ -19,7 +19,6 @@ fn backdrop(trace: &[Event]) -> Option<&Backdrop> {
     Event::backdrop(trace).filter(|it| it.is_black_box)
 }
 
-#[cfg(feature = "cli")]
 pub(crate) fn is_of_service(trace: &[Event]) -> bool {
     backdrop(trace).is_some()
 }

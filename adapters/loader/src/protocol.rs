@@ -4,7 +4,7 @@
 
 pub use bytes::Bytes;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
-use wavetank_process::preemption::Hold;
+use wavetank_process::{counter::Gap, preemption::Hold};
 
 use crate::mounts::Mounts;
 
@@ -138,7 +138,7 @@ pub enum Report {
     /// The guest has opened the mounted file at this guest path.
     Used(String),
     /// The guest was refused something that a real Linux would have given it.
-    Gap(String),
+    Gap(Gap),
     /// Says what has failed just before the guest's end, through no fault of the guest.
     Suspect(String),
     /// It is about to write in this folder, which so far only the mount at `/` has.

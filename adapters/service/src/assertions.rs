@@ -5,8 +5,9 @@
 use serde::Deserialize;
 use serde_json::Value;
 use wavetank_process::{
+    counter::Counter,
     service::Notice,
-    service_branches::{ASSERTION_HELD, ASSERTION_UNREADABLE, ASSERTION_WANTED, ASSERTIONS_ON, interned},
+    service_branches::{ASSERTION_UNREADABLE, ASSERTIONS_ON},
 };
 
 /// The SDK's own assertion, which only concerns Antithesis's platform.
@@ -56,11 +57,10 @@ impl Assertion {
                 format!("at {file}:{}, with the details {}", self.location.begin_line, self.details);
             return vec![Notice::FailedAssertion { name: self.id, details }];
         }
-        let counted = |prefix| Notice::Counted(interned(&format!("{prefix}{}", self.id)));
         match (self.must_hit, self.hit && self.condition) {
             (false, _) => Vec::new(),
-            (true, false) => vec![counted(ASSERTION_WANTED)],
-            (true, true) => vec![counted(ASSERTION_HELD)],
+            (true, false) => vec![Notice::Incremented(Counter::AssertionWanted(self.id))],
+            (true, true) => vec![Notice::Incremented(Counter::AssertionHeld(self.id))],
         }
     }
 }

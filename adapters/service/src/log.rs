@@ -6,11 +6,7 @@ use std::{
     time::Duration,
 };
 
-use wavetank_process::{
-    CrashCause, CrashInfo,
-    service::Notice,
-    service_branches::{LOGGED_PROBLEM, interned},
-};
+use wavetank_process::{CrashCause, CrashInfo, counter::Counter, service::Notice};
 
 use crate::{
     log_problems::problem_in,
@@ -129,9 +125,7 @@ impl Log {
             return None;
         }
         let problem = example(&problem_in(line)?);
-        self.problems
-            .insert(problem.clone())
-            .then(|| Notice::Counted(interned(&format!("{LOGGED_PROBLEM}{problem}"))))
+        self.problems.insert(problem.clone()).then_some(Notice::Incremented(Counter::LoggedProblem(problem)))
     }
 
     /// Returns the line that announces an exit, if it is in one of the last messages.

@@ -76,7 +76,7 @@ pub(crate) enum ServiceEvent {
     /// Lines of JSON from the Antithesis SDK.
     Assertions(String),
     /// The simulation has refused this, and the service has continued.
-    Gap(String),
+    Gap(wavetank_process::counter::Gap),
     /// See [`Clue::SetUpCommand`](wavetank_process::service::Clue::SetUpCommand).
     SetUpCommand(Option<String>),
     /// See [`Notice::Warning`](wavetank_process::service::Notice::Warning).

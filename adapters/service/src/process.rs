@@ -8,6 +8,7 @@ use std::{collections::BTreeMap, fmt::Display, mem, panic::panic_any, rc::Rc, ti
 use wavetank_process::{
     Boot, Context, Control, CrashCause, CrashInfo, Input, Label, LastError, LocalTime, Observation, Output,
     Process, Service, Unsupported,
+    counter::Counter,
     logging::{self, Level, Line},
     preemption::{Hold, Preemption, PreemptionOrder},
     raft_core::{LogIndex, MemberChange, NodeId},
@@ -15,7 +16,7 @@ use wavetank_process::{
         CLIENT_LOG, Clue, Instruction, Notice, Pending, Remains, SERVER_LOG, Settings, Status, Thread,
         level_of,
     },
-    service_branches::{self, interned},
+    service_branches,
 };
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
@@ -239,9 +240,8 @@ impl<S: System> Supervisor<S> {
                 }
             }
             ServiceEvent::Stack(hash) => self.notices.push(context.pending(Notice::Stack(hash))),
-            ServiceEvent::Gap(what) => {
-                let counter = interned(&format!("{}{what}", service_branches::REFUSED));
-                self.notices.push(context.pending(Notice::Counted(counter)));
+            ServiceEvent::Gap(gap) => {
+                self.notices.push(context.pending(Notice::Incremented(Counter::Gap(gap))));
             }
             ServiceEvent::Warning(warning) => self.notices.push(context.pending(Notice::Warning(warning))),
             ServiceEvent::SetUpCommand(command) => {

@@ -40,6 +40,7 @@
 //! The result does not depend on the number of threads, and an interrupted search can be
 //! [resumed](Begun) later.
 
+mod delivery;
 mod scope;
 mod position;
 mod tree;
@@ -159,7 +160,7 @@ impl Searched {
             ending: Ending::interrupted(),
             doubt: None,
             refused: BTreeMap::new(),
-            exercised: begin.exercised(),
+            exercised: begin.checker().checks().exercised(),
             level: 0..1,
             found: Vec::new(),
         }
@@ -270,7 +271,7 @@ pub fn continue_search(
     let (make, scope) = (&make as Make<'_>, &scope.complete());
     let begin = Cutoff::NEVER.enter(|| Worker::new(make, scope).begin());
     let batch = if begin.can_be_copied() { BATCH } else { BATCH_WITHOUT_COPIES };
-    let names = begin.cluster.checks().collect::<Vec<_>>();
+    let names = begin.cluster.checker().checks().names().collect::<Vec<_>>();
     let first = begin.state(&mut StateHasher::default())?;
     let Begun { mut tree, last } = begun;
     let mut searched = last.unwrap_or_else(|| {

@@ -16,7 +16,7 @@
 //! 4. The script `language`, represented as plain data.
 //! 5. The [`cluster`] that runs in this environment and is observed by the checks.
 //!    [Actions](cluster::action) change it, and [events](cluster::event) record what happened.
-//! 6. [Scripts](script), which drive a cluster step by step.
+//! 6. [Scripts](script), which drive a cluster step by step, with the help of `steering`.
 //! 7. A [`random`] run, from its seed to its verdict.
 //! 8. [Model checking](exhaustive), which explores every possible run within a small scope.
 //! 9. `black_box`, which turns a service into an implementation, and brings its clients.
@@ -26,6 +26,7 @@ pub mod checking;
 pub mod limits;
 mod language;
 pub mod cluster;
+mod steering;
 pub mod script;
 pub mod random;
 pub mod exhaustive;

@@ -22,7 +22,7 @@ use wavetank_engine::{
         run::{self, Report, Verdict},
     },
 };
-use wavetank_process::service_branches;
+use wavetank_process::{counter::Counter, service_branches};
 
 #[doc(hidden)]
 pub use crate::compat::explore::*;
@@ -384,15 +384,14 @@ impl Summary {
             ..Self::default()
         };
         for (branch, count) in report.branches {
-            if let Some(place) = branch.strip_prefix(service_branches::CRASH_PLACE) {
-                summary.crash_places.insert(place.to_owned(), 0 < count);
-            } else if let Some(line) = branch.strip_prefix(service_branches::LOGGED_PROBLEM) {
-                if verdict == Verdict::Pass {
-                    let (line, warned) = warning(line);
-                    summary.logged_problems.insert(line, warned);
+            match Counter::from_key(branch) {
+                Some(Counter::CrashPlace(hash)) => {
+                    _ = summary.crash_places.insert(format!("{hash:x}"), 0 < count);
                 }
-            } else {
-                summary.branches.insert(branch.to_owned(), count);
+                Some(Counter::LoggedProblem(line)) => {
+                    summary.logged_problems.extend((verdict == Verdict::Pass).then(|| warning(&line)));
+                }
+                _ => _ = summary.branches.insert(branch.to_owned(), count),
             }
         }
         let outcome = Outcome { seed, verdict, hash, events };

@@ -23,6 +23,7 @@ use wavetank_engine::{
     cluster::{
         Cluster, ClusterOptions, Keep, Subject,
         action::{Action, Effect},
+        implementation::Capability,
         position,
     },
     environment::{
@@ -211,7 +212,7 @@ impl Trial {
         pre_vote: bool,
     ) -> Option<Self> {
         // A service shows none of the messages and states that a trial looks at.
-        if programs[0].declaration().service.is_some() {
+        if !programs[0].offers(Capability::VisibleState) {
             return None;
         }
         let RaftOptions { election_timeout_ticks, heartbeat_ticks, .. } = like.raft;

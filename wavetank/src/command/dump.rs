@@ -7,6 +7,7 @@ use std::{
     fmt::Write as _,
     fs, io,
     path::{Path, PathBuf},
+    sync::mpsc,
     time::Duration,
 };
 
@@ -19,9 +20,10 @@ use wavetank_process::{
 use wavetank_service::{Capture, EPOCH};
 use wavetank_sim::{
     cluster::{
-        Keep,
+        Journal,
         backdrop::Stacks,
-        dump::{self, Dump, ServerDump},
+        dump::{Dump, ServerDump},
+        event::Event,
     },
     limits::debugger::{BreakError, Breakpoint},
     random::run::Report,
@@ -50,9 +52,14 @@ pub(super) fn hint(run: &str, implementation: &str) -> String {
     format!("to get the disks, logs, stacks and traffic: {command} replay {} {flag} --dump dump", quoted(run))
 }
 
+pub(super) fn hint_if_service(trace: &[Event], run: &str, implementation: &str) -> Option<String> {
+    crate::service_report::is_of_service(trace).then(|| hint(run, implementation))
+}
+
 fn take(target: &Target, event: Option<u64>) -> Result<(Report, Dump), Mistake> {
-    let (report, dump) = dump::take(event, || target.play(Keep { trace: true, ..Keep::default() }));
-    Ok((report?, dump))
+    let (sender, receiver) = mpsc::channel();
+    let report = target.play(Journal::for_dump(event, sender))?;
+    Ok((report, receiver.try_recv().expect("the end of a service's run completes its dump")))
 }
 
 /// Returns the server and the input that cause the event of a breakpoint, if the run is that of a service.

@@ -103,7 +103,8 @@ pub(super) fn replay(arguments: &Arguments, output: &mut Output) -> Result<Exit,
     let dumped_at = arguments.dump.write(&target)?;
     let mut printer = TracePrinter::new(arguments.trace, arguments.json);
     let keep = Keep { trace: true, recording: true, ..Keep::default() };
-    let report = printer.stream(output, || debugger::with_stop_of(stop, || target.play(keep)))?;
+    let report =
+        printer.stream(output, keep, |journal| debugger::with_stop_of(stop, || target.play(journal)))?;
     printer.finish(&report.trace, output);
     breakpoint.assert_reached(report.events)?;
     let checked = arguments.check_determinism;
@@ -330,8 +331,12 @@ impl Replayed<'_> {
                 "the disks, logs, stacks and traffic are in the folder {}",
                 folder.display()
             ));
-        } else if service_report::is_of_service(&self.report.trace) {
-            output.hint(dump::hint(&self.arguments.given.target, &self.target.implementation()));
+        } else if let Some(hint) = dump::hint_if_service(
+            &self.report.trace,
+            &self.arguments.given.target,
+            &self.target.implementation(),
+        ) {
+            output.hint(hint);
         }
         if !self.arguments.trace {
             let command = self.arguments.given.command("replay");

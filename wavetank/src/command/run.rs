@@ -19,10 +19,7 @@ use crate::{
 };
 use clap::Args;
 use wavetank_sim::{
-    cluster::{
-        Keep,
-        event::{Event, What},
-    },
+    cluster::event::{Event, What},
     random::run::{Report, Verdict},
 };
 
@@ -270,10 +267,11 @@ impl PlayedFile {
                 target.seed_timers(seed);
             }
             let (outcome, tally) = match target.scenario() {
-                Some(scenario) => printer.stream(output, || play::play_warned(scenario, target.subject())),
+                Some(scenario) => printer.stream(output, play::TRACE, |journal| {
+                    play::play_warned(scenario, target.subject(), journal)
+                }),
                 None => {
-                    let report =
-                        printer.stream(output, || target.play(Keep { trace: true, ..Keep::default() }))?;
+                    let report = printer.stream(output, play::TRACE, |journal| target.play(journal))?;
                     let verdict = Ok(replay::verdict_of(&target, &report, None));
                     let Report { trace, events, hash, tally, .. } = report;
                     (Outcome { verdict, passed_over: Vec::new(), trace, events, hash }, tally)
@@ -410,10 +408,10 @@ impl PlayedFile {
         }
         if let (Verdict::Fail(violation), Some(target)) = (verdict, &self.target)
             && !self.is_known
-            && service_report::is_of_service(trace)
+            && let Some(hint) = dump::hint_if_service(trace, &self.file, &target.implementation())
         {
             output.report(&crate::report::waits(violation, trace));
-            output.line(dump::hint(&self.file, &target.implementation()));
+            output.line(hint);
         }
         for caveat in self.caveats() {
             output.styled(OPEN, "warning", format_args!(": {caveat}"));

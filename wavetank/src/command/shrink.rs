@@ -186,7 +186,7 @@ pub(super) fn shrink(arguments: &Arguments, output: &mut Output) -> Result<Exit,
             &longer_command(run, &target.implementation(), Effort::of(arguments.until)),
             output,
         );
-        print_file(found, &target, &whole, written.as_ref().ok(), output);
+        print_file(&shrunk_failure, &target, &whole, written.as_ref().ok(), output);
         original_file
             .iter()
             .for_each(|file| output.line(format_args!("the original run is saved as {file}")));
@@ -418,7 +418,14 @@ pub(super) fn print(shrunk_failure: &ShrunkFailure, longer: &str, output: &mut O
 }
 
 /// Prints what can be done with the file.
-fn print_file(found: &Found, target: &Target, whole: &Report, path: Option<&String>, output: &mut Output) {
+fn print_file(
+    shrunk: &ShrunkFailure,
+    target: &Target,
+    whole: &Report,
+    path: Option<&String>,
+    output: &mut Output,
+) {
+    let ShrunkFailure { found, account, .. } = shrunk;
     let runs = count(found.runs, "run");
     let done = number(whole.recording.len() as u64);
     let steps = count(found.steps() as u64, "step");
@@ -426,8 +433,8 @@ fn print_file(found: &Found, target: &Target, whole: &Report, path: Option<&Stri
     output.line(format_args!("shrunk to {steps} in {runs}. The original run has {done} inputs"));
     let Some(path) = path else { return };
     let command = |subcommand| implementations::to_play(subcommand, path, &target.implementation());
-    if target.programs[0].declaration().service.is_some() {
-        output.line(dump::hint(path, &target.implementation()));
+    if let Some(hint) = dump::hint_if_service(&account.trace, path, &target.implementation()) {
+        output.line(hint);
     }
     match &found.scenario {
         Some(_) => output.line(format_args!("to reproduce: {}", command("run"))),

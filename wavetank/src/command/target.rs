@@ -16,7 +16,7 @@ use clap::Args;
 use linearizability::{formats::invisible_in, printable::printable};
 use wavetank_sim::{
     checking::{invariants::Warnings, names},
-    cluster::{Entry, Keep, Subject, implementation::Implementation},
+    cluster::{Entry, Journal, Keep, Subject, implementation::Implementation},
     failure::explain::Origin,
     limits::cutoff::Cutoff,
     random::{
@@ -196,12 +196,15 @@ impl Target {
         }
     }
 
-    pub(super) fn play(&self, keep: Keep) -> Result<Report, Mistake> {
+    pub(super) fn play(&self, journal: impl Into<Journal>) -> Result<Report, Mistake> {
+        let journal = journal.into();
         let subject = self.subject();
         Ok(match &self.source {
-            Source::Seed(seed) => run::run(&self.options, subject, *seed, keep),
-            Source::File(saved) => saved.replay(subject, keep)?,
-            Source::Scenario(scenario) => play::replay(scenario, subject, keep).map_err(Mistake::Scenario)?,
+            Source::Seed(seed) => run::run_with_journal(&self.options, subject, *seed, journal),
+            Source::File(saved) => saved.replay_into(subject, journal)?,
+            Source::Scenario(scenario) => {
+                play::replay(scenario, subject, journal).map_err(Mistake::Scenario)?
+            }
         })
     }
 

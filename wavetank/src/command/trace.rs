@@ -6,8 +6,8 @@ use std::{
 };
 
 use wavetank_sim::cluster::{
+    Journal, Keep,
     event::{Event, What},
-    live,
 };
 
 use super::{output::Output, render};
@@ -26,16 +26,21 @@ impl TracePrinter {
     }
 
     /// Calls `play`, and prints the events of its run as they happen.
-    pub(super) fn stream<T>(&mut self, output: &mut Output, play: impl FnOnce() -> T) -> T {
+    pub(super) fn stream<T>(
+        &mut self,
+        output: &mut Output,
+        keep: Keep,
+        play: impl FnOnce(Journal) -> T,
+    ) -> T {
         if !self.is_wanted {
-            return play();
+            return play(keep.into());
         }
         let (sender, receiver) = mpsc::channel();
         thread::scope(|scope| {
             // Another thread prints, because a run that waited for a pager would seem to hang. If it cannot
             // start, the whole trace is printed after the run.
             _ = thread::Builder::new().spawn_scoped(scope, move || self.follow(&receiver, output));
-            live::send_trace(sender, play)
+            play(Journal::from(keep).with_live_trace(sender))
         })
     }
 

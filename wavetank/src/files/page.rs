@@ -142,7 +142,7 @@ impl<'a> From<&'a Drawing<'a>> for DrawnRun<'a, Event> {
             verdict: "pass",
             scenario: scenario.map(Scenario::pieces),
             members: members.to_string(),
-            is_service: backdrop.is_some_and(|backdrop| backdrop.is_black_box),
+            is_service: service_report::is_of_service(trace),
             annotations: backdrop.map(|backdrop| &*backdrop.annotations),
             ..Facts::default()
         };

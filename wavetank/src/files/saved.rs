@@ -27,11 +27,12 @@
 use ron::ser::PrettyConfig;
 use serde::{Deserialize, Serialize};
 use wavetank_sim::{
-    cluster::{Entry, Keep, MAX_EVENT, Subject},
+    cluster::{Entry, Journal, Keep, MAX_EVENT, Subject},
     random::{
         run::{self, Report},
         swarm::{RunOptions, Unrunnable},
     },
+    script::Player,
 };
 
 pub use crate::files::mistake::Mistake;
@@ -105,8 +106,13 @@ impl SavedRun {
     /// # Panics
     /// Panics if `subject` contains no implementation.
     pub fn replay(&self, subject: Subject<'_>, keep: Keep) -> Result<Report, Unrunnable> {
+        self.replay_into(subject, keep.into())
+    }
+
+    pub(crate) fn replay_into(&self, subject: Subject<'_>, journal: Journal) -> Result<Report, Unrunnable> {
         self.validate()?;
-        Ok(run::play(&self.options, subject, &self.done, keep))
+        let player = Player::for_recording(&self.options.tank, subject, journal);
+        Ok(run::play_on(player, &self.options, &self.done, run::RECOVERY_LIMIT))
     }
 
     /// Returns `true` if `report` matches the saved run, event for event. Always returns `true` if

@@ -87,7 +87,7 @@ pub(super) fn of<'l, 't: 'l>(
         }
     }
     // A notation needs its explanation wherever the reader sees it, also in the words of an implementation.
-    let has_entries = Event::backdrop(trace).is_none_or(|backdrop| !backdrop.is_black_box);
+    let has_entries = !crate::service_report::is_of_service(trace);
     for (notation, meaning) in NOTATIONS.into_iter().filter(|_| has_entries) {
         if lines.clone().map(|line| &line.text).any(|text| text.contains(notation))
             || state.iter().any(|text| text.contains(notation))

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use linux_raw_sys::general::*;
-use wavetank_process::service_branches::UNMOUNTED;
+use wavetank_process::counter::Gap;
 
 use super::{Guest, call::Call};
 use crate::protocol::{Ending, Report};
@@ -39,7 +39,7 @@ const SUSPECT_CALLS: u32 = 24;
 
 #[derive(Default)]
 pub(super) struct Gaps {
-    reported: Vec<String>,
+    reported: Vec<Gap>,
     /// A feature that was refused since the guest last waited, and without which hardly any program can continue.
     pub(super) vital: Option<&'static str>,
     suspect: String,
@@ -61,9 +61,13 @@ impl Gaps {
 impl Guest {
     /// The report of any later failure lists this feature.
     pub(super) fn note_gap(&mut self, what: &str) {
-        if !self.gaps.reported.iter().any(|known| known == what) {
-            self.gaps.reported.push(what.to_owned());
-            self.link.send(&Report::Gap(what.to_owned()));
+        self.report_gap(Gap::Feature(what.to_owned()));
+    }
+
+    fn report_gap(&mut self, gap: Gap) {
+        if !self.gaps.reported.contains(&gap) {
+            self.gaps.reported.push(gap.clone());
+            self.link.send(&Report::Gap(gap));
         }
     }
 
@@ -83,17 +87,17 @@ impl Guest {
             return self.gaps.suspect(format!("it looked for {path}, which is not simulated"));
         }
         let is_optional = OPTIONAL_PATHS.iter().any(|start| path.starts_with(start));
-        let noted = self.gaps.reported.iter().filter(|gap| gap.starts_with(UNMOUNTED)).count();
+        let noted = self.gaps.reported.iter().filter(|gap| matches!(gap, Gap::Unmounted(_))).count();
         if is_optional || self.launch.is_client || MAX_UNMOUNTED <= noted {
             return;
         }
         if Path::new(path).exists() {
-            self.note_gap(&format!("{UNMOUNTED}{path}"));
+            self.report_gap(Gap::Unmounted(path.to_owned()));
         } else if Path::new(&self.launch.users_folder)
             .join(Path::new(path).file_name().unwrap_or_default())
             .is_file()
         {
-            self.note_gap(&format!("{UNMOUNTED}{path} (beside the service file)"));
+            self.report_gap(Gap::Unmounted(format!("{path} (beside the service file)")));
         }
     }
 

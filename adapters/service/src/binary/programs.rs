@@ -10,7 +10,12 @@ use std::{
 
 use wavetank_linux::{Kernel, Lines, Side, Stop};
 use wavetank_loader::protocol::{self as loader, Ending, Launch};
-use wavetank_process::{Context, CrashInfo, preemption::Preempted, service::Thread, service_branches};
+use wavetank_process::{
+    Context, CrashInfo,
+    counter::{self, Gap},
+    preemption::Preempted,
+    service::Thread,
+};
 
 use super::{
     client::Client,
@@ -55,7 +60,7 @@ pub(super) struct Programs {
     events: VecDeque<ServiceEvent>,
     /// It comes after the events.
     ended: Option<Ended>,
-    gaps: Vec<String>,
+    gaps: Vec<Gap>,
     /// The most likely cause of the end that follows.
     suspect: Option<String>,
     is_preemptible: bool,
@@ -303,11 +308,14 @@ impl Programs {
         }
         match report {
             Some(loader::Report::Idle(..)) => self.running = None,
-            Some(loader::Report::Gap(what)) => {
-                let what = if side == Side::Client { format!("{what} (client)") } else { what };
-                if !self.gaps.contains(&what) {
-                    self.gaps.push(what.clone());
-                    self.events.push_back(ServiceEvent::Gap(what));
+            Some(loader::Report::Gap(mut gap)) => {
+                if side == Side::Client {
+                    let (Gap::Feature(name) | Gap::Unmounted(name)) = &mut gap;
+                    *name += " (client)";
+                }
+                if !self.gaps.contains(&gap) {
+                    self.gaps.push(gap.clone());
+                    self.events.push_back(ServiceEvent::Gap(gap));
                 }
             }
             Some(loader::Report::Warning(warning)) => self.events.push_back(ServiceEvent::Warning(warning)),
@@ -393,7 +401,7 @@ impl Running for Programs {
             if let Some(mut end) = self.ended.take() {
                 linux.kernel.renew_client();
                 // The simulator drops the notices of an input that ends the run.
-                end.notes.extend(service_branches::line_about_gaps(&self.gaps));
+                end.notes.extend(counter::lines_about_gaps(&self.gaps));
                 end.suspect = self.suspect.take();
                 return Err(end);
             }

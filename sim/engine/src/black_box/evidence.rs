@@ -3,8 +3,11 @@
 //! A declaration only says what could be checked. A property counts as checked if the runs have had the events
 //! that could disprove it. Whatever the user has described, but no run has seen working, gets a warning.
 
+use std::collections::BTreeSet;
+
 use wavetank_process::{
     Service, branches,
+    counter::Counter,
     service::{Function, OperationKind},
     service_branches as seen,
 };
@@ -24,7 +27,8 @@ pub(super) fn of(service: &'static Service, members_change: bool, counts: Counts
         explained_checks: vec![names::STATE_MACHINE_SAFETY.to_owned(), names::HISTORY.to_owned()],
         ..Evidence::default()
     };
-    let mut audit = Audit { service, counts, evidence };
+    let counters = counts.branches.keys().filter_map(|key| Counter::from_key(key)).collect();
+    let mut audit = Audit { service, counts, counters, evidence };
     // A report has this counter even if it is zero, unless an earlier version has written the report.
     if !counts.branches.contains_key(seen::PUT_SUCCEEDED) {
         audit.evidence.unchecked.push("unknown, since these results have no counters".to_owned());
@@ -74,6 +78,7 @@ pub(super) fn of(service: &'static Service, members_change: bool, counts: Counts
 struct Audit<'a> {
     service: &'static Service,
     counts: Counts<'a>,
+    counters: BTreeSet<Counter>,
     evidence: Evidence,
 }
 
@@ -156,8 +161,7 @@ impl Audit<'_> {
 
     /// Lists the warnings of single runs, with one example of each.
     fn noticed(&mut self) {
-        let mut warnings =
-            Vec::from_iter(self.counts.branches.keys().filter_map(|key| key.strip_prefix(seen::WARNING)));
+        let mut warnings = Vec::from_iter(self.counters.iter().filter_map(Counter::warning));
         warnings.dedup_by_key(|warning| warning.split(": ").next());
         self.evidence.noticed.extend(warnings.into_iter().map(str::to_owned));
         self.evidence.warnings.extend_from_slice(&self.evidence.noticed);
@@ -166,10 +170,11 @@ impl Audit<'_> {
     fn fault_tolerance(&mut self) {
         let has_minority = (self.has(seen::HAS_MINORITY), "that needs three servers");
         let is_telling = (!self.service.early_writes, "`EarlyWrites`");
-        let lost_any = self.counts.branches.keys().any(|key| key.starts_with(seen::SERVED_WITHOUT));
+        let lost_any = self.counters.iter().any(|counter| matches!(counter, Counter::ServedWithout { .. }));
         // Without a status, the first server to acknowledge a write may have forwarded it to a fixed primary.
-        let lost_each =
-            |founders| (1..=founders).all(|server| self.has(seen::served_without(server, founders)));
+        let lost_each = |founders| {
+            (1..=founders).all(|server| self.counters.contains(&Counter::ServedWithout { server, founders }))
+        };
         let knows_leader = self.has(seen::BECOMES_LEADER) || (1..MAX_NAMED).any(lost_each);
         let lost_leader = knows_leader && self.has(seen::SERVED_WITHOUT_FIRST_LEADER);
 
@@ -188,7 +193,8 @@ impl Audit<'_> {
     fn settings(&mut self) {
         let mut untried = Vec::new();
         for (name, values) in &self.service.settings {
-            let missing = values.iter().filter(|value| !self.has(seen::setting(name, value)));
+            let counter = |value: &String| Counter::Setting { name: name.clone(), value: value.clone() };
+            let missing = values.iter().filter(|value| !self.has(counter(value).key()));
             untried.extend(missing.map(|value| format!("{name}={value}")));
         }
         // A value may be listed several times, to make it more likely.
@@ -240,9 +246,10 @@ impl Audit<'_> {
                 &[(!self.has(seen::ASSERTION_UNREADABLE), "some cannot be read")],
             );
         }
-        for name in self.counts.branches.keys().filter_map(|key| key.strip_prefix(seen::ASSERTION_WANTED)) {
+        for counter in &self.counters {
+            let Counter::AssertionWanted(name) = counter else { continue };
             let warning = format!("the assertion {name:?} should hold sometimes, but never did");
-            let has_held = self.has(&format!("{}{name}", seen::ASSERTION_HELD));
+            let has_held = self.counters.contains(&Counter::AssertionHeld(name.clone()));
             self.evidence.warnings.extend((!has_held).then_some(warning));
         }
     }

@@ -29,7 +29,7 @@ type Heard = Arc<[u64]>;
 
 /// The last request of a client.
 #[derive(Clone, Hash)]
-struct Asked {
+struct LastRequest {
     id: RequestId,
     bytes: Bytes,
     number: u64,
@@ -59,7 +59,7 @@ pub(super) struct Answers {
     /// The highest index that any leader has applied so far.
     applied_by_leader: Unhashed<LogIndex>,
     /// The last request of each client, by the client's position.
-    asked: Vec<Option<Asked>>,
+    last_requests: Vec<Option<LastRequest>>,
     /// The answers of the present event, each with its server.
     given: Vec<(NodeId, RequestId, Bytes)>,
 }
@@ -102,9 +102,17 @@ impl Answers {
     /// Adds everything that decides how later answers are checked, except what has influenced the
     /// messages in flight.
     pub(super) fn hash_state(&self, state: &mut StateHasher) {
-        let Self { requests: _, times, heard, sent: _, committed, applied_by_leader: _, asked, given: _ } =
-            self;
-        (times, &**heard, committed, asked).hash(state);
+        let Self {
+            requests: _,
+            times,
+            heard,
+            sent: _,
+            committed,
+            applied_by_leader: _,
+            last_requests,
+            given: _,
+        } = self;
+        (times, &**heard, committed, last_requests).hash(state);
     }
 
     /// A server is in this state now.
@@ -118,9 +126,9 @@ impl Answers {
     /// When a client first sent this request. `None` if the client has sent a newer request, or if
     /// no leader could answer at that moment.
     pub(super) fn answerable_since(&self, id: RequestId) -> Option<Time> {
-        let asked = self.asked.get(position_of(id))?.as_ref();
-        let asked = asked.filter(|asked| asked.id == id && asked.has_leader)?;
-        usize::try_from(asked.number - 1).ok().and_then(|place| self.times.get(place).copied())
+        let request = self.last_requests.get(position_of(id))?.as_ref();
+        let request = request.filter(|request| request.id == id && request.has_leader)?;
+        usize::try_from(request.number - 1).ok().and_then(|place| self.times.get(place).copied())
     }
 
     /// The process of a server has ended, and its last answers are not checked any more.
@@ -134,7 +142,7 @@ impl Answers {
     }
 
     /// A client sends a request for the first time.
-    pub(super) fn note_asked(
+    pub(super) fn note_request(
         &mut self,
         now: Time,
         id: RequestId,
@@ -152,10 +160,10 @@ impl Answers {
         });
         self.requests += 1;
         self.times.push(now);
-        if self.asked.len() <= client {
-            self.asked.resize_with(client + 1, || None);
+        if self.last_requests.len() <= client {
+            self.last_requests.resize_with(client + 1, || None);
         }
-        self.asked[client] = Some(Asked {
+        self.last_requests[client] = Some(LastRequest {
             id,
             bytes: bytes.clone(),
             number: self.requests,
@@ -180,19 +188,19 @@ impl Answers {
         while found.is_none() {
             let place = self.given.iter().position(|(other, ..)| *other == server)?;
             let (_, id, reply) = self.given.swap_remove(place);
-            let asked = self.asked.get(position_of(id)).and_then(Option::as_ref);
+            let request = self.last_requests.get(position_of(id)).and_then(Option::as_ref);
             // The client may have sent a newer request instead.
-            let Some(asked) = asked.filter(|asked| asked.id == id) else { continue };
+            let Some(request) = request.filter(|request| request.id == id) else { continue };
             let heard = &self.heard[server];
             let has_heard = |other: NodeId| {
-                other == server || heard.get(position(other)).is_some_and(|number| asked.number <= *number)
+                other == server || heard.get(position(other)).is_some_and(|number| request.number <= *number)
             };
             // `heard` counts requests. So a server had its last influence before the next request
             // was sent, and the time of that request is used. The leader may have relied on its
             // lease as soon as the client's request was sent, even if the answer came late. So the
             // lease counts back from the moment of that request.
             let times = &self.times;
-            let sent = times[asked.number as usize - 1];
+            let sent = times[request.number as usize - 1];
             let since = Time(sent.0.saturating_sub(lease.0));
             let has_heard_lately = |other: NodeId| {
                 let next =
@@ -201,11 +209,11 @@ impl Answers {
             };
             let answer = Answer {
                 id,
-                request: &asked.bytes,
+                request: &request.bytes,
                 reply: &reply,
-                committed: asked.committed,
-                applied_by_leader: asked.applied_by_leader.0,
-                members: &asked.members,
+                committed: request.committed,
+                applied_by_leader: request.applied_by_leader.0,
+                members: &request.members,
                 has_heard: &has_heard,
                 has_heard_lately: &has_heard_lately,
                 now,

@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use wavetank_process::{Control, Input, Role, branches, raft_core::NodeId};
+use wavetank_process::{Control, Role, branches, raft_core::NodeId};
 
 use super::{Cluster, server::SimulatedServer, world::World};
 use crate::{
@@ -19,7 +19,7 @@ impl Cluster {
     /// # Errors
     /// Returns an error if the action is not possible in the current state.
     pub fn apply(&mut self, action: Action) -> Applied {
-        possible(self.world.violation.is_none(), Impossible::Over)?;
+        possible(!self.world.is_over(), Impossible::Over)?;
         self.dump_if_due();
         self.record_choices();
         match action {
@@ -31,12 +31,12 @@ impl Cluster {
             }
             Action::Redeliver(message) => return self.redeliver(message),
             Action::Answer { server, request } => {
-                self.server(server)?;
+                self.server_mut(server)?;
                 return self.answer(server, request);
             }
             Action::Stall { server, .. } => self.let_disk_reorder(server)?,
             Action::Wake(server) => {
-                self.server(server)?.0.must_run()?;
+                self.server_mut(server)?.0.must_run()?;
                 self.wake(server);
                 return Ok(Effect::Done);
             }
@@ -47,34 +47,34 @@ impl Cluster {
             Action::GiveUp(client) => return self.time_out_client(client),
             Action::Claim(demand) => {
                 self.record(|| Action::Claim(demand));
-                Rc::clone(&self.view).check_demand(demand, self);
+                Rc::clone(&self.world.view).check_demand(demand, self);
                 return Ok(Effect::Done);
             }
             _ => (),
         }
         if let Action::Start(server) = action {
-            self.server(server)?;
-            possible(self.view.may_run(server, &self.world), Impossible::NoMember)?;
+            self.server_mut(server)?;
+            possible(self.world.view.may_run(server, &self.world), Impossible::NoMember)?;
         }
-        let moment = self.view.moment(&|| action.clone(), self);
+        let moment = self.world.view.moment(&|| action.clone(), self);
         let effect = self.change(&action)?;
-        self.timeline.extend(moment);
+        self.world.journal.extend_timeline(moment);
         if action.is_recorded() {
             self.record(|| action.clone());
         }
         match action {
             // The first start of a server is not an event, and not in the trace.
-            Action::Start(server) if self.server(server)?.0.is_new() => (),
+            Action::Start(server) if self.simulated[server].software.starts() == 0 => (),
             Action::SetDisk { .. } | Action::SetNetwork(_) | Action::AddClient(_) | Action::StopClients => (),
             Action::Drop(_)
             | Action::Duplicate(_)
             | Action::Hold(_)
             | Action::Release(_)
             | Action::Delay { .. } => {
-                self.world.count_event();
+                self.world.journal.count_event();
             }
             _ => {
-                self.world.count_event();
+                self.world.journal.count_event();
                 self.world.note(None, || What::Done { action: action.clone(), effect: effect.clone() });
             }
         }
@@ -83,7 +83,7 @@ impl Cluster {
 
     /// From now on, requests to this disk may be answered in any order.
     fn let_disk_reorder(&mut self, server: NodeId) -> Result<(), Impossible> {
-        let (simulated, _) = self.server(server)?;
+        let (simulated, _) = self.server_mut(server)?;
         simulated.must_run()?;
         let options = simulated.disk.options();
         if !options.reorder {
@@ -98,14 +98,14 @@ impl Cluster {
         match *action {
             Action::Abandon(server) => self.abandon(server)?,
             Action::Damage { server, ref damage } => {
-                let view = Rc::clone(&self.view);
-                let (server, world) = self.server(server)?;
+                let view = Rc::clone(&self.world.view);
+                let (server, world) = self.server_mut(server)?;
                 view.damage(damage, server, world)?;
             }
             Action::KeepFault { server, fault } => self.keep_fault(server, fault)?,
             Action::Mistake { server, ref mistake } => self.make_mistake(server, mistake)?,
             Action::Order { server, ref control } => {
-                self.server(server)?.0.must_run()?;
+                self.server_mut(server)?.0.must_run()?;
                 let keeps_quorum =
                     !matches!(control, Control::Change(change) if self.loses_quorum_by(change));
                 possible(keeps_quorum, Impossible::LeavesNoQuorum)?;
@@ -126,7 +126,7 @@ impl Cluster {
             Action::Release(message) => self.release(message)?,
             Action::Delay { message, by } => self.delay(message, by)?,
             Action::AddClient(ref options) => self.add_client(options.clone()),
-            Action::StopClients => self.clients.iter_mut().for_each(|port| port.client.stop()),
+            Action::StopClients => self.clients.iter_mut().for_each(|simulated| simulated.client.stop()),
             Action::Start(server)
             | Action::ChangeVersion { server, .. }
             | Action::Crash(server)
@@ -144,7 +144,7 @@ impl Cluster {
             | Action::MendDisk(server)
             | Action::Stall { server, .. }
             | Action::Busy { server, .. } => {
-                let (server, world) = self.server(server)?;
+                let (server, world) = self.server_mut(server)?;
                 return server.change(world, action);
             }
             Action::Deliver(_)
@@ -171,11 +171,12 @@ impl Cluster {
             return Ok(Effect::Refused(format!("{retired} was removed, and ids are never reused")));
         }
         if let Action::Order { control, .. } = &action
-            && let Err(reason) = self.view.admit(control, &self.simulated[id], &mut self.world)
+            && let Err(reason) =
+                Rc::clone(&self.world.view).admit(control, &self.simulated[id], &mut self.world)
         {
-            return Ok(Effect::Refused(self.spell(reason)));
+            return Ok(Effect::Refused(reason));
         }
-        let (server, world) = self.server(id)?;
+        let (server, world) = self.server_mut(id)?;
         match action {
             Action::Start(_) => server.boot(world),
             Action::Crash(_) | Action::Stop(_) | Action::LosePower { .. } => server.announce_crash(world),
@@ -188,19 +189,17 @@ impl Cluster {
             Action::Order { control, .. } => {
                 let accepted = branches::accepted(&control);
                 let shown = world.observed[id].observation.filter(|shown| shown.role != Role::Leader);
-                if let Some(asked) = shown.and_then(|shown| branches::asked(&control, shown.role)) {
-                    *world.branches.entry(asked).or_default() += 1;
+                if let Some(branch) = shown.and_then(|shown| branches::asked(&control, shown.role)) {
+                    world.statistics.count(branch);
                 }
-                server.refusal = None;
-                server.handle(world, Input::Control(control.clone()));
-                if let Some(reason) = server.refusal.take() {
+                if let Some(reason) = server.handle_request(world, control.clone()) {
                     return Ok(Effect::Refused(reason));
                 }
-                *world.branches.entry(accepted).or_default() += 1;
+                world.statistics.count(accepted);
                 if let (Control::Transfer(_), Some(shown)) = (&control, shown) {
                     // The server may pass the request on to its leader.
                     for other in world.observed.iter_mut() {
-                        other.told_to_transfer = other.told_to_transfer.max(Some(shown.term));
+                        other.transfer_requested_in = other.transfer_requested_in.max(Some(shown.term));
                     }
                 }
                 if let Control::Change(change) = &control {
@@ -213,12 +212,15 @@ impl Cluster {
     }
 
     /// A server, and the [`World`] that all servers share.
-    pub(super) fn server(&mut self, id: NodeId) -> Result<(&mut SimulatedServer, &mut World), Impossible> {
+    pub(super) fn server_mut(
+        &mut self,
+        id: NodeId,
+    ) -> Result<(&mut SimulatedServer, &mut World), Impossible> {
         possible(self.simulated.of(id).is_some(), Impossible::NoSuch(id.into()))?;
         Ok((&mut *self.simulated[id], &mut self.world))
     }
 
     fn find_both(&mut self, from: NodeId, to: NodeId) -> Result<(), Impossible> {
-        [from, to].into_iter().try_for_each(|server| self.server(server).map(drop))
+        [from, to].into_iter().try_for_each(|server| self.server_mut(server).map(drop))
     }
 }

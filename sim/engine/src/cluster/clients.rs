@@ -5,24 +5,24 @@ use linearizability::OperationId;
 use wavetank_process::{ClientId, Outcome, RequestId, raft_core::NodeId};
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::{Cluster, Parcel, queue::Scheduled, world::World};
+use super::{
+    Cluster, Parcel,
+    scheduler::{Scheduled, Timer},
+};
 use crate::{
     cluster::{
         action::{Action, Applied, Effect, Impossible, possible},
         backdrop::Detail,
         event::What,
     },
-    environment::{
-        client::{Client, ClientOptions, Request},
-        time::Time,
-    },
+    environment::client::{Client, ClientOptions, Request},
 };
 
 /// A client, and when it acts next.
 #[derive(Clone, Debug)]
-pub(super) struct Port {
+pub(super) struct SimulatedClient {
     pub(super) client: Client,
-    wake: Option<Time>,
+    timer: Timer,
     /// Whether a request was refused only after most of an election timeout. Such a request was
     /// lost on its way through the cluster.
     pub(super) was_refused_late: bool,
@@ -32,15 +32,19 @@ impl Cluster {
     /// Adds a client.
     pub(super) fn add_client(&mut self, options: ClientOptions) {
         let place = self.clients.len();
-        let servers = self.view.contacts(&self.world);
+        let servers = self.world.view.contacts(&self.world);
         let client = Client::new(ClientId(place as u64 + 1), servers, options);
-        self.clients.push(Port { client, wake: None, was_refused_late: false });
+        self.clients.push(SimulatedClient { client, timer: Timer::default(), was_refused_late: false });
         self.reschedule_client(place);
     }
 
     /// Returns the client at the given position.
     pub fn client(&self, place: usize) -> &Client {
         &self.clients[place].client
+    }
+
+    pub(super) fn simulated_clients(&self) -> &[SimulatedClient] {
+        &self.clients
     }
 
     /// Returns the number of clients.
@@ -56,11 +60,11 @@ impl Cluster {
 
     /// Makes a client send a command to one server. The client does not retry by itself.
     pub(super) fn ask(&mut self, client: ClientId, command: &Bytes, to: NodeId) -> Applied {
-        let (place, _) = (self.find_client(client)?, self.server(to)?);
+        let (place, _) = (self.find_client(client)?, self.server_mut(to)?);
         self.world.recorder.request(command).map_err(Impossible::NoCommand)?;
         let open = self.open_operation(place);
         let sender = &mut self.clients[place].client;
-        let request = sender.submit(self.world.now, command.clone(), to, &mut *self.world.recorder);
+        let request = sender.submit(self.world.now(), command.clone(), to, &mut *self.world.recorder);
         self.send_request(true, request);
         if open.and_then(|open| self.world.recorder.was_refused(open)) == Some(false) {
             self.world.annotate(Detail::Superseded { client });
@@ -77,7 +81,7 @@ impl Cluster {
 
     /// Makes a client send its open request once more.
     pub(super) fn retry(&mut self, client: ClientId, to: NodeId) -> Applied {
-        let (place, _) = (self.find_client(client)?, self.server(to)?);
+        let (place, _) = (self.find_client(client)?, self.server_mut(to)?);
         let client = &mut self.clients[place].client;
         possible(client.may_resend(&*self.world.recorder), Impossible::NoRetries)?;
         client.note_resending(&mut *self.world.recorder);
@@ -103,29 +107,24 @@ impl Cluster {
             false => Action::Retry { client, to },
         };
         self.record(action);
-        self.timeline.extend(self.view.moment(&action, self));
-        if is_new {
-            let World { answers, now, observed, .. } = &mut self.world;
-            answers.note_asked(*now, id, &bytes, observed);
-        }
-        self.world.refusals.note_sent(id, to, &bytes, is_new);
-        self.world.count_event();
-        self.world.fingerprint.absorb([7, client.0, id.sequence, to.number(), xxh3_64(&bytes)]);
+        self.world.journal.extend_timeline(self.world.view.moment(&action, self));
+        self.world.note_request(id, to, &bytes, is_new);
+        self.world.journal.count_event();
+        self.world.journal.absorb([7, client.0, id.sequence, to.number(), xxh3_64(&bytes)]);
         self.world.send([client.into(), to.into()], Parcel::Request { id, bytes }, None, None);
     }
 
     /// A client's timer has fired. The client may have nothing to do.
     pub(super) fn client_acts(&mut self, place: usize) {
-        let port = &mut self.clients[place];
-        if port.wake != Some(self.world.now) {
+        let simulated = &mut self.clients[place];
+        if !simulated.timer.fires(self.world.now()) {
             return;
         }
-        port.wake = None;
         // A server that joined after the client was created may have become the leader.
-        port.client.learn_of(|| self.view.members(&self.world));
+        simulated.client.learn_of(|| self.world.view.members(&self.world));
         let mut open = self.open_operation(place);
         while let Some(request) = self.clients[place].client.poll(
-            self.world.now,
+            self.world.now(),
             &mut self.world.choices,
             &mut *self.world.recorder,
         ) {
@@ -140,18 +139,18 @@ impl Cluster {
     /// A client receives an answer.
     pub(super) fn client_receives(&mut self, id: RequestId, outcome: Outcome) {
         let Ok(place) = self.find_client(id.client) else { return };
-        let said = match &outcome {
+        let digest = match &outcome {
             Outcome::Done(bytes) => xxh3_64(bytes),
             Outcome::Refused { leader } => leader.map_or(0, NodeId::number),
         };
-        self.world.fingerprint.absorb([8, id.client.0, id.sequence, said]);
-        let patience = self.world.options.tick * self.world.options.raft.election_timeout_ticks / 10 * 9;
+        self.world.journal.absorb([8, id.client.0, id.sequence, digest]);
+        let patience = self.election_timeout() / 10 * 9;
         let is_late =
-            self.world.answers.answerable_since(id).is_some_and(|asked| asked + patience <= self.world.now);
+            self.world.answers.answerable_since(id).is_some_and(|sent| sent + patience <= self.world.now());
         self.clients[place].was_refused_late |= is_late && matches!(outcome, Outcome::Refused { .. });
         let open = self.open_operation(place);
         self.clients[place].client.reply(
-            self.world.now,
+            self.world.now(),
             id,
             outcome.clone(),
             &mut self.world.choices,
@@ -187,17 +186,12 @@ impl Cluster {
 
     /// Forgets when a client acts next, because nothing is scheduled while a recording is played.
     pub(super) fn forget_client_timer(&mut self, place: usize) {
-        self.clients[place].wake = None;
+        self.clients[place].timer = Timer::default();
     }
 
     pub(super) fn reschedule_client(&mut self, place: usize) {
-        let port = &mut self.clients[place];
-        let Some(due) = port.client.deadline().map(|due| due.max(self.world.now)) else { return };
-        // A timer that is set for an earlier time stays. When it fires, this function is called
-        // again.
-        if port.wake.is_none_or(|wake| due < wake) {
-            port.wake = Some(due);
-            self.world.schedule(due, Scheduled::Client { client: place });
-        }
+        let simulated = &mut self.clients[place];
+        let Some(due) = simulated.client.deadline().map(|due| due.max(self.world.now())) else { return };
+        simulated.timer.set(due, Scheduled::Client { client: place }, &mut self.world.scheduler);
     }
 }

@@ -20,7 +20,7 @@ pub(super) struct Contents {
     /// The number of bytes in all states so far.
     noted: usize,
     /// How the state that was noted last differs from the first one at the same index.
-    pub(super) difference: Option<String>,
+    difference: Option<String>,
 }
 
 /// How many bytes of states are kept. Beyond this, the states at the lowest indexes are dropped.
@@ -37,6 +37,11 @@ const MAX_NAMED: usize = 3;
 const SHOWN_CHARACTERS: usize = 40;
 
 impl Contents {
+    /// Returns how the state that was noted last differs from the first one at its index, and forgets it.
+    pub(super) fn take_difference(&mut self) -> Option<String> {
+        self.difference.take()
+    }
+
     /// Whether more states can be noted.
     pub(super) fn has_room(&self) -> bool {
         self.noted < MAX_NOTED

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use wavetank_process::raft_core::NodeId;
 
-use super::{Cluster, per_server::PerServer, queue::Queue, world::World};
+use super::{Cluster, per_server::PerServer, world::World};
 use crate::{checking::checks::ObservedServer, environment::choices::Choices};
 
 /// The reason why a cluster cannot be copied.
@@ -57,25 +57,18 @@ impl Cluster {
     }
 
     fn copy(&self, copied: Copied) -> Result<Self, Uncopied> {
-        let Self { simulated, clients, timeline, view, world } = self;
+        let Self { simulated, clients, world } = self;
         let simulated = simulated.iter().map(|server| match copied {
             Copied::Process(changing) if changing != Some(server.id()) => Ok(server.share()),
             _ => server.fork().ok_or(Uncopied::Process(server.id())),
         });
         let simulated = simulated.collect::<Result<PerServer<_>, _>>()?;
-        Ok(Self {
-            simulated,
-            clients: clients.clone(),
-            timeline: timeline.clone(),
-            view: view.clone(),
-            world: world.copy(copied)?,
-        })
+        Ok(Self { simulated, clients: clients.clone(), world: world.copy(copied)? })
     }
 }
 
 impl World {
     fn copy(&self, copied: Copied) -> Result<Self, Uncopied> {
-        assert!(self.is_manual, "only a cluster that is replaying a recording can be copied");
         let is_whole = copied == Copied::All;
         let server = |server: &ObservedServer| match is_whole {
             true => server.fork().ok_or(Uncopied::Auditor(server.id)),
@@ -83,37 +76,26 @@ impl World {
         };
         // Each entry of a recording brings its own choices.
         let mut choices = Choices::quiet();
-        if self.recording.is_some() {
+        if self.journal.keeps_recording() {
             choices.note_choices();
         }
         let recorder = if is_whole { self.recorder.fork() } else { Some(self.recorder.share()) };
         Ok(Self {
             options: Arc::clone(&self.options),
-            // Nothing is scheduled while a recording is played.
-            queue: Queue::default(),
+            founding: Arc::clone(&self.founding),
+            view: self.view.clone(),
+            scheduler: self.scheduler.fork(),
             choices,
             network: self.network.clone(),
-            messages: self.messages.clone(),
+            preemption: self.preemption.clone(),
             recorder: recorder.ok_or(Uncopied::Recorder)?,
             observed: self.observed.iter().map(server).collect::<Result<PerServer<_>, _>>()?,
-            founding: Arc::clone(&self.founding),
-            checks: self.checks.fork().map_err(Uncopied::Check)?,
-            answers: self.answers.clone(),
-            refusals: self.refusals.clone(),
-            mistakes: self.mistakes.clone(),
-            contents: self.contents.clone(),
-            violation: self.violation.clone(),
-            shown_numbers: self.shown_numbers.clone(),
-            beginning: self.beginning.clone(),
-            trace: self.trace.clone(),
-            live: None,
-            recording: self.recording.clone(),
-            branches: self.branches.clone(),
-            places: self.places.clone(),
             service: self.service.clone(),
-            outputs: Vec::new(),
-            arrivals: Default::default(),
-            ..*self
+            answers: self.answers.clone(),
+            checker: self.checker.fork().map_err(Uncopied::Check)?,
+            journal: self.journal.fork(),
+            statistics: self.statistics.fork(),
+            contents: self.contents.clone(),
         })
     }
 }

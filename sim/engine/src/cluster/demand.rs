@@ -1,5 +1,7 @@
 //! Liveness requirements that a cluster must meet after all faults have been healed.
 
+mod stuck;
+
 use std::fmt;
 
 use wavetank_process::{
@@ -7,7 +9,7 @@ use wavetank_process::{
     raft_core::{NodeId, Term},
 };
 
-use super::{Cluster, Status, clients::Port, position, stuck::CLIENT_NOT_SERVED};
+use super::{Cluster, Status, clients::SimulatedClient, position};
 use crate::{
     checking::{
         checks::{self, About, ObservedServer, Violation},
@@ -16,19 +18,19 @@ use crate::{
     cluster::action::Demand,
     environment::{client::Client, order::sorted_by_key},
 };
+use stuck::CLIENT_NOT_SERVED;
 
 /// Formats the description of what is missing, or ignores it.
 type Describe<'a, T> = &'a dyn Fn(fmt::Arguments<'_>) -> T;
 
-impl Cluster {
-    /// Describes why the cluster does not meet a requirement yet, or returns `None` if it does.
-    pub fn missing(&self, demand: Demand) -> Option<String> {
-        self.view.missing(demand, self)
-    }
+/// Compares the state of a Raft cluster with what is demanded of it.
+pub(crate) struct Demands<'a> {
+    cluster: &'a Cluster,
+}
 
-    /// Whether the cluster meets a demand.
-    pub(crate) fn meets(&self, demand: Demand) -> bool {
-        self.view.meets(demand, self)
+impl<'a> Demands<'a> {
+    pub(crate) fn of(cluster: &'a Cluster) -> Self {
+        Self { cluster }
     }
 
     /// Returns what a Raft still lacks to meet a demand. Only `describe` allocates a string for that.
@@ -37,10 +39,10 @@ impl Cluster {
             Demand::Answers => self.unanswered(describe).or_else(|| self.no_leader(describe)),
             Demand::Agreement => self.disagreement(false, describe),
             Demand::Settlement => {
-                let joint = self.stays_joint();
+                let joint = self.cluster.stays_joint();
                 let joint = joint.then(|| describe(format_args!("the configuration is still joint")));
                 let lost = || {
-                    let server = self.lost_member()?;
+                    let server = self.cluster.lost_member()?;
                     Some(describe(format_args!("{server} is permanently lost but is still a member")))
                 };
                 joint.or_else(lost).or_else(|| self.disagreement(false, describe))
@@ -54,8 +56,8 @@ impl Cluster {
                 unchanged.or_else(|| self.disagreement(false, describe))
             }
             Demand::Applied(index) => {
-                let members = checks::leader(self.servers()).map(ObservedServer::members);
-                let mut servers = self.servers().iter();
+                let members = checks::leader(self.cluster.servers()).map(ObservedServer::members);
+                let mut servers = self.cluster.servers().iter();
                 let late = servers.find(|server| {
                     members.is_none_or(|members| members.contains(server.id))
                         && server.observation.is_none_or(|shown| shown.applied < index)
@@ -67,18 +69,18 @@ impl Cluster {
                 )))
             }
             Demand::Leadership(server) => {
-                let leads = checks::leader(self.servers()).is_some_and(|leader| leader.id == server);
+                let leads = checks::leader(self.cluster.servers()).is_some_and(|leader| leader.id == server);
                 (!leads)
                     .then(|| describe(format_args!("the leadership transfer to {server} has not completed")))
             }
             Demand::History => None,
             Demand::Leader => self.no_leader(describe),
             Demand::Replies(term) => {
-                let leader = checks::leader(self.servers())?.observation?;
+                let leader = checks::leader(self.cluster.servers())?.observation?;
                 unreplied(self.unreplied_client().filter(|_| leader.term == term)?, describe)
             }
             Demand::Rest { elections } => {
-                (elections < self.world.tally.elections).then(|| match self.last_leaders() {
+                (elections < self.cluster.tally().elections).then(|| match self.last_leaders() {
                     Some([(before, lost), (now, won)]) => describe(format_args!(
                         "leaders keep being deposed: {lost} was leader in {before}, then {won} in {now}"
                     )),
@@ -90,61 +92,41 @@ impl Cluster {
 
     /// Whether a server belongs to the leader's members, or does not, as an operator has asked.
     fn is_changed(&self, server: NodeId, belongs: bool) -> bool {
-        checks::leader(self.servers()).is_some_and(|leader| leader.members().contains(server) == belongs)
+        checks::leader(self.cluster.servers())
+            .is_some_and(|leader| leader.members().contains(server) == belongs)
     }
 
     /// Whether the leader has made this change, and a member that runs without a fault has another log.
     pub(crate) fn is_stuck_after_change(&self, server: NodeId, belongs: bool) -> bool {
-        let Some(leader) = checks::leader(self.servers()) else { return false };
+        let Some(leader) = checks::leader(self.cluster.servers()) else { return false };
         let last = |server: &ObservedServer| server.observation.map(|now| now.last);
-        let is_sound = |id| leader.members().contains(id) && !self.is_faulty(id);
-        let mut logs = self.servers().iter().filter(|server| is_sound(server.id)).filter_map(last);
+        let is_sound = |id| leader.members().contains(id) && !self.cluster.is_faulty(id);
+        let mut logs = self.cluster.servers().iter().filter(|server| is_sound(server.id)).filter_map(last);
         self.is_changed(server, belongs) && logs.any(|log| Some(log) != last(leader))
     }
 
-    /// Reports a violation of liveness unless a demand is met.
-    pub(super) fn report_unmet(&mut self, demand: Demand) {
-        if let Some(missing) = self.missing(demand) {
-            let rule = matches!(demand, Demand::Replies(_)).then_some("request-answered");
-            if let Some((rule, leader)) = rule.zip(checks::leader(&self.world.observed))
-                && !self.world.checks.breaks(rule, leader)
-            {
-                return;
-            }
-            let members = self.world.latest_members();
-            let excused = self.servers().iter().filter(|server| members.contains(server.id));
-            let excuses =
-                excused.filter_map(|server| Some(format!("{} {}", server.id, self.excuse(server.id)?)));
-            let excuse = match excuses.collect::<Vec<_>>().join(" and ") {
-                none if none.is_empty() => "all faults were healed long ago".to_owned(),
-                excuses => format!("only {excuses}, and the remaining servers form a quorum"),
-            };
-            let kind = self.stuck_kind(demand);
-            let about = About {
-                rule: rule.map(str::to_owned),
-                clause: Some(clause(demand).into()),
-                kind: Some(kind.into()),
-                detail: self.stuck_detail(kind).map(Box::from),
-                symptom: (kind == CLIENT_NOT_SERVED).then(|| self.outage().into()),
-                ..self.concerned_by(demand)
-            };
-            let message = format!("{missing}, although {excuse}{}", self.halts());
-            self.world.violate(names::LIVENESS, message, about);
-        }
-    }
-
-    /// Tells reports which time limit the violation rests on, if there is a violation.
-    pub(crate) fn note_time_limit(&mut self, words: String) {
-        if self.world.violation.is_some()
-            && let Some(backdrop) = self.world.backdrop()
-        {
-            backdrop.time_limit = Some(words);
-        }
-    }
-
-    /// The cluster as a whole has broken a rule. Returns whether the run fails.
-    pub(crate) fn breaks(&mut self, rule: &str) -> bool {
-        self.world.checks.breaks(rule, self.world.observed.at(0))
+    /// Describes the violation of liveness, unless a demand is met.
+    pub(super) fn violation(&self, demand: Demand) -> Option<(String, About)> {
+        let missing = self.cluster.missing(demand)?;
+        let rule = matches!(demand, Demand::Replies(_)).then_some("request-answered");
+        let members = self.cluster.latest_members();
+        let excused = self.cluster.servers().iter().filter(|server| members.contains(server.id));
+        let excuses = excused.filter_map(|server| Some(format!("{} {}", server.id, self.excuse(server.id)?)));
+        let excuse = match excuses.collect::<Vec<_>>().join(" and ") {
+            none if none.is_empty() => "all faults were healed long ago".to_owned(),
+            excuses => format!("only {excuses}, and the remaining servers form a quorum"),
+        };
+        let kind = self.stuck_kind(demand);
+        let about = About {
+            rule: rule.map(str::to_owned),
+            clause: Some(clause(demand).into()),
+            kind: Some(kind.into()),
+            detail: self.stuck_detail(kind).map(Box::from),
+            symptom: (kind == CLIENT_NOT_SERVED).then(|| self.outage().into()),
+            ..self.concerned_by(demand)
+        };
+        let message = format!("{missing}, although {excuse}{}", self.halts());
+        Some((message, about))
     }
 
     /// The violation for an expectation about these servers and this client. One that names neither is
@@ -160,20 +142,20 @@ impl Cluster {
             _ => About { client, ..About::default() }.servers(servers.iter().copied()),
         };
         // What one server lacks has to come from the leader.
-        let leader = checks::leader(self.servers()).filter(|_| servers.len() == 1);
+        let leader = checks::leader(self.cluster.servers()).filter(|_| servers.len() == 1);
         about = about.servers(leader.map(|leader| leader.id));
-        let terms = servers.iter().filter_map(|server| self.servers()[position(*server)].observation);
+        let terms = servers.iter().filter_map(|server| self.cluster.servers()[position(*server)].observation);
         about = about.terms(terms.map(|now| now.term));
-        about.state = self.world.describe(names::EXPECTATION, &about);
-        Violation { about, ..Violation::new(names::EXPECTATION, self.events(), message) }
+        about.state = self.cluster.describe(names::EXPECTATION, &about);
+        Violation { about, ..Violation::new(names::EXPECTATION, self.cluster.events(), message) }
     }
 
     /// What it is about if this demand is not met.
     fn concerned_by(&self, demand: Demand) -> About {
-        let leader = checks::leader(self.servers()).map(|leader| leader.id);
+        let leader = checks::leader(self.cluster.servers()).map(|leader| leader.id);
         let waiting = match demand {
             Demand::Answers => self.waiting_client(),
-            Demand::Service => self.unserved_port().map(|port| &port.client),
+            Demand::Service => self.unserved_client().map(|simulated| &simulated.client),
             Demand::Replies(_) => self.unreplied_client(),
             _ => None,
         };
@@ -196,46 +178,34 @@ impl Cluster {
 
     /// The last two terms that have had a leader, each with that leader.
     fn last_leaders(&self) -> Option<[(Term, NodeId); 2]> {
-        let led = self.servers().iter().flat_map(|server| server.led.iter().map(|term| (*term, server.id)));
+        let led =
+            self.cluster.servers().iter().flat_map(|server| server.led.iter().map(|term| (*term, server.id)));
         sorted_by_key(led.collect(), |(term, _)| term.0.into()).last_chunk().copied()
     }
 
     /// A line for each process that has halted, with its reason.
     fn halts(&self) -> String {
-        let halted = self.simulated.iter().filter_map(|server| match server.status() {
-            Status::Halted { reason } => Some(format!("\n{} halted with: \"{reason}\"", server.id())),
-            _ => None,
-        });
+        let halted =
+            self.cluster.ids().map(|id| self.cluster.server(id)).filter_map(|server| match server.status() {
+                Status::Halted { reason } => Some(format!("\n{} halted with: \"{reason}\"", server.id())),
+                _ => None,
+            });
         halted.collect()
-    }
-
-    /// Returns a member that is down, if any. After a fault phase, only permanently lost members
-    /// are down.
-    pub fn member_switched_off(&self) -> Option<NodeId> {
-        let members = self.world.latest_members();
-        self.ids().find(|id| members.contains(*id) && *self.simulated[*id].status() == Status::Down)
     }
 
     /// Why nothing can be demanded of this server, if so.
     fn excuse(&self, server: NodeId) -> Option<String> {
-        let server = &self.simulated[server];
+        let server = self.cluster.server(server);
         let is_off = *server.status() == Status::Down;
         let fault = server.lasting_fault.map(|fault| fault.to_string());
         fault.or_else(|| is_off.then(|| "is shut down".to_owned()))
     }
 
-    /// Returns `true` if the leader is in a joint configuration that it will not leave
-    /// automatically.
-    pub fn stays_joint(&self) -> bool {
-        let members = checks::leader(self.servers()).map(ObservedServer::members);
-        members.is_some_and(|members| members.is_joint() && !members.leaves_by_itself)
-    }
-
     /// Returns `true` if the leader may be waiting for a command and all members have its entire
     /// log.
-    pub fn lacks_command(&self) -> bool {
+    pub(super) fn lacks_command(&self) -> bool {
         let Some((leader, Observation { last, .. })) = self.idle_leader() else { return false };
-        let mut members = self.servers().iter().filter(|server| leader.members().contains(server.id));
+        let mut members = self.cluster.servers().iter().filter(|server| leader.members().contains(server.id));
         // Of a log that cannot be read, the best is assumed.
         members.all(|server| server.written().is_none() || server.holds(server.written(), last))
     }
@@ -244,7 +214,8 @@ impl Cluster {
     pub(crate) fn waits_for_command(&self, demand: Demand) -> Option<Term> {
         let (_, now) = self.idle_leader()?;
         let is_served = demand != Demand::Service || self.unserved(&|_| ()).is_none();
-        let waits = is_served && self.clients.iter().all(|port| port.client.is_done());
+        let waits =
+            is_served && self.cluster.simulated_clients().iter().all(|simulated| simulated.client.is_done());
         waits.then_some(now.term)
     }
 
@@ -252,7 +223,7 @@ impl Cluster {
     /// Figure 2). Until one comes, they can neither commit what earlier leaders have left, nor remove what
     /// their followers have too much.
     fn idle_leader(&self) -> Option<(&ObservedServer, Observation)> {
-        let leader = checks::leader(self.servers()).filter(|leader| !leader.gives_up_as_etcd)?;
+        let leader = checks::leader(self.cluster.servers()).filter(|leader| !leader.gives_up_as_etcd)?;
         let now = leader.observation?;
         (now.last.term < now.term).then_some((leader, now))
     }
@@ -262,36 +233,46 @@ impl Cluster {
     }
 
     fn waiting_client(&self) -> Option<&Client> {
-        self.clients.iter().map(|port| &port.client).find(|client| !client.is_idle())
+        self.cluster
+            .simulated_clients()
+            .iter()
+            .map(|simulated| &simulated.client)
+            .find(|client| !client.is_idle())
     }
 
     fn no_leader<T>(&self, describe: Describe<'_, T>) -> Option<T> {
-        self.leader().is_none().then(|| describe(format_args!("there is no leader")))
+        self.cluster.leader().is_none().then(|| describe(format_args!("there is no leader")))
     }
 
     /// The last client that may ask any server, or one of the later clients, which ask only one server,
     /// if it is not served.
-    fn unserved_port(&self) -> Option<&Port> {
-        let last_free = self.clients.iter().rposition(|port| port.client.only().is_none());
-        let ports = &self.clients[last_free.unwrap_or_default()..];
-        ports.iter().rfind(|port| unserved(port, &|_| ()).is_some())
+    fn unserved_client(&self) -> Option<&SimulatedClient> {
+        let last_free =
+            self.cluster.simulated_clients().iter().rposition(|simulated| simulated.client.only().is_none());
+        let simulated_clients = &self.cluster.simulated_clients()[last_free.unwrap_or_default()..];
+        simulated_clients.iter().rfind(|simulated| unserved(simulated, &|_| ()).is_some())
     }
 
     /// One of the last clients, which ask only one server, that has got no reply.
     fn unreplied_client(&self) -> Option<&Client> {
-        let mut once =
-            self.clients.iter().rev().map(|port| &port.client).take_while(|client| client.only().is_some());
+        let mut once = self
+            .cluster
+            .simulated_clients()
+            .iter()
+            .rev()
+            .map(|simulated| &simulated.client)
+            .take_while(|client| client.only().is_some());
         once.find(|client| unreplied(client, &|_| ()).is_some())
     }
 
     fn unserved<T>(&self, describe: Describe<'_, T>) -> Option<T> {
-        unserved(self.unserved_port()?, describe)
+        unserved(self.unserved_client()?, describe)
     }
 
     /// What the members still disagree about. Removed servers do not count, and neither do those with a
     /// lasting fault. `some_off` says whether members may be switched off.
     fn disagreement<T>(&self, some_off: bool, describe: Describe<'_, T>) -> Option<T> {
-        let leader = checks::leader(self.servers());
+        let leader = checks::leader(self.cluster.servers());
         let Some((leader, target)) = leader.and_then(|leader| Some((leader, leader.observation?))) else {
             return self
                 .no_leader(describe)
@@ -330,14 +311,14 @@ impl Cluster {
     }
 
     /// All such members. There are none if there is no leader.
-    pub(super) fn lagging(&self, some_off: bool) -> impl Iterator<Item = &ObservedServer> {
-        let leader = checks::leader(self.servers());
+    fn lagging(&self, some_off: bool) -> impl Iterator<Item = &ObservedServer> {
+        let leader = checks::leader(self.cluster.servers());
         let target = leader.and_then(|leader| Some((leader.observation?.last, leader.members())));
-        self.servers().iter().filter(move |server| {
+        self.cluster.servers().iter().filter(move |server| {
             let Some((last, members)) = target else { return false };
             let agrees = |now: Observation| now.last == last && now.applied == last.index;
-            let is_excused =
-                self.is_faulty(server.id) || some_off && *self.simulated[server.id].status() == Status::Down;
+            let is_excused = self.cluster.is_faulty(server.id)
+                || some_off && *self.cluster.server(server.id).status() == Status::Down;
             members.contains(server.id) && !is_excused && !server.observation.is_some_and(agrees)
         })
     }
@@ -366,7 +347,10 @@ fn clause(demand: Demand) -> &'static str {
 }
 
 /// What is still missing for a client that was added to see whether the cluster serves it.
-fn unserved<T>(Port { client, was_refused_late, .. }: &Port, describe: Describe<'_, T>) -> Option<T> {
+fn unserved<T>(
+    SimulatedClient { client, was_refused_late, .. }: &SimulatedClient,
+    describe: Describe<'_, T>,
+) -> Option<T> {
     let id = client.id();
     if let Some(server) = client.only() {
         if *was_refused_late {

@@ -2,14 +2,14 @@
 //!
 //! Reading its stacks may change how a process continues. So the rest of such a run must be ignored.
 
-use std::{cell::RefCell, collections::BTreeMap};
+use std::collections::BTreeMap;
 
 use wavetank_process::{Bytes, fs::simulated::disk::Files, logging::Line, raft_core::NodeId, service::Call};
 
 use super::backdrop::Stacks;
 use crate::environment::time::Time;
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Dump {
     /// The last event that it is to include.
     pub(super) wanted: u64,
@@ -26,29 +26,13 @@ pub struct Dump {
     pub last_input: Option<(NodeId, u64)>,
 }
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct ServerDump {
     pub disk: Files,
     pub disk_at_start: Option<Files>,
     pub log: Vec<Line>,
     pub stacks: Stacks,
     pub(super) last_input: u64,
-}
-
-thread_local! {
-    /// Seeds, scenarios and saved runs each create their cluster differently.
-    static OPEN: RefCell<Option<Dump>> = const { RefCell::new(None) };
-}
-
-/// Calls `play`, which must keep a trace, and dumps its run after this event or at its end.
-pub fn take<T>(event: Option<u64>, play: impl FnOnce() -> T) -> (T, Dump) {
-    OPEN.set(Some(Dump { wanted: event.unwrap_or(u64::MAX), ..Dump::default() }));
-    (play(), OPEN.take().expect("dumps are not nested"))
-}
-
-/// Calls `add` if a dump is wanted, and is not complete yet.
-pub(super) fn update<T>(add: impl FnOnce(&mut Dump) -> T) -> Option<T> {
-    OPEN.with_borrow_mut(|open| open.as_mut().filter(|dump| dump.taken_at.is_none()).map(add))
 }
 
 impl Dump {

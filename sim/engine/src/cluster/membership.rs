@@ -10,7 +10,10 @@ use super::{
     server::{Activity, SimulatedServer},
 };
 use crate::{
-    checking::members::{Members, listed},
+    checking::{
+        checks::{self, ObservedServer},
+        members::{Members, listed},
+    },
     cluster::action::{Impossible, possible},
 };
 
@@ -21,17 +24,31 @@ impl Cluster {
         self.world.latest_members()
     }
 
+    /// Returns a member that is down, if any. After a fault phase, only permanently lost members
+    /// are down.
+    pub fn member_switched_off(&self) -> Option<NodeId> {
+        let members = self.world.latest_members();
+        self.ids().find(|id| members.contains(*id) && *self.simulated[*id].status() == Status::Down)
+    }
+
+    /// Returns `true` if the leader is in a joint configuration that it will not leave
+    /// automatically.
+    pub fn stays_joint(&self) -> bool {
+        let members = checks::leader(self.servers()).map(ObservedServer::members);
+        members.is_some_and(|members| members.is_joint() && !members.leaves_by_itself)
+    }
+
     /// Loses a server permanently. It must be down or halted. The other members must be a quorum,
     /// and only one member can be lost at a time.
     pub(super) fn abandon(&mut self, id: NodeId) -> Result<(), Impossible> {
-        possible(!self.server(id)?.0.status().hears(), Impossible::Running)?;
+        possible(!self.server_mut(id)?.0.status().hears(), Impossible::Running)?;
         let members = self.latest_members();
         let is_spared = members.contains(id) && members.is_quorum(|other| other != id);
         possible(is_spared && self.lost_among(members).is_none(), Impossible::Needed)?;
-        let (server, world) = self.server(id)?;
+        let (server, world) = self.server_mut(id)?;
         server.ensure_off(world)?;
         server.is_lost = true;
-        server.show(Activity::Abandoned, world);
+        server.notify_view(Activity::Abandoned, world);
         Ok(())
     }
 
@@ -47,7 +64,7 @@ impl Cluster {
         let is_well = |other| self.simulated.of(other).is_some_and(|server| server.lasting_fault.is_none());
         let is_spared = members.votes(id) && members.is_quorum(|other| other != id && is_well(other));
         possible(is_spared && self.lost_among(members).is_none(), Impossible::Needed)?;
-        self.server(id)?.0.lasting_fault = Some(fault);
+        self.server_mut(id)?.0.lasting_fault = Some(fault);
         Ok(())
     }
 
@@ -98,7 +115,7 @@ impl Cluster {
 
     /// Returns `true` if this server can be added again once it is removed.
     pub(crate) fn may_rejoin(&self, id: NodeId) -> bool {
-        self.simulated.of(id).is_none_or(|server| !server.declared.setup.never_reuses_ids)
+        self.simulated.of(id).is_none_or(|server| !server.software.declared().setup.never_reuses_ids)
     }
 
     /// Returns a retired server that this change would add, if any.

@@ -4,7 +4,7 @@ use wavetank_process::{Input, raft_core::NodeId};
 
 use super::{
     Cluster, Packet, Parcel, exchange::Arrival, implementation::Implementation, per_server::PerServer,
-    queue::Scheduled, server::SimulatedServer,
+    scheduler::Scheduled, server::SimulatedServer,
 };
 use crate::{
     cluster::{
@@ -27,13 +27,13 @@ impl Cluster {
         }
         // A recording has one action for each delivery, and does not tell copies from the original.
         // A script names old messages in another way, and keeps them.
-        let is_recorded = self.world.is_manual && self.world.messages.is_none();
-        let (to, is_needed) = (id.to, self.world.keeps_trace() || is_recorded);
+        let is_recorded = self.world.scheduler.is_manual() && self.journal().messages().is_none();
+        let (to, is_needed) = (id.to, self.world.journal.keeps_trace() || is_recorded);
         let kept = if is_needed { self.world.network.message(id).cloned() } else { None };
         let before = self.world.network.counters();
         let delivery = match &kept {
             Some(message) if is_recorded => Delivery::Delivered(message.clone()),
-            _ => self.world.network.deliver(id, self.world.now),
+            _ => self.world.network.deliver(id, self.world.now()),
         };
         self.world.count_unnoticed(to, before);
         let InFlight { from, payload: packet, .. } = match delivery {
@@ -47,7 +47,7 @@ impl Cluster {
                 return Err(Impossible::LinkCut);
             }
         };
-        if !self.world.hears(to) && !self.remains_answer(to, &packet) {
+        if !self.world.hears(to) && !self.answers_without_process(to, &packet) {
             self.note_lost(id, from, &packet, Loss::ReceiverDown);
             return Err(Impossible::ReceiverDown);
         }
@@ -68,13 +68,16 @@ impl Cluster {
 
     /// Delivers a message between servers that was sent before, even if it has arrived or was lost.
     pub(super) fn redeliver(&mut self, id: MessageId) -> Applied {
-        let old = self.world.messages.iter().flatten().find(|message| message.id == id);
+        let old = self.messages().iter().find(|message| message.id == id);
         let InFlight { from, to, payload: packet, .. } = old.cloned().ok_or(Impossible::Gone)?;
         let between_servers = matches!((from, to), (Endpoint::Server(_), Endpoint::Server(_)));
         possible(between_servers, Impossible::OfClient)?;
         possible(!self.world.network.is_ordered(), Impossible::Gone)?;
         possible(!self.world.network.is_cut(from, to), Impossible::LinkCut)?;
-        possible(self.world.hears(to) || self.remains_answer(to, &packet), Impossible::ReceiverDown)?;
+        possible(
+            self.world.hears(to) || self.answers_without_process(to, &packet),
+            Impossible::ReceiverDown,
+        )?;
         // While a recording is played, a message can arrive any number of times.
         self.record(|| Action::Deliver(id.original()));
         self.arrive(id, from, packet);
@@ -82,9 +85,9 @@ impl Cluster {
     }
 
     /// Whether a server without a process replies to this packet.
-    fn remains_answer(&self, to: Endpoint, packet: &Packet) -> bool {
+    fn answers_without_process(&self, to: Endpoint, packet: &Packet) -> bool {
         let (Endpoint::Server(to), Parcel::Peer(bytes)) = (to, &packet.parcel) else { return false };
-        self.simulated.of(to).is_some_and(|server| server.answer_of_remains(bytes).is_some())
+        self.simulated.of(to).is_some_and(|server| server.answer_without_process(bytes).is_some())
     }
 
     fn note_lost(&mut self, id: MessageId, from: Endpoint, packet: &Packet, reason: Loss) {
@@ -94,8 +97,8 @@ impl Cluster {
 
     /// Gives a message to the server or client that it is for.
     fn arrive(&mut self, id: MessageId, from: Endpoint, packet: Packet) {
-        self.world.count_event();
-        if self.world.keeps_trace() {
+        self.world.journal.count_event();
+        if self.world.journal.keeps_trace() {
             let sender = implementation(&self.simulated, from);
             let message = self.world.described([from, id.to], &packet, sender);
             self.world.note(Some(id.event), || What::Message(message));
@@ -106,9 +109,9 @@ impl Cluster {
                 let Endpoint::Server(from) = from else { unreachable!("only servers send to servers") };
                 let (server, world) = (&mut *self.simulated[to], &mut self.world);
                 world.answers.arriving(to, from, id.event);
-                world.arrivals.note(world.events, Arrival { kind, from, to });
+                world.statistics.note_arrival(world.journal.events(), Arrival { kind, from, to });
                 if !server.status().hears()
-                    && let Some(answer) = server.answer_of_remains(&bytes)
+                    && let Some(answer) = server.answer_without_process(&bytes)
                 {
                     return server.send_without_process(world, from, answer);
                 }
@@ -136,25 +139,11 @@ fn implementation(
     simulated: &PerServer<Shared<SimulatedServer>>,
     end: Endpoint,
 ) -> Option<&dyn Implementation> {
-    end.server().map(|server| &*simulated[server].program)
+    end.server().map(|server| simulated[server].software.program())
 }
-
-/// The most deliveries until a cluster settles, if it is to [settle sooner](Cluster::settle_sooner).
-const FEWER_DELIVERIES: u64 = 2_000;
 
 /// Actions on messages.
 impl Cluster {
-    /// Stops after fewer deliveries if the cluster does not settle. This is for searches and for the
-    /// exam, in which many runs may never settle.
-    pub(crate) fn settle_sooner(&mut self) {
-        self.world.most_deliveries = FEWER_DELIVERIES;
-    }
-
-    /// Lets the cluster count as [spinning](Self::is_spinning) after this many events at one instant.
-    pub(crate) fn limit_events_at_once(&mut self, most: u64) {
-        self.world.most_events_at_once = most;
-    }
-
     /// Delivers everything that is in flight among these servers and all clients, and the messages
     /// sent in response. If time stands still, only the disks of these servers answer.
     pub(super) fn settle(&mut self, is_among: impl Fn(NodeId) -> bool) -> Applied {
@@ -162,12 +151,12 @@ impl Cluster {
         let arrives =
             |message: &&InFlight<Packet>| !message.held && takes_part(message.from) && takes_part(message.to);
         let mut last = None;
-        let most = self.world.most_deliveries;
+        let most = self.world.scheduler.most_deliveries();
         for _ in 0..most {
-            if self.world.is_manual {
+            if self.world.scheduler.is_manual() {
                 self.answer_all(&is_among);
             } else {
-                self.run_to(self.world.now);
+                self.run_to(self.world.now());
             }
             // The search continues after the last delivered message, because the responses to it
             // were sent later. So a message that stays in flight is looked at only once. Copies come
@@ -176,19 +165,19 @@ impl Cluster {
                 cluster.world.network.in_flight_after(last).find(arrives).map(|message| message.id)
             };
             let mut next = next_in(self);
-            if next.is_none() && !self.world.is_manual {
+            if next.is_none() && !self.world.scheduler.is_manual() {
                 // A reply may still wait for the last of several writes, which end a nanosecond apart.
                 self.settle_moment();
                 next = next_in(self);
             }
-            let Some(next) = next.filter(|_| self.world.violation.is_none()) else { return Ok(Effect::Done) };
+            let Some(next) = next.filter(|_| !self.world.is_over()) else { return Ok(Effect::Done) };
             last = Some(next.original());
             // A message that cannot arrive is lost, as it would be at its due time.
             if self.deliver(next).is_err() {
                 self.world.network.drop_message(next);
             }
         }
-        possible(self.world.violation.is_some(), Impossible::NeverSettles(most))?;
+        possible(self.world.is_over(), Impossible::NeverSettles(most))?;
         Ok(Effect::Done)
     }
 
@@ -205,7 +194,7 @@ impl Cluster {
     /// would hold up all later ones. So there, the messages in flight get new latencies too.
     pub(super) fn set_network(&mut self, options: NetworkOptions) {
         self.world.network.set_options(options);
-        if self.world.network.is_ordered() && !self.world.is_manual {
+        if self.world.network.is_ordered() && !self.world.scheduler.is_manual() {
             self.choose_new_latencies();
         }
     }
@@ -213,9 +202,9 @@ impl Cluster {
     /// Chooses anew when the messages in flight arrive.
     pub(super) fn choose_new_latencies(&mut self) {
         let world = &mut self.world;
-        world.queue.forget_arrivals();
-        for (message, due) in world.network.choose_new_latencies(world.now, &mut world.choices) {
-            world.schedule(due, Scheduled::Arrival(message));
+        world.scheduler.forget_arrivals();
+        for (message, due) in world.network.choose_new_latencies(world.now(), &mut world.choices) {
+            world.scheduler.schedule(due, Scheduled::Arrival(message));
         }
     }
 
@@ -229,6 +218,11 @@ impl Cluster {
         Ok(())
     }
 
+    /// Drops a message without a line in the trace.
+    pub(crate) fn forget_message(&mut self, message: MessageId) {
+        self.world.network.drop_message(message);
+    }
+
     /// Drops everything that is in flight, with a line in the trace for each message.
     pub(crate) fn drop_all_messages(&mut self) {
         for id in self.world.network.in_flight().map(|message| message.id).collect::<Vec<_>>() {
@@ -240,9 +234,9 @@ impl Cluster {
         let message = self.in_flight(id)?;
         let between_servers = matches!((message.from, id.to), (Endpoint::Server(_), Endpoint::Server(_)));
         possible(between_servers, Impossible::OfClient)?;
-        let due = message.due.max(self.world.now);
+        let due = message.due.max(self.world.now());
         let copy = self.world.network.duplicate_message(id).ok_or(Impossible::Gone)?;
-        self.world.schedule(due, Scheduled::Arrival(copy));
+        self.world.scheduler.schedule(due, Scheduled::Arrival(copy));
         Ok(())
     }
 
@@ -255,19 +249,19 @@ impl Cluster {
     pub(super) fn release(&mut self, id: MessageId) -> Result<(), Impossible> {
         let message = self.in_flight(id)?;
         possible(message.held, Impossible::NotHeld)?;
-        let due = message.due.max(self.world.now);
+        let due = message.due.max(self.world.now());
         self.world.network.release(id);
-        self.world.schedule(due, Scheduled::Arrival(id));
+        self.world.scheduler.schedule(due, Scheduled::Arrival(id));
         Ok(())
     }
 
     pub(super) fn delay(&mut self, id: MessageId, by: Span) -> Result<(), Impossible> {
-        let due = self.in_flight(id)?.due.max(self.world.now) + by;
+        let due = self.in_flight(id)?.due.max(self.world.now()) + by;
         // The message gets a new id, so the arrival that is already in the queue does not find it.
         let copy = self.world.network.duplicate_message(id).ok_or(Impossible::Gone)?;
         self.world.network.drop_message(id);
         self.world.network.set_due(copy, due);
-        self.world.schedule(due, Scheduled::Arrival(copy));
+        self.world.scheduler.schedule(due, Scheduled::Arrival(copy));
         Ok(())
     }
 }

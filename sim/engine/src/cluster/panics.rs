@@ -60,7 +60,7 @@ impl Panic {
     }
 
     /// Says that `who` has panicked.
-    pub(crate) fn told_of(&self, who: impl Display) -> String {
+    pub(crate) fn message_for(&self, who: impl Display) -> String {
         match self {
             Self::InRust { words, place } => format!("{words} ({who} panicked at {place})"),
             Self::OfProgram { words } => format!("{who} runs {words}"),
@@ -242,7 +242,7 @@ mod tests {
     #[test]
     fn a_caught_panic_has_its_message_and_location() {
         let panic = super::catch(|| panic!("no room for {}", 7)).unwrap_err();
-        let told = panic.told_of("n1");
+        let told = panic.message_for("n1");
         assert!(told.starts_with("no room for 7 (n1 panicked at ") && told.contains("panics.rs:"), "{told}");
         assert!(
             panic
@@ -251,13 +251,13 @@ mod tests {
         );
         let mistake = ProgramMistake("./raft: it has ended".to_owned());
         let panic = super::catch(|| panic_any(mistake)).unwrap_err();
-        assert_eq!(panic.told_of("n1"), "n1 runs ./raft: it has ended");
+        assert_eq!(panic.message_for("n1"), "n1 runs ./raft: it has ended");
         assert_eq!(super::catch(|| 3), Ok(3));
     }
 
     #[test]
     fn a_panic_that_the_hook_has_not_seen_keeps_its_message() {
         let panic = super::catch(|| resume_unwind(Box::new("no room"))).unwrap_err();
-        assert_eq!(panic.told_of("n1"), "no room (n1 panicked at an unknown location)");
+        assert_eq!(panic.message_for("n1"), "no room (n1 panicked at an unknown location)");
     }
 }

@@ -5,21 +5,29 @@
 
 use std::collections::BTreeMap;
 
-use wavetank_process::raft_core::NodeId;
+use wavetank_process::raft_core::{NodeId, Term};
 
 use super::{
-    Cluster,
+    Cluster, Demands,
     action::Demand,
     backdrop::{End, HealthyServer},
+    server::{Activity, SimulatedServer},
+    state_lines,
     view::View,
     world::World,
 };
 use crate::{
-    checking::checks::{self, CheckCounters, ObservedServer},
+    checking::{
+        checks::{self, About, CheckCounters, ObservedServer},
+        names,
+    },
     environment::client,
 };
 
-pub(super) struct RaftView;
+pub(super) struct RaftView {
+    /// Whether the Raft counts its log from 0, so that reports add its own indexes.
+    pub(super) first_index_is_zero: bool,
+}
 
 impl View for RaftView {
     /// Until the members have changed, an operator also lists the spares.
@@ -39,23 +47,58 @@ impl View for RaftView {
         checks::leader(&world.observed).map(|leader| leader.id)
     }
 
+    fn observe(&self, activity: Activity<'_>, server: &mut SimulatedServer, world: &mut World) {
+        match activity {
+            Activity::FinishedInput => server.observe(world),
+            Activity::AnsweredClient => server.expect_restored(world),
+            // The state and the disk of a Raft show everything else.
+            _ => (),
+        }
+    }
+
     fn check_counters(&self, world: &World) -> BTreeMap<String, CheckCounters> {
-        world.checks.counters()
+        world.checker.checks().counters()
     }
 
     fn meets(&self, demand: Demand, cluster: &Cluster) -> bool {
-        cluster.lacks(demand, &|_| ()).is_none()
+        Demands::of(cluster).lacks(demand, &|_| ()).is_none()
     }
 
     fn missing(&self, demand: Demand, cluster: &Cluster) -> Option<String> {
-        cluster.lacks(demand, &|words| words.to_string())
+        Demands::of(cluster).lacks(demand, &|words| words.to_string())
     }
 
     fn check_demand(&self, demand: Demand, cluster: &mut Cluster) {
-        cluster.report_unmet(demand);
+        let Some((message, about)) = Demands::of(cluster).violation(demand) else { return };
+        let world = &mut cluster.world;
+        let rule = about.rule.as_deref().zip(checks::leader(&world.observed));
+        if rule.is_none_or(|(rule, leader)| world.checker.breaks(rule, leader)) {
+            world.violate(names::LIVENESS, message, about);
+        }
     }
 
-    fn end(&self, cluster: &Cluster) -> Option<End> {
+    /// Describes the servers that the violation names, and the leader. If it names none, or says that
+    /// something has not happened, the other servers follow. If a quorum is missing, the other voters follow.
+    fn describe(&self, check: &str, about: &About, world: &World) -> Vec<String> {
+        let leader = checks::leader(&world.observed).map(|leader| leader.id);
+        let is_concerned =
+            |server: &&ObservedServer| about.servers.contains(&server.id) || Some(server.id) == leader;
+        let (mut shown, others): (Vec<_>, Vec<_>) = world.observed.iter().partition(is_concerned);
+        if about.servers.is_empty() || names::is_about_inaction(check) {
+            let is_spare = |server: &ObservedServer| {
+                let is_untouched = server.observation.is_some_and(|now| now.term == Term(0));
+                is_untouched && !world.latest_members().contains(server.id)
+            };
+            shown.extend(others.into_iter().filter(|server| !is_spare(server)));
+        } else if names::counted_reply(check).is_some() {
+            let counts = |id| shown.iter().any(|server| server.members().votes(id));
+            let uncounted = others.into_iter().filter(|server| counts(server.id)).collect::<Vec<_>>();
+            shown.extend(uncounted);
+        }
+        state_lines::of(&shown, &world.founding, self.first_index_is_zero)
+    }
+
+    fn finish_trace(&self, cluster: &mut Cluster) {
         let healthy = |server: &ObservedServer| {
             if cluster.is_faulty(server.id) || !cluster.simulated[server.id].is_unhindered() {
                 return None;
@@ -67,14 +110,18 @@ impl View for RaftView {
                 durable: server.durable().cloned(),
             })
         };
-        let clients = cluster.clients.iter().map(|port| &port.client);
+        let clients = cluster.clients.iter().map(|simulated| &simulated.client);
         let refused =
             clients.filter(|client| matches!(client.status(), Some(client::Status::Refused { .. })));
-        Some(End {
+        let end = End {
             time: cluster.now(),
             next_event: cluster.next_event(),
             healthy: cluster.servers().iter().filter_map(healthy).collect(),
             refused: refused.map(client::Client::id).collect(),
-        })
+        };
+        if let Some(backdrop) = cluster.world.journal.backdrop() {
+            // With manual scheduling, something may fail to happen only because no step has allowed it.
+            backdrop.end = (!cluster.world.scheduler.is_manual()).then_some(end);
+        }
     }
 }

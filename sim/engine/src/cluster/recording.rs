@@ -10,7 +10,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use wavetank_process::raft_core::NodeId;
 
-use super::{Cluster, ClusterOptions, Entry, Keep};
+use super::{Cluster, ClusterOptions, Entry, Journal, Keep, Subject};
 use crate::{
     checking::checks::Check,
     cluster::{
@@ -30,13 +30,13 @@ impl Cluster {
     /// Moves the recording out of the cluster. Empty if none is kept.
     pub(crate) fn take_recording(&mut self) -> Vec<Entry> {
         self.record_choices();
-        self.world.recording.as_mut().map(std::mem::take).unwrap_or_default()
+        self.world.journal.take_recording()
     }
 
     /// Adds the choices since the last entry to that entry.
     pub(super) fn record_choices(&mut self) {
-        if let Some(last) = self.world.recording.as_mut().and_then(|entries| entries.last_mut())
-            && !self.world.is_manual
+        if let Some(last) = self.world.journal.last_recorded()
+            && !self.world.scheduler.is_manual()
         {
             last.choices.append(&mut self.world.choices.take_noted());
         }
@@ -44,11 +44,17 @@ impl Cluster {
 
     /// Adds an entry, if a recording is kept.
     pub(super) fn record(&mut self, action: impl FnOnce() -> Action) {
-        let Some(entries) = self.world.recording.as_mut().filter(|_| !self.world.is_manual) else { return };
-        let action = action();
-        let server = action.servers().first().copied();
-        let clock = server.map_or(0, |server| self.simulated[server].look_at_clock(self.world.now));
-        entries.push(Entry { event: self.world.events, clock, action, choices: Vec::new() });
+        if self.world.scheduler.is_manual() {
+            return;
+        }
+        let event = self.events();
+        let now = self.now();
+        self.world.journal.record(|| {
+            let action = action();
+            let clock =
+                action.servers().first().map_or(0, |server| self.simulated[*server].clock.record(now));
+            Entry { event, clock, action, choices: Vec::new() }
+        });
     }
 }
 
@@ -66,23 +72,40 @@ impl Cluster {
         checks: Vec<Box<dyn Check>>,
         keep: Keep,
     ) -> Self {
+        Self::for_recording(options, Subject { programs, recorder, checks }, keep.into())
+    }
+
+    pub(crate) fn for_recording(options: ClusterOptions, subject: Subject<'_>, journal: Journal) -> Self {
         let options = ClusterOptions { network: NetworkOptions::default(), ..options };
-        let choices = Choices::new(Given::default());
-        let mut cluster = Self::switched_off(recorder, options, programs, checks, choices, keep);
-        cluster.world.is_manual = true;
+        let mut cluster = Self::switched_off(options, subject, Choices::new(Given::default()), journal);
+        cluster.world.scheduler.stop();
         cluster
+    }
+
+    /// Stops virtual time. Messages stay in flight until an action delivers them. Messages that are
+    /// held, or whose link is cut, are never delivered.
+    pub fn stop_time(&mut self) {
+        self.record_choices();
+        self.world.scheduler.stop();
+        self.simulated.iter_mut().for_each(|server| server.forget_timers());
+        (0..self.clients.len()).for_each(|client| self.forget_client_timer(client));
+        let network = &self.world.network;
+        let cut = network.in_flight().filter(|message| network.is_cut(message.from, message.id.to));
+        for message in cut.map(|message| message.id).collect::<Vec<_>>() {
+            self.world.network.hold(message);
+        }
+    }
+
+    /// Carries out an action now. No time passes, except that a server whose timer fires finds its
+    /// clock at that moment.
+    pub(crate) fn act(&mut self, action: Action) -> Applied {
+        self.play(&Entry { event: self.world.journal.events(), clock: 0, action, choices: Vec::new() })
     }
 
     /// Returns a server's local time at the last action that affected it.
     #[doc(hidden)] // Internal.
     pub fn last_clock(&self, server: NodeId) -> Span {
-        Span::from_nanos(self.simulated[server].recorded_clock.0)
-    }
-
-    /// Gives the next event the number that it had in a recording. Messages and requests to disks then get
-    /// the same ids as there.
-    pub(crate) fn renumber(&mut self, event: u64) {
-        self.world.events = event;
+        Span::from_nanos(self.simulated[server].clock.recorded().0)
     }
 
     /// Makes these the next random choices. All later ones are the mildest.
@@ -90,15 +113,15 @@ impl Cluster {
         self.world.choices.set_source(Given::new(choices));
     }
 
-    /// Lets time pass again after a recording was played. The messages `under_way` are still in
+    /// Lets time pass again after a recording was played. The messages `in_flight` are still in
     /// flight, and all others are lost. The disks answer all open requests now. All further choices
     /// come from this seed.
-    pub(crate) fn go_on(&mut self, under_way: &BTreeSet<MessageId>, seed: u64) {
-        self.world.is_manual = false;
+    pub(crate) fn resume_time(&mut self, in_flight: &BTreeSet<MessageId>, seed: u64) {
+        self.world.scheduler.resume();
         // These choices were not made anew, but given with the recording.
         _ = self.world.choices.take_noted();
         for message in self.world.network.in_flight().map(|message| message.id).collect::<Vec<_>>() {
-            if under_way.contains(&message) {
+            if in_flight.contains(&message) {
                 self.world.network.release(message);
             } else {
                 self.world.network.drop_message(message);
@@ -109,8 +132,8 @@ impl Cluster {
             // The open requests are answered in their order, before the process makes new ones to
             // the same files.
             self.simulated[server].forget_timers();
-            for asked in self.simulated[server].open_requests() {
-                _ = self.answer(server, asked);
+            for request in self.open_requests(server) {
+                _ = self.answer(server, request);
             }
             self.simulated[server].reschedule(&mut self.world);
         }
@@ -137,37 +160,35 @@ impl Cluster {
         let Entry { event, clock, action, choices } = entry;
         let forward = if let Action::Skew { forward, .. } = action { Some(forward.as_nanos()) } else { None };
         let (clock, only_clock) = (clock + forward.unwrap_or(0), forward.is_some());
-        self.renumber(*event);
+        self.world.journal.renumber(*event);
         let before = match action.servers().first() {
             None => None,
             Some(id) => {
-                let (server, world) = self.server(*id)?;
-                let before = (*id, server.clock, server.recorded_clock);
-                world.move_to(server.move_clock(world.now, clock, matches!(action, Action::Wake(_))));
+                let (server, world) = self.server_mut(*id)?;
+                let before = (*id, server.clock);
+                let deadline = server.deadline().filter(|_| matches!(action, Action::Wake(_)));
+                world.scheduler.move_to(server.clock.replay(world.now(), clock, deadline));
                 Some(before)
             }
         };
-        for server in self.simulated.iter_mut().filter(|server| !server.holds_clock(self.world.now)) {
-            server.hold_clock(self.world.now);
+        for server in self.simulated.iter_mut().filter(|server| !server.clock.is_held(self.world.now())) {
+            server.clock.hold(self.world.now());
         }
         self.choose(choices);
         let applied = if only_clock { Ok(Effect::Done) } else { self.apply(action.clone()) };
         match (&applied, before) {
             (Ok(_) | Err(Impossible::NeverSettles(_)), _) => {
-                if let Some(entries) = &mut self.world.recording {
+                self.world.journal.record(|| {
                     // Messages stay in flight while a recording is played, so this is another delivery.
                     let action = match *action {
                         Action::Redeliver(message) => Action::Deliver(message),
                         ref action => action.clone(),
                     };
-                    entries.push(Entry { action, ..entry.clone() });
-                }
+                    Entry { action, ..entry.clone() }
+                });
             }
             // An impossible entry takes no time, so the run is the same as without it.
-            (Err(_), Some((id, clock, recorded))) => {
-                let server = &mut self.simulated[id];
-                (server.clock, server.recorded_clock) = (clock, recorded);
-            }
+            (Err(_), Some((id, clock))) => self.simulated[id].clock = clock,
             (Err(_), None) => (),
         }
         applied

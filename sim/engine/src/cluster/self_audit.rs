@@ -188,12 +188,12 @@ fn start(process: &mut dyn Process, disk: &mut SectorDisk, files: &Rc<RefCell<Fi
 /// Calls an implementation. A panic is returned in words.
 fn caught<T>(act: impl FnOnce() -> T) -> Result<T, Unread> {
     panics::catch(act).map_err(|panic| match panic {
-        Panic::Unsupported(..) | Panic::OfHost(_) => Unread::Unsupported(panic.told_of("it")),
+        Panic::Unsupported(..) | Panic::OfHost(_) => Unread::Unsupported(panic.message_for("it")),
         Panic::InRust { .. }
         | Panic::OfProgram { .. }
         | Panic::Crashed(_)
         | Panic::Removed(_)
-        | Panic::Reported(_) => Unread::Illegible(panic.told_of("it")),
+        | Panic::Reported(_) => Unread::Illegible(panic.message_for("it")),
     })
 }
 

@@ -14,7 +14,7 @@ use wavetank_process::{StateHasher, raft_core::NodeId};
 
 use super::{Cluster, Packet, Parcel, Unrecognised};
 use crate::environment::{
-    network::{Endpoint, InFlight, MessageId},
+    network::{Endpoint, InFlight},
     order::sorted_by_key,
 };
 
@@ -82,13 +82,9 @@ impl Cluster {
         digests.hash(state);
         self.servers().iter().for_each(|observed| observed.hash_state(state));
         let world = &self.world;
-        if let Some(mistaken) = world.mistakes.first() {
-            return Err(Unrecognised::Busy(*mistaken.0));
-        }
-        self.clients.iter().for_each(|port| port.client.hash_state(state));
+        self.clients.iter().for_each(|simulated| simulated.client.hash_state(state));
         world.answers.hash_state(state);
-        world.checks.hash_state(state).map_err(Unrecognised::Check)?;
-        world.refusals.hash_state(state);
+        world.checker.hash_state(state)?;
         if !world.recorder.hash_state(state) {
             return Err(Unrecognised::Recorder);
         }
@@ -120,26 +116,5 @@ impl Cluster {
             Parcel::Reply { id, outcome: _ } => id.hash(state),
         }
         state.digest()
-    }
-
-    /// The messages between servers that can arrive now. Of equal messages on the same link there is
-    /// one. If messages keep their order, only the first on each link can arrive.
-    pub(crate) fn arrivals(&self, in_order: bool) -> Vec<MessageId> {
-        let network = &self.world.network;
-        let mut different = Vec::<&InFlight<Packet>>::new();
-        for message in network.in_flight().filter(|message| !message.held) {
-            let is_possible = match (message.from, message.to) {
-                (Endpoint::Server(_), Endpoint::Server(to)) => self.is_up(to),
-                _ => false,
-            };
-            let is_alike = |other: &&InFlight<Packet>| {
-                (other.from, other.to) == (message.from, message.to)
-                    && (in_order || other.payload.parcel == message.payload.parcel)
-            };
-            if is_possible && !different.iter().any(is_alike) {
-                different.push(message);
-            }
-        }
-        different.into_iter().map(|message| message.id).collect()
     }
 }

@@ -7,19 +7,26 @@
 
 use std::collections::BTreeMap;
 
-use wavetank_process::{Control, raft_core::NodeId};
+use wavetank_process::{Control, Service, raft_core::NodeId};
 
 use super::{
     Cluster, Moment,
     action::{Action, Demand, Impossible},
-    backdrop::End,
-    server::SimulatedServer,
+    server::{Activity, SimulatedServer},
     world::World,
 };
-use crate::{checking::checks::CheckCounters, environment::disk::FileDamage};
+use crate::{
+    checking::checks::{About, CheckCounters},
+    environment::disk::FileDamage,
+};
 
 /// See the [module documentation](self).
 pub(super) trait View {
+    /// Returns what the implementation has declared, if it is a service.
+    fn service(&self) -> Option<&'static Service> {
+        None
+    }
+
     // Who the members are.
 
     /// Returns the servers that a new client is configured with.
@@ -37,8 +44,13 @@ pub(super) trait View {
         true
     }
 
+    /// Whether a process may exit although it has no disk error and has got no signal.
+    fn may_exit(&self, _: &SimulatedServer, _: &World) -> bool {
+        false
+    }
+
     /// Records an operator's request, or returns why it does not reach the server.
-    fn admit(&self, _request: &Control, _to: &SimulatedServer, _: &mut World) -> Result<(), &'static str> {
+    fn admit(&self, _request: &Control, _to: &SimulatedServer, _: &mut World) -> Result<(), String> {
         Ok(())
     }
 
@@ -48,6 +60,9 @@ pub(super) trait View {
     }
 
     // What was observed.
+
+    /// Passes an activity of a server to the fingerprint, the trace and the checks.
+    fn observe(&self, activity: Activity<'_>, server: &mut SimulatedServer, world: &mut World);
 
     fn check_counters(&self, world: &World) -> BTreeMap<String, CheckCounters>;
 
@@ -68,8 +83,9 @@ pub(super) trait View {
 
     // How to describe it.
 
-    /// Returns the final state from which a report finds out where progress has stopped.
-    fn end(&self, _cluster: &Cluster) -> Option<End> {
-        None
-    }
+    /// Describes the state of the servers, for a violation of this check.
+    fn describe(&self, check: &str, about: &About, world: &World) -> Vec<String>;
+
+    /// Adds the final state to the trace, from which a report finds out where progress has stopped.
+    fn finish_trace(&self, cluster: &mut Cluster);
 }

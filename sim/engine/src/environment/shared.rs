@@ -27,6 +27,11 @@ impl<T: Fork + ?Sized> Shared<T> {
         Fork::fork(&*self.value).map(Self::of)
     }
 
+    #[cold]
+    fn unshare(&mut self) {
+        self.value = Fork::fork(&*self.value).expect("what was copied before can be copied again");
+    }
+
     /// A copy that shares the value until it changes.
     pub(crate) fn share(&self) -> Self {
         Self { value: Rc::clone(&self.value), digest: self.digest.clone() }
@@ -49,6 +54,12 @@ impl<T: ?Sized> Shared<T> {
     }
 }
 
+impl<T: Fork + ?Sized> Clone for Shared<T> {
+    fn clone(&self) -> Self {
+        self.share()
+    }
+}
+
 impl<T: ?Sized> From<Box<T>> for Shared<T> {
     fn from(value: Box<T>) -> Self {
         Self::of(value.into())
@@ -64,10 +75,11 @@ impl<T: ?Sized> Deref for Shared<T> {
 }
 
 impl<T: Fork + ?Sized> DerefMut for Shared<T> {
+    #[inline]
     fn deref_mut(&mut self) -> &mut T {
         self.digest.set(None);
         if Rc::strong_count(&self.value) != 1 {
-            self.value = Fork::fork(&*self.value).expect("what was copied before can be copied again");
+            self.unshare();
         }
         Rc::get_mut(&mut self.value).expect("nothing shares it any more")
     }

@@ -4,6 +4,7 @@ use std::hash::Hash;
 
 use wavetank_process::{Control, StateHasher, raft_core::NodeId};
 
+use super::delivery;
 use super::scope::{Interruption, Scope, power_loss};
 use crate::{
     cluster::{
@@ -92,8 +93,9 @@ impl Next {
 impl Position {
     pub(super) fn new(mut cluster: Cluster, scope: &Scope) -> Self {
         cluster.stop_time();
-        cluster.forget_old_messages();
-        cluster.settle_locally(|_| false);
+        // Without the messages that have arrived, copies of the cluster are smaller.
+        cluster.journal_mut().keep_messages(false);
+        delivery::settle_locally(&mut cluster, |_| false);
         let left = scope.options.iter().map(|possibility| possibility.times).collect();
         let in_order = scope.in_order || cluster.network().is_ordered();
         let can_be_copied = cluster.fork().is_ok();
@@ -120,8 +122,9 @@ impl Position {
 
     /// Everything that can happen next, in the order of the [steps](StepId).
     pub(super) fn next(&self, scope: &Scope, hasher: &mut StateHasher) -> Vec<Next> {
-        let arrivals =
-            self.cluster.arrivals(self.in_order).into_iter().map(|message| (None, Action::Deliver(message)));
+        let arrivals = delivery::arrivals(&self.cluster, self.in_order)
+            .into_iter()
+            .map(|message| (None, Action::Deliver(message)));
         let options = scope.options.iter().zip(&self.left).enumerate();
         let possible = options.filter(|(_, (_, left))| 0 < **left).flat_map(|(kind, (possibility, left))| {
             let actions = (possibility.actions)(&self.cluster, possibility.times - left);
@@ -209,7 +212,7 @@ impl Position {
             Action::LosePower { server, .. } | Action::Crash(server) => self.start_again(*server),
             _ => (),
         }
-        self.cluster.deliver_to_clients();
+        delivery::deliver_to_clients(&mut self.cluster);
         if let Some((interruption, answers)) = interruption {
             let place = scope.place_of(interruption).filter(|place| 0 < self.left[*place]);
             let (place, server) = place.zip(server).ok_or("the limit for this fault is reached")?;
@@ -226,7 +229,7 @@ impl Position {
             self.slow.push((server, state));
         }
         let Self { cluster, slow, .. } = self;
-        cluster.settle_locally(|server| slow.iter().any(|(slow, _)| *slow == server));
+        delivery::settle_locally(cluster, |server| slow.iter().any(|(slow, _)| *slow == server));
         Ok(())
     }
 
@@ -244,14 +247,14 @@ impl Position {
 
     /// Lets a disk give this many answers. `None` if it has nothing more to answer then.
     fn interrupt(&mut self, server: NodeId, answers: u8) -> Option<()> {
-        let has_answered = (0..answers).all(|_| self.cluster.answer_next(server));
+        let has_answered = (0..answers).all(|_| delivery::answer_next(&mut self.cluster, server));
         (has_answered && !self.cluster.open_requests(server).is_empty()).then_some(())
     }
 
     /// Starts a server that has just gone down.
     fn start_again(&mut self, server: NodeId) {
         if self.in_order {
-            self.cluster.end_connections(server);
+            delivery::end_connections(&mut self.cluster, server);
         }
         // This fails only after a violation.
         _ = self.cluster.act(Action::Start(server));

@@ -6,6 +6,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use wavetank_process::{ClientId, Control, Role, raft_core::NodeId};
 
+use super::delivery::arrivals;
 use crate::{
     checking::checks::ObservedServer,
     cluster::{Cluster, action::Action, position},
@@ -128,21 +129,23 @@ impl Possibility {
     /// Duplicates a message.
     pub fn duplicate(times: u8) -> Self {
         Self::new("duplicate", times, |cluster, _| {
-            cluster.arrivals(false).into_iter().map(Action::Duplicate).collect()
+            arrivals(cluster, false).into_iter().map(Action::Duplicate).collect()
         })
     }
 
     /// Drops a message. This is only useful with ordered delivery, since otherwise any message may
     /// already go undelivered.
     pub fn drop(times: u8) -> Self {
-        Self::new("drop", times, |cluster, _| cluster.arrivals(false).into_iter().map(Action::Drop).collect())
+        Self::new("drop", times, |cluster, _| {
+            arrivals(cluster, false).into_iter().map(Action::Drop).collect()
+        })
     }
 
     /// Delivers a message ahead of earlier ones, when delivery is otherwise ordered.
     pub fn overtake(times: u8) -> Self {
         Self::new("overtake", times, |cluster, _| {
-            let first = cluster.arrivals(true);
-            let others = cluster.arrivals(false).into_iter().filter(|message| !first.contains(message));
+            let first = arrivals(cluster, true);
+            let others = arrivals(cluster, false).into_iter().filter(|message| !first.contains(message));
             others.map(Action::Deliver).collect()
         })
     }

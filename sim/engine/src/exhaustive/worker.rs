@@ -45,7 +45,7 @@ impl Part {
         if let Some(option) = interruption {
             self.kinds[option + 1] += 1;
         }
-        self.exercised |= after.cluster.exercised();
+        self.exercised |= after.cluster.checker().checks().exercised();
         if 0 < after.cluster.tally().undescribed_messages {
             self.doubt.get_or_insert_with(|| {
                 "messages could not be described, so their promises were not checked".to_owned()

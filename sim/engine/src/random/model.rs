@@ -17,7 +17,7 @@
 //! - A rate-based fault, such as message loss, goes under `rates`, and a setting goes under
 //!   `settings`. `RunOptions::of` copies both into a run's configuration, and `swarm/validate.rs`
 //!   defines their limits. A rate also needs a counter in `Counters::into_report`, and its name
-//!   must be added to `wavetank/tests/seeds/random.rs`.
+//!   must be added to `wavetank/tests/common/richness.rs`.
 //!
 //! `ClusterOptions::disk` applies to all servers. To change one server's disk temporarily, use
 //! `Action::SetDisk`. After `needs`, list the capabilities without which the fault does not apply.

@@ -25,7 +25,7 @@ use crate::{
         names,
     },
     cluster::{
-        Cluster, ClusterOptions, Tally,
+        Cluster, ClusterOptions, Journal, Tally,
         action::{Action, Demand},
         event::{Event, Fingerprint},
         implementation::{self, Implementation, UnknownImplementation},
@@ -134,7 +134,13 @@ pub fn run_seed_of(program: &Arc<dyn Implementation>, seed: u64, keep: Keep) -> 
 
 /// Executes a run with the given configuration. The seed determines all remaining choices.
 pub fn run(options: &RunOptions, subject: Subject<'_>, seed: u64, keep: Keep) -> Report {
-    run_while(options, subject, seed, keep, || true).expect("nothing ends it early")
+    run_with_journal(options, subject, seed, keep.into())
+}
+
+#[doc(hidden)] // Internal.
+pub fn run_with_journal(options: &RunOptions, subject: Subject<'_>, seed: u64, journal: Journal) -> Report {
+    let create = || Run::with_journal(options.clone(), subject, seed, journal);
+    watch(seed, create, || true).expect("nothing ends it early")
 }
 
 /// Like [`run`], but calls `goes_on` periodically and returns `None` as soon as it returns `false`.
@@ -145,8 +151,13 @@ pub fn run_while(
     keep: Keep,
     goes_on: impl Fn() -> bool,
 ) -> Option<Report> {
+    watch(seed, || Run::new(options.clone(), subject, seed, keep), goes_on)
+}
+
+/// Executes a run under the watchdog, which also covers the start of its servers.
+fn watch(seed: u64, create: impl FnOnce() -> Run, goes_on: impl Fn() -> bool) -> Option<Report> {
     let watched = WatchedRun::new(seed);
-    let mut run = Run::new(options.clone(), subject, seed, keep);
+    let mut run = create();
     while run.step() {
         let events = run.cluster.events();
         watched.reached(events);
@@ -316,13 +327,16 @@ enum Stage {
 impl Run {
     /// Creates a run with the given configuration, without executing any events.
     pub fn new(options: RunOptions, subject: Subject<'_>, seed: u64, keep: Keep) -> Self {
-        let Subject { programs, recorder, checks } = subject;
+        Self::with_journal(options, subject, seed, keep.into())
+    }
+
+    fn with_journal(options: RunOptions, subject: Subject<'_>, seed: u64, journal: Journal) -> Self {
         // The cluster and the fault injector make their choices from the same seed. Neither
         // influences the other: a choice depends only on the seed, on what it is about (such as the
         // latency of a message between n1 and n2), and on how many choices about the same thing came
         // before.
         let [choices, faults] = [(); 2].map(|()| Choices::new(Random::new(seed)));
-        let mut cluster = Cluster::of(recorder, options.tank.clone(), &[], programs, checks, choices, keep);
+        let mut cluster = Cluster::switched_off(options.tank.clone(), subject, choices, journal).started(&[]);
         if options.faults.preemptions == 0 {
             cluster.stop_preempting();
         }
@@ -359,7 +373,7 @@ impl Run {
             _ => None,
         });
         let recovery = done.iter().find_map(Entry::recovery_seed);
-        cluster.go_on(&inserted(arrivals), recovery.unwrap_or_default());
+        cluster.resume_time(&inserted(arrivals), recovery.unwrap_or_default());
         // This fails if a violation has ended the run.
         _ = cluster.apply(Action::SetNetwork(options.tank.network.clone()));
         let mut run = Self::without_faults(cluster, options, RECOVERY_LIMIT);
@@ -384,7 +398,7 @@ impl Run {
     /// A run that begins its recovery phase, in which all choices come from this seed. The cluster
     /// comes from a recording or a scenario.
     pub(crate) fn recovering(mut cluster: Cluster, options: RunOptions, limit: u64, seed: u64) -> Self {
-        cluster.go_on(&BTreeSet::new(), seed);
+        cluster.resume_time(&BTreeSet::new(), seed);
         let mut run = Self::without_faults(cluster, options, limit);
         run.begin_recovery();
         run
@@ -520,7 +534,7 @@ pub fn check_history(cluster: &Cluster) -> Verdict {
             let about = About::of_anomaly(cluster.recorder().anomaly());
             Verdict::Fail(Violation {
                 about,
-                ..Violation::new(names::LINEARIZABILITY, cluster.shown_events(), story)
+                ..Violation::new(names::LINEARIZABILITY, cluster.journal().shown_events(), story)
             })
         }
         unknown @ linearizability::Verdict::Unknown {
@@ -570,13 +584,13 @@ fn report(
     let tally = Tally { has_served, is_over_budget: is_over_budget(&verdict, cluster), ..cluster.tally() };
     let mut branches = cluster.branches().clone();
     branches.extend(cluster.recorder().counters());
-    branches.extend(cluster.crashes_by_place());
+    branches.extend(cluster.as_service().crashes_by_place());
     let trace = cluster.take_trace();
     let history = if trace.is_empty() { None } else { cluster.recorder().write() };
     Report {
         verdict,
         hash: cluster.fingerprint(),
-        events: cluster.shown_events(),
+        events: cluster.journal().shown_events(),
         virtual_time: cluster.now().since(Time::ZERO),
         tally,
         operations: cluster.recorder().outcomes(),

@@ -15,7 +15,7 @@ use super::{
 use crate::{
     checking::{checks::Violation, rules},
     cluster::{
-        Among, Cluster, ClusterOptions, Entry, Keep, Subject,
+        Cluster, ClusterOptions, Demands, Entry, Journal, Keep, Subject,
         action::{Action, Applied, Effect, Impossible},
         event::What,
         position,
@@ -26,6 +26,7 @@ use crate::{
         network::MessageId,
         time::{Span, Time},
     },
+    steering::{Among, Steering},
 };
 
 /// The reason why a script stopped.
@@ -124,18 +125,28 @@ impl Player {
     pub fn new(
         cluster: &ScenarioCluster,
         files: &[BTreeMap<FileName, Vec<u8>>],
-        Subject { programs, recorder, checks }: Subject<'_>,
+        subject: Subject<'_>,
         keep: Keep,
+    ) -> Self {
+        Self::with_journal(cluster, files, subject, keep.into())
+    }
+
+    #[doc(hidden)] // Internal.
+    pub fn with_journal(
+        cluster: &ScenarioCluster,
+        files: &[BTreeMap<FileName, Vec<u8>>],
+        subject: Subject<'_>,
+        mut journal: Journal,
     ) -> Self {
         let options = cluster.cluster_options();
         // `redeliver` needs the messages that are gone.
-        let keep = Keep { messages: true, ..keep };
+        journal.keep_messages(true);
         let mut choices = match cluster.environment.seed {
             Some(seed) => Choices::new(Random::new(seed)),
             None => Choices::new(Given::new(cluster.by_hand.as_deref().unwrap_or_default())),
         };
         choices.seed_timers(cluster.timer_seed);
-        let started = Cluster::of(recorder, options, files, programs, checks, choices, keep);
+        let started = Cluster::switched_off(options, subject, choices, journal).started(files);
         let mut player = Self::of(started, cluster.by_hand.is_some());
         player.timer_seed = cluster.timer_seed;
         if player.is_manual {
@@ -147,9 +158,12 @@ impl Player {
 
     /// Creates a player for a [recording](Self::repeat). Its servers are not started.
     #[doc(hidden)] // Internal.
-    pub fn for_recording(options: &ClusterOptions, subject: Subject<'_>, keep: Keep) -> Self {
-        let Subject { programs, recorder, checks } = subject;
-        Self::of(Cluster::listed(recorder, options.clone(), programs, checks, keep), true)
+    pub fn for_recording(
+        options: &ClusterOptions,
+        subject: Subject<'_>,
+        journal: impl Into<Journal>,
+    ) -> Self {
+        Self::of(Cluster::for_recording(options.clone(), subject, journal.into()), true)
     }
 
     fn of(cluster: Cluster, is_manual: bool) -> Self {
@@ -180,7 +194,7 @@ impl Player {
     /// Consumes the player and returns the cluster.
     pub fn into_cluster(mut self) -> Cluster {
         // Only `take` reports this limit. A recovery phase would just seem to be stuck.
-        self.cluster.limit_events_at_once(u64::MAX);
+        self.cluster.scheduler_mut().limit_events_at_once(u64::MAX);
         self.cluster
     }
 
@@ -193,7 +207,7 @@ impl Player {
     /// Gives the next event the number that it had in a recording.
     #[doc(hidden)] // Internal.
     pub fn renumber(&mut self, event: u64) {
-        self.cluster.renumber(event);
+        self.cluster.journal_mut().renumber(event);
     }
 
     /// Adds a step to the trace before it is taken. `words` is the step's source text.
@@ -212,8 +226,8 @@ impl Player {
     /// and the exam use this because many of their runs may contain such an exchange.
     pub fn stop_sooner(&mut self) {
         self.most_events = FEW_EVENTS;
-        self.cluster.settle_sooner();
-        self.cluster.limit_events_at_once(FEW_EVENTS_AT_ONCE);
+        self.cluster.scheduler_mut().settle_sooner();
+        self.cluster.scheduler_mut().limit_events_at_once(FEW_EVENTS_AT_ONCE);
     }
 
     /// Takes a step and processes its immediate consequences.
@@ -234,7 +248,7 @@ impl Player {
             self.cluster.choose(&[]);
         }
         self.number += 1;
-        if self.cluster.is_spinning() && self.cluster.violation().is_none() {
+        if self.cluster.scheduler().is_spinning() && self.cluster.violation().is_none() {
             return Err(Failure::Endless(format!(
                 "more than {FEW_EVENTS_AT_ONCE} events at a single instant"
             )));
@@ -262,7 +276,7 @@ impl Player {
                 EndpointName::Client(name) => client = Some(ClientId(name.0)),
             }
         }
-        let mut violation = self.cluster.unexpected(&servers, client, message);
+        let mut violation = Demands::of(&self.cluster).unexpected(&servers, client, message);
         violation.about.kind = Some(step.to_string().into());
         if let Step::ExpectRule(rule, _) = step {
             violation.about.rule = Some(rule.clone());
@@ -314,8 +328,10 @@ impl Player {
     /// Returns the numbers of the `preempt` steps whose preemption points no thread reached. This
     /// is not an error in the script, because a bug fix may have removed the preemption point.
     pub fn idle_preemptions(&self) -> impl Iterator<Item = usize> {
-        let idle =
-            self.preemptions.iter().filter(|(_, server, place)| !self.cluster.was_preempted(*server, place));
+        let idle = self
+            .preemptions
+            .iter()
+            .filter(|(_, server, place)| !self.cluster.server(*server).was_preempted(place));
         idle.map(|(step, ..)| *step)
     }
 
@@ -425,7 +441,7 @@ impl Player {
         let candidate = self.scene().id(server)?;
         let mut voters = self.scene().named_or_all(by)?;
         voters.retain(|voter| *voter != candidate);
-        let has_won = self.cluster.elect(candidate, &voters, ELECTIONS);
+        let has_won = Steering::of(&mut self.cluster).elect(candidate, &voters, ELECTIONS);
         self.has_lost_election = !has_won && self.cluster.violation().is_none();
         possible(has_won || may_lose, &format!("{candidate} was not elected"))
     }
@@ -438,7 +454,7 @@ impl Player {
             let scene = Scene { cluster, past: &self.past };
             until.is_some_and(|condition| condition.evaluate(&scene).is_ok())
         };
-        let ran = self.cluster.run_among(Among { servers, after: None, within }, holds);
+        let ran = Steering::of(&mut self.cluster).run_among(Among { servers, after: None, within }, holds);
         ran.map_err(|endless| self.scene().cannot(&endless))?;
         until.map_or(Ok(()), |condition| condition.evaluate(&self.scene())).map_err(Failure::Expectation)
     }
@@ -463,7 +479,7 @@ impl Player {
         let position = self.scene().find(server).ok()?;
         if !self.is_manual {
             let server = self.cluster.servers()[position].id;
-            return self.cluster.wait_for_election(server).then_some(());
+            return Steering::of(&mut self.cluster).wait_for_election(server).then_some(());
         }
         let role_and_term = |cluster: &Cluster| {
             let observation = cluster.servers()[position].observation?;

@@ -96,7 +96,7 @@ pub(super) struct State {
 impl State {
     fn of(cluster: &Cluster) -> Self {
         let held_by = |id| {
-            let places = cluster.held_threads(id).unwrap_or_default();
+            let places = cluster.server(id).held_threads().unwrap_or_default();
             places.iter().map(move |place| (id, place.clone()))
         };
         Self {

@@ -3,9 +3,9 @@
 use std::{collections::BTreeMap, net::SocketAddrV4};
 
 use wavetank_process::{
+    counter::{self, Counter},
     raft_core::{LogIndex, NodeId},
     service::Dial,
-    service_branches,
 };
 use wavetank_sim::{
     checking::{checks::Violation, names},
@@ -58,8 +58,8 @@ pub(super) fn lines(trial: &Report, violation: &Violation) -> Vec<String> {
         // The first error of a server that works only shows that it was still starting.
         let works = |clues: &Clues| clues.has_served && trial.tally.has_served;
         lines.extend(grouped(servers, |clues| first_error(clues).filter(|_| !works(clues))));
-        let gaps = trial.branches.keys().filter_map(|name| name.strip_prefix(service_branches::REFUSED));
-        lines.extend(service_branches::line_about_gaps(&Vec::from_iter(gaps.map(str::to_owned))));
+        let counters = Vec::from_iter(trial.branches.keys().copied().filter_map(Counter::from_key));
+        lines.extend(counter::lines_about_gaps(counters.iter().filter_map(Counter::gap)));
         let blamed = violation.about.servers.iter().chain(servers.keys()).next();
         if let Some(server) = idle_member(trial).or(blamed.copied()) {
             lines.extend(last_log_lines(&trial.trace, server));

@@ -378,11 +378,12 @@ pub(super) fn print(implementation: &str, groups: &[Group], output: &mut Output)
     before.iter().for_each(|line| output.line(line));
     output.report(&first.report());
     after.iter().for_each(|line| output.line(line));
-    if first.shown().is_some_and(|(_, trace)| service_report::is_of_service(trace)) {
-        output.line(crate::command::dump::hint(
-            first.file.as_ref().unwrap_or(&seed.to_string()),
-            implementation,
-        ));
+    let run = first.file.clone().unwrap_or_else(|| seed.to_string());
+    if let Some(hint) = first
+        .shown()
+        .and_then(|(_, trace)| crate::command::dump::hint_if_service(trace, &run, implementation))
+    {
+        output.line(hint);
     }
     output.line(first.next_command());
     output.line("");

@@ -114,10 +114,7 @@ impl<'a> Runner<'a> {
         let is_stopped = Arc::new(AtomicBool::new(false));
         let flag = Arc::clone(&is_stopped);
         let cutoff = cutoff.or(&hangs.cutoff()).or(&Cutoff::when(move || flag.load(Ordering::Relaxed)));
-        let diagnosed_seeds = match program.declaration().service {
-            Some(_) => first_of_each_size(known, &**program, seeds.clone()),
-            None => Vec::new(),
-        };
+        let diagnosed_seeds = first_of_each_size(known, &**program, seeds.clone());
         // The tests of wavetank show that its own implementations are deterministic.
         let is_built_in = known.is_program && known.has(program.name());
         let repeated = seeds.take(if is_built_in { 0 } else { REPEATED_SEEDS }).collect();

@@ -20,7 +20,7 @@ pub struct CommitTerm;
 /// index only once the entries are durable. A lone voter can lead before that, but it can have been
 /// a follower only if there are other servers.
 fn may_have_inherited(server: &ObservedServer, now: &Observation, cluster: &[ObservedServer]) -> bool {
-    now.commit <= server.told_commit || (server.members().is_only_voter(server.id) && 1 < cluster.len())
+    now.commit <= server.leader_commit || (server.members().is_only_voter(server.id) && 1 < cluster.len())
 }
 
 fn evaluate(Transition { server, before, now, cluster }: Transition<'_>) -> Finding {
@@ -99,7 +99,7 @@ mod tests {
     fn a_leader_may_show_late_what_an_earlier_leader_has_committed() {
         let mut cluster = cluster(3);
         durable(&mut cluster[0], 4, None, &[1, 2, 2, 4]);
-        cluster[0].told_commit = LogIndex(2);
+        cluster[0].leader_commit = LogIndex(2);
         let at = |commit| Observation { commit: LogIndex(commit), ..observation(Role::Leader, 4) };
         let moved = |to| CommitTerm.check(&Fact::Observed { before: &at(1), now: &at(to) }, 0, &cluster);
         assert_eq!(moved(2), Finding::Trivial);

@@ -58,9 +58,9 @@ pub struct ObservedServer {
     /// How many inputs the server's processes have handled.
     pub(crate) inputs: u64,
     /// What the server's clock showed when an operator last told the server to campaign.
-    pub(crate) told_to_campaign: Option<LocalTime>,
+    pub(crate) campaign_requested_at: Option<LocalTime>,
     /// The last term in which an operator has told the server to transfer its leadership.
-    pub(crate) told_to_transfer: Option<Term>,
+    pub(crate) transfer_requested_in: Option<Term>,
     /// Whether one of the server's timers is due, so that the process handles this timer together with
     /// the message that arrives. This is set only for messages of earlier terms.
     pub(crate) is_timer_due: bool,
@@ -84,7 +84,7 @@ pub struct ObservedServer {
     /// The highest commit index that any of the server's processes has reached.
     pub(crate) highest_commit: LogIndex,
     /// The highest commit index that a leader had reached when the server received a message from it.
-    pub(crate) told_commit: LogIndex,
+    pub(crate) leader_commit: LogIndex,
     /// The terms in which the server was a leader.
     pub(crate) led: BTreeSet<Term>,
     /// Whether the latest process that was observed has had any role other than follower.
@@ -191,9 +191,9 @@ impl ObservedServer {
             hears,
             // Only the difference between two inputs of the same event matters.
             inputs: _,
-            told_to_campaign,
+            campaign_requested_at,
             // Only warnings depend on this, and a search reports none.
-            told_to_transfer: _,
+            transfer_requested_in: _,
             is_timer_due: _,
             waits_for_disk: _,
             discards_reply: _,
@@ -204,7 +204,7 @@ impl ObservedServer {
             appended,
             // These only excuse the commit of an entry that is committed already, which is harmless.
             highest_commit: _,
-            told_commit: _,
+            leader_commit: _,
             led,
             // Only the conditions of a script read this.
             has_campaigned: _,
@@ -212,7 +212,7 @@ impl ObservedServer {
             written: _,
             durable: _,
         } = self;
-        (observation, clock, is_mute, hears, told_to_campaign, has_disk_fault, log_changed).hash(state);
+        (observation, clock, is_mute, hears, campaign_requested_at, has_disk_fault, log_changed).hash(state);
         (configurations, appended.latest(), led).hash(state);
     }
 
@@ -250,8 +250,8 @@ impl ObservedServer {
             sends_chunks: false,
             hears: false,
             inputs: 0,
-            told_to_campaign: None,
-            told_to_transfer: None,
+            campaign_requested_at: None,
+            transfer_requested_in: None,
             is_timer_due: false,
             waits_for_disk: false,
             discards_reply: false,
@@ -261,7 +261,7 @@ impl ObservedServer {
             configurations: Configurations::founding(Arc::clone(founding)),
             appended: Appended::founding(Arc::clone(founding)),
             highest_commit: LogIndex(0),
-            told_commit: LogIndex(0),
+            leader_commit: LogIndex(0),
             led: BTreeSet::new(),
             has_campaigned: false,
             campaigns: CampaignCounts::default(),

@@ -146,7 +146,7 @@ impl Follower {
     /// event.
     fn check_campaign(&self, Transition { server, before, now, .. }: Transition<'_>) -> Finding {
         let lately = ago(server, server.election_timeout / 2);
-        let is_told = lately < self.told || server.told_to_campaign.is_some_and(|told| lately < told);
+        let is_told = lately < self.told || server.campaign_requested_at.is_some_and(|told| lately < told);
         let has_had_leader = self.term != Term(0);
         if hears_late(server) || is_told || !has_had_leader {
             return Finding::Unconcerned;
@@ -261,7 +261,7 @@ impl StepDown {
             ago(server, Span(timeout.0 - timeout.0 / MARGIN))
         } else {
             // Some leaders step down as soon as they transfer, or because of new members.
-            let is_transferring = Some(now.term) <= server.told_to_transfer;
+            let is_transferring = Some(now.term) <= server.transfer_requested_in;
             let has_new_members = ago(server, timeout * 2) < leader.since;
             if hears_late(server) || server.is_writing() || is_transferring || has_new_members {
                 return Finding::Unconcerned;
@@ -318,10 +318,10 @@ impl StepDown {
         let is_told =
             self.told_in.get(&candidate).is_some_and(|told_in| term.0 <= told_in.0.saturating_add(1));
         let is_ordered =
-            |server: &ObservedServer| server.id == candidate && server.told_to_campaign.is_some();
+            |server: &ObservedServer| server.id == candidate && server.campaign_requested_at.is_some();
         // Its order may be a part of any message.
         let transfers = |server: &ObservedServer| {
-            !server.gives_up_as_etcd && server.told_to_transfer.is_some_and(|told_in| term <= told_in)
+            !server.gives_up_as_etcd && server.transfer_requested_in.is_some_and(|told_in| term <= told_in)
         };
         is_told || cluster.iter().any(|server| is_ordered(server) || transfers(server))
     }

@@ -1,42 +1,72 @@
-//! Looks into the servers of a service, for a dump or for the report of a stall.
+//! Looks into the servers of a service, for a dump, a debugger or the report of a stall.
+
+use wavetank_process::{Input, fs::simulated::disk::Files, service::Instruction};
 
 use crate::{
     checking::names,
-    cluster::{Cluster, dump},
+    cluster::{Cluster, backdrop::Stacks, server::SimulatedServer, world::World},
+    environment::time::{Span, Time},
+    limits::debugger,
 };
 
-impl Cluster {
-    /// Takes the dump once its event has passed. Call this only between events.
-    pub(in crate::cluster) fn dump_if_due(&mut self) {
-        if self.world.keeps_trace() && dump::update(|dump| dump.wanted <= self.shown_events()) == Some(true) {
-            self.finish_dump();
+/// Comes before each input of a service, if a trace is kept.
+pub(super) fn note_input(input: &Input, server: &mut SimulatedServer, world: &mut World) {
+    let id = server.id();
+    let event = world.journal.shown_events();
+    let is_start = *input == Input::Start;
+    if let Some(dump) = world.journal.dump() {
+        dump.server(id).last_input = event;
+        if is_start {
+            dump.server(id).disk_at_start = Some(server.disk.process_files());
         }
     }
+    if is_start && let Some(clues) = world.journal.backdrop().and_then(|it| it.clues.get_mut(&id)) {
+        clues.serves = false;
+    }
+    if debugger::stops(id, event) {
+        server.instruct(Instruction::AwaitDebugger(event));
+    }
+}
 
-    pub(in crate::cluster) fn inspect_at_end(&mut self) {
-        if self.service().is_none() || !self.world.keeps_trace() {
-            return;
-        }
-        self.finish_dump();
-        if self.violation().is_some_and(|violation| names::is_about_inaction(&violation.check)) {
-            let stacks = self.ids().map(|id| (id, self.simulated[id].stacks(self.world.now))).collect();
-            if let Some(backdrop) = self.world.backdrop() {
-                backdrop.stacks = stacks;
-            }
-        }
+/// Completes the dump, if one is open. Call this only between events.
+pub(in crate::cluster) fn finish_dump(Cluster { simulated, world, .. }: &mut Cluster) {
+    let Some(dump) = world.journal.dump() else { return };
+    let fatal = world.checker.violation().filter(|violation| violation.ends_process());
+    for server in simulated.iter_mut() {
+        let has_failed = fatal.is_some_and(|violation| violation.about.servers.contains(&server.id()));
+        let dumped = dump.server(server.id());
+        dumped.disk = present_files(server, has_failed);
+        dumped.stacks = stacks(server, world.scheduler.now());
     }
+    dump.calls.clone_from(&world.service.history.calls);
+    dump.history = world.recorder.write().unwrap_or_default();
+    world.journal.send_dump();
+}
 
-    fn finish_dump(&mut self) {
-        dump::update(|dump| {
-            for id in self.ids() {
-                let has_failed =
-                    self.violation().is_some_and(|it| it.ends_process() && it.about.servers.contains(&id));
-                dump.server(id).disk = self.simulated[id].present_files(has_failed);
-                dump.server(id).stacks = self.simulated[id].stacks(self.world.now);
-            }
-            dump.calls.clone_from(&self.world.service.history.calls);
-            dump.history = self.recorder().write().unwrap_or_default();
-            dump.taken_at = Some(self.shown_events());
-        });
+pub(super) fn note_stacks_of_stall(Cluster { simulated, world, .. }: &mut Cluster) {
+    let now = world.now();
+    if world.checker.violation().is_some_and(|violation| names::is_about_inaction(&violation.check))
+        && let Some(backdrop) = world.journal.backdrop()
+    {
+        backdrop.stacks = simulated.iter_mut().map(|server| (server.id(), stacks(server, now))).collect();
     }
+}
+
+fn stacks(server: &mut SimulatedServer, now: Time) -> Stacks {
+    let now = server.clock.read(now).0;
+    let mut stacks = Stacks::new();
+    for thread in server.process_mut().map(|process| process.threads()).unwrap_or_default() {
+        let waited = Span::from_nanos(now.saturating_sub(thread.since));
+        stacks.push((thread, waited));
+    }
+    stacks
+}
+
+/// Returns the files that a kill would leave. A process that has failed has ended the run before the disk has
+/// got its last operations.
+fn present_files(server: &SimulatedServer, has_failed: bool) -> Files {
+    let Some(of_process) = server.files() else { return server.disk.process_files() };
+    let mut files = if has_failed { of_process.clone() } else { server.disk.process_files() };
+    files.attributes.extend(of_process.attributes.clone());
+    files
 }

@@ -10,8 +10,8 @@ use wavetank_process::{
 use crate::{
     checking::{checks::About, members::listed, names},
     cluster::{
-        Cluster, action::Demand, backdrop::DESPITE_HEALING, implementation::Implementation, panics::Panic,
-        service_state::CHECK_NOT_RUN, world::World,
+        Cluster, Demands, action::Demand, backdrop::DESPITE_HEALING, black_box::state::CHECK_NOT_RUN,
+        implementation::Implementation, panics::Panic, world::World,
     },
     environment::client::Unsettled,
 };
@@ -27,7 +27,7 @@ pub(super) fn unsettled(cluster: &Cluster, demand: Demand) -> Option<Unsettled> 
     let lacks =
         |kind, words: &str| Some(Unsettled { kind, servers: Vec::new(), words: cluster.spell(words) });
     match demand {
-        Demand::Settlement => match cluster.roster().unconfirmed()? {
+        Demand::Settlement => match cluster.as_service().roster().unconfirmed()? {
             MemberChange::Remove(id) => {
                 lacks(CHANGE_UNFINISHED, &format!("`RemoveMember` keeps failing for {id}"))
             }
@@ -35,22 +35,22 @@ pub(super) fn unsettled(cluster: &Cluster, demand: Demand) -> Option<Unsettled> 
         },
         // There is nothing to wait for: see `check_history`.
         Demand::History => None,
-        Demand::Service if !cluster.is_set_up() => {
+        Demand::Service if !cluster.as_service().is_set_up() => {
             lacks(Unsettled::CLIENT_NOT_SERVED, "`Setup` keeps failing")
         }
         Demand::Service => {
-            let clients = cluster.clients.iter().map(|port| &port.client);
+            let clients = cluster.clients.iter().map(|simulated| &simulated.client);
             let probers = clients.filter_map(|client| Some((client.id(), client.only()?)));
             cluster.recorder().unsettled(&probers.collect::<Vec<_>>())
         }
         Demand::Applied(index) => lagging_member(cluster, index),
         // Only scenarios use the remaining demands.
-        _ => lagging_member(cluster, cluster.highest_applied()),
+        _ => lagging_member(cluster, cluster.as_service().highest_applied()),
     }
 }
 
 fn lagging_member(cluster: &Cluster, index: LogIndex) -> Option<Unsettled> {
-    let lagging = cluster.roster().intact_members().into_iter().find_map(|id| {
+    let lagging = cluster.as_service().roster().intact_members().into_iter().find_map(|id| {
         let (kind, words) = match cluster.shown(id) {
             Some(shown) if index <= shown.applied => return None,
             Some(shown) => {
@@ -66,7 +66,7 @@ fn lagging_member(cluster: &Cluster, index: LogIndex) -> Option<Unsettled> {
 
 /// Returns a member that has applied more than a majority which agrees on its index.
 fn outlier(cluster: &Cluster) -> Option<Unsettled> {
-    let members = cluster.roster().intact_members();
+    let members = cluster.as_service().roster().intact_members();
     let applied = |id: &NodeId| cluster.shown(*id).map(|shown| shown.applied);
     let agreeing =
         |one| Vec::from_iter(members.iter().filter(|other| applied(other) == applied(one)).copied());
@@ -89,8 +89,8 @@ pub(super) fn check(cluster: &mut Cluster, demand: Demand, has_status: bool) {
     about.error = root_error(cluster, &servers).map(Box::from);
     let mut message = format!("{words}{DESPITE_HEALING}");
     message.extend(cluster.lost_member().map(|lost| format!(", except that {lost} stays down")));
-    if !cluster.roster().damaged.is_empty() {
-        message += &format!(", except for the damage to {}", listed(&cluster.roster().damaged));
+    if !cluster.as_service().roster().damaged.is_empty() {
+        message += &format!(", except for the damage to {}", listed(&cluster.as_service().roster().damaged));
     }
     for id in cluster.ids() {
         match last_error(cluster, id) {
@@ -109,10 +109,10 @@ pub(super) fn check(cluster: &mut Cluster, demand: Demand, has_status: bool) {
 
 /// Returns a symptom that distinguishes failures of a generic kind, such as an unserved client.
 fn symptom(cluster: &Cluster, kind: &str, has_status: bool) -> Option<String> {
-    let what = match (kind, cluster.roster().unconfirmed()) {
+    let what = match (kind, cluster.as_service().roster().unconfirmed()) {
         (CHANGE_UNFINISHED, Some(MemberChange::Remove(_))) => "removal",
         (CHANGE_UNFINISHED, _) => "addition",
-        (Unsettled::CLIENT_NOT_SERVED | Unsettled::MEMBER_DOES_NOT_SERVE, _) => cluster.outage(),
+        (Unsettled::CLIENT_NOT_SERVED | Unsettled::MEMBER_DOES_NOT_SERVE, _) => Demands::of(cluster).outage(),
         _ => return None,
     };
     let leader = match cluster.leader() {
@@ -125,7 +125,8 @@ fn symptom(cluster: &Cluster, kind: &str, has_status: bool) -> Option<String> {
 
 /// Returns the cause with which calls fail on the blamed servers, or on all members if none is blamed.
 fn root_error(cluster: &Cluster, blamed: &[NodeId]) -> Option<String> {
-    let servers = if blamed.is_empty() { cluster.roster().intact_members() } else { blamed.to_vec() };
+    let servers =
+        if blamed.is_empty() { cluster.as_service().roster().intact_members() } else { blamed.to_vec() };
     let root = |server| match last_error(cluster, server)? {
         // By convention, each caller wraps an error as `context: cause`, so the root cause comes last.
         LastError::Call(error) => error.rsplit(": ").next().map(str::to_owned),
@@ -136,7 +137,7 @@ fn root_error(cluster: &Cluster, blamed: &[NodeId]) -> Option<String> {
 }
 
 fn last_error(cluster: &Cluster, server: NodeId) -> Option<LastError> {
-    cluster.simulated[server].shown(|process| process.last_error().cloned())
+    cluster.simulated[server].inspect(|process| process.last_error().cloned())
 }
 
 /// Passes the history to the user's check.
@@ -152,12 +153,12 @@ pub(super) fn check_history(program: &dyn Implementation, service: &Service, wor
         history.verdicts.evaluations += 1;
         history.verdicts.non_trivial += u64::from(!history.calls.is_empty());
     }
-    if let Some(backdrop) = world.backdrop() {
+    if let Some(backdrop) = world.journal.backdrop() {
         backdrop.warnings.remove(&service.spell(CHECK_NOT_RUN));
     }
     match objection {
-        Some(Objection::Unclear(warning)) => world.warn(&warning),
-        None => world.count(service_branches::HISTORY_ACCEPTED),
+        Some(Objection::Unclear(warning)) => super::observe::warn(&warning, world),
+        None => world.statistics.count(service_branches::HISTORY_ACCEPTED),
         Some(Objection::Violated(error)) => {
             // Keep only the text before the first colon. The guide tells users to put details
             // that differ between runs after it.
@@ -175,7 +176,7 @@ pub(super) fn check_history(program: &dyn Implementation, service: &Service, wor
         }
         Some(Objection::NotRun(report)) => {
             let problem = Panic::OfHost(service.spell("`Check`: ") + &report);
-            world.violate(problem.check(), problem.told_of("wavetank"), problem.about());
+            world.violate(problem.check(), problem.message_for("wavetank"), problem.about());
         }
     }
 }

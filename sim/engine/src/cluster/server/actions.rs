@@ -1,10 +1,10 @@
 //! Applies actions that affect a single server, such as starting and stopping it.
 
-use std::{cell::RefCell, collections::BTreeMap, iter, mem, rc::Rc, sync::Arc};
+use std::{collections::BTreeMap, iter, mem};
 
 use wavetank_process::{Input, Output, branches, disk::FileName, service::Instruction};
 
-use super::{BLOCKING, SimulatedServer, Status, Unfinished};
+use super::{Incarnation, SimulatedServer, Status, disk_requests::BLOCKING, incarnation::BlockedInput};
 use crate::{
     checking::checks::Fact,
     cluster::{
@@ -27,7 +27,9 @@ impl SimulatedServer {
         match *action {
             Action::Start(_) => {
                 self.ensure_off(world)?;
-                possible(self.is_new() || !self.declared.setup.lacks_persistence, Impossible::SavesNothing)?;
+                let would_forget =
+                    0 < self.software.starts() && self.software.declared().setup.lacks_persistence;
+                possible(!would_forget, Impossible::SavesNothing)?;
             }
             Action::ChangeVersion { version, .. } => self.change_version(world, version)?,
             Action::Crash(_) => return self.switch_off(world, Crash::Process),
@@ -39,29 +41,30 @@ impl SimulatedServer {
                 );
             }
             Action::Terminate(_) => {
-                possible(self.program.offers(Capability::Signals), Impossible::NoSignals)?;
+                possible(self.software.program().offers(Capability::Signals), Impossible::NoSignals)?;
                 self.must_run()?;
                 // Many services take a second signal as an order to exit immediately.
-                possible(!self.is_terminating, Impossible::Terminating)?;
-                self.is_terminating = true;
+                possible(!self.is_terminating(), Impossible::Terminating)?;
+                self.running().is_terminating = true;
                 self.instruct(Instruction::Terminate);
             }
-            Action::BackUp(_) => self.backup = Some(self.copy_of_disk()),
+            Action::BackUp(_) => self.back_up(),
             Action::Correct(_) => self.correct(world)?,
             Action::Pause(_) => {
                 self.must_run()?;
-                self.status = Status::Paused;
+                self.running().status = Status::Paused;
             }
             Action::Preempt { ref place, .. } => self.preempt(place)?,
             Action::Resume(_) => {
-                possible(self.status.hears(), Impossible::NotPaused)?;
+                possible(self.status().hears(), Impossible::NotPaused)?;
                 let held_threads = self.end_preemption(world);
-                possible(self.status == Status::Paused || held_threads.is_some(), Impossible::NotPaused)?;
-                self.status = Status::Up;
-                let waited = self.parked.len() as u64 + held_threads.unwrap_or(0);
+                let is_paused = *self.status() == Status::Paused;
+                possible(is_paused || held_threads.is_some(), Impossible::NotPaused)?;
+                self.running().status = Status::Up;
+                let waited = self.running().parked.len() as u64 + held_threads.unwrap_or(0);
                 return Ok(Effect::Resumed { waited });
             }
-            Action::Skew { forward, ppm, .. } => self.skew_clock(world.now, forward, ppm)?,
+            Action::Skew { forward, ppm, .. } => self.clock.skew(world.now(), forward, ppm)?,
             Action::SetDisk { ref options, .. } => self.disk.set_options(options.clone()),
             Action::BreakDisk { fault, .. } => {
                 if let DiskFault::Rot(damage) = fault {
@@ -69,7 +72,7 @@ impl SimulatedServer {
                     possible(!unproven.contains(&damage.offset()), Impossible::Unproven)?;
                 }
                 possible(self.break_disk(fault), Impossible::FaultInForce)?;
-                if self.status == Status::Down {
+                if self.incarnation.is_none() {
                     // The next process may find other data than the last one left.
                     self.audit_afresh(world);
                 }
@@ -77,8 +80,9 @@ impl SimulatedServer {
             Action::MendDisk(_) => possible(self.mend_disk(), Impossible::DiskWell)?,
             Action::Stall { after, .. } => self.stall(world, after)?,
             Action::Busy { ticks, .. } => {
-                let most = self.boot.options.tuning.max_busy_ticks.filter(|_| !self.program.keeps_state());
-                let most = most.ok_or(Impossible::NeverBusy)?;
+                let most = world.options.raft.tuning.max_busy_ticks;
+                let most =
+                    most.filter(|_| !self.software.program().keeps_state()).ok_or(Impossible::NeverBusy)?;
                 possible((1..=most).contains(&ticks), Impossible::BusyFor { most })?;
                 self.demanded_busy_ticks = ticks;
             }
@@ -90,8 +94,8 @@ impl SimulatedServer {
     /// A copy of the disk as a process that started now would find it.
     pub(super) fn copy_of_disk(&self) -> SectorDisk {
         let mut copy = self.disk.after_kill();
-        if self.status != Status::Down {
-            copy.attributes.clone_from(&self.files.borrow().attributes);
+        if let Some(files) = self.files() {
+            copy.attributes.clone_from(&files.attributes);
         }
         copy
     }
@@ -99,15 +103,11 @@ impl SimulatedServer {
     /// Installs another version of the implementation on a server that is off.
     fn change_version(&mut self, world: &mut World, version: u64) -> Result<(), Impossible> {
         self.ensure_off(world)?;
-        possible(self.next_versions().contains(&version), Impossible::NoSuchVersion(version))?;
-        self.program = self.versions.version(version).unwrap_or_else(|| Arc::clone(&self.versions));
-        self.declared = self.program.declared().into();
-        self.version = version;
-        self.boot.program = self.program.name().to_owned();
+        self.software.install(version)?;
         // From now on, this version determines how the disk is read.
         let observed = &mut world.observed[self.id];
-        (observed.written, observed.durable) = (self.auditor(), self.auditor());
-        observed.declare(&self.declared);
+        (observed.written, observed.durable) = (self.software.auditor(), self.software.auditor());
+        observed.declare(self.software.declared());
         self.audit_afresh(world);
         Ok(())
     }
@@ -124,7 +124,7 @@ impl SimulatedServer {
     /// or is permanently lost.
     pub(in crate::cluster) fn ensure_off(&mut self, world: &mut World) -> Result<(), Impossible> {
         possible(!self.is_lost, Impossible::Abandoned)?;
-        match self.status {
+        match self.status() {
             Status::Up | Status::Paused => return Err(Impossible::Running),
             Status::Down => (),
             Status::Halted { .. } => {
@@ -137,42 +137,38 @@ impl SimulatedServer {
 
     /// Starts the server.
     pub(in crate::cluster) fn boot(&mut self, world: &mut World) {
-        self.set_status(world, Status::Up);
-        self.remains = None;
-        self.had_disk_error |= self.has_seen_disk_error();
+        world.observed[self.id].hears = true;
+        self.orphaned_sockets = None;
         self.disk.begin_process();
-        self.files = Rc::new(RefCell::new(self.disk.process_files()));
-        let process = self.with_files(|| self.program.boot(self.boot.clone(), self.tick));
-        self.process = Some(process);
-        self.boot.incarnation += 1;
-        self.disk_stalls_after = None;
+        self.incarnation = Some(Incarnation::start(self.disk.process_files(), || self.software.start()));
         self.handle(world, Input::Start);
     }
 
     /// Lets the process finish its operations on files and close them, and ends it.
     fn stop(&mut self, world: &mut World) -> Applied {
         self.must_run()?;
-        self.keep_remains();
-        let closed = self.end_process();
-        for sync in mem::take(&mut self.syncs.in_flight) {
-            _ = self.disk.complete(sync.id);
+        self.orphan_sockets();
+        let incarnation = self.incarnation.as_mut().ok_or(Impossible::NotRunning)?;
+        let closed = incarnation.sandbox.end_process();
+        for sync in incarnation.syncs.drain() {
+            _ = self.disk.complete(sync);
         }
-        let Unfinished { waits_for, rest, .. } = self.unfinished.take().unwrap_or_default();
+        let BlockedInput { waits_for, later_outputs, .. } = incarnation.blocked.take().unwrap_or_default();
         if waits_for.is_some() {
             // A failure has been reported to the process already.
             _ = self.disk.complete(BLOCKING);
         }
-        let begun = rest.into_iter().filter_map(|output| match output {
+        let begun = later_outputs.into_iter().filter_map(|output| match output {
             Output::File(operation) => Some(operation),
             _ => None,
         });
-        let closing = iter::from_fn(|| self.files.borrow_mut().take_operation(u64::MAX));
+        let closing = iter::from_fn(|| incarnation.sandbox.files.borrow_mut().take_operation(u64::MAX));
         for operation in begun.chain(closing).collect::<Vec<_>>() {
-            self.disk.submit_blocking(world.now, BLOCKING, operation, 0, &mut Choices::quiet());
+            self.disk.submit_blocking(world.now(), BLOCKING, operation, 0, &mut Choices::quiet());
             _ = self.disk.complete(BLOCKING);
         }
         if let Err(panic) = closed
-            && !self.files.borrow().has_failed()
+            && !self.has_seen_disk_error()
         {
             self.violate_by(world, &panic);
         }
@@ -182,43 +178,38 @@ impl SimulatedServer {
     /// Ends the process and all its disk requests. After a loss of power, each unsynced sector is
     /// kept, lost or torn.
     fn switch_off(&mut self, world: &mut World, crash: Crash) -> Applied {
-        possible(self.status != Status::Down, Impossible::DownAlready)?;
-        self.show(Activity::Crashes, world);
+        possible(self.incarnation.is_some(), Impossible::DownAlready)?;
+        self.notify_view(Activity::Crashes, world);
         let has_lost_power = !matches!(crash, Crash::Process);
         if has_lost_power {
-            self.remains = None;
+            self.orphaned_sockets = None;
         } else {
-            self.keep_remains();
+            self.orphan_sockets();
         }
-        self.set_status(world, Status::Down);
+        let mut ended = self.incarnation.take().ok_or(Impossible::DownAlready)?;
+        world.observed[self.id].hears = false;
         // What destructors of the process write has no effect: the next process gets its files from
         // the disk.
-        _ = self.end_process();
-        self.disk.attributes = mem::take(&mut self.files.borrow_mut().attributes);
+        _ = ended.sandbox.end_process();
+        self.disk.attributes = mem::take(&mut ended.sandbox.files.borrow_mut().attributes);
         world.answers.forget_given(self.id);
         for InFlight { id, from, payload, .. } in world.network.end_connections(self.id) {
-            world.note_lost(id.event, [from, id.to], &payload, Loss::CutUnderWay, Some(&*self.program));
+            world.note_lost(
+                id.event,
+                [from, id.to],
+                &payload,
+                Loss::CutUnderWay,
+                Some(self.software.program()),
+            );
         }
-        let unfinished = self.unfinished.take();
-        let is_interrupted = unfinished.as_ref().is_some_and(|unfinished| unfinished.waits_for.is_some());
-        if is_interrupted && self.program.keeps_state() {
-            *world.branches.entry(branches::STATE_INTERRUPTED).or_default() += 1;
+        if ended.waits_for_file_operation() && self.software.program().keeps_state() {
+            world.statistics.count(branches::STATE_INTERRUPTED);
         }
-        let last_sync = mem::take(&mut self.syncs).in_flight.pop();
-        self.interrupted = match unfinished.and_then(|unfinished| unfinished.told).or_else(|| last_sync?.told)
-        {
-            Some(What::File { words, .. }) => Some(words),
-            _ => None,
-        };
-        self.is_terminating = false;
-        self.preemptions.end_process();
-        self.parked.clear();
-        self.asked.clear();
-        self.wake = None;
+        self.file_history.interrupted = ended.operation_in_progress();
         let report = self.disk.crash(crash, self.id.number(), &mut world.choices);
-        world.tally.lossy_crashes += u64::from(0 < report.bytes_lost);
-        world.fingerprint.absorb([0, self.id.number() - 1, report.bytes_lost]);
-        self.show(Activity::SwitchedOff { has_lost_power }, world);
+        world.statistics.tally.lossy_crashes += u64::from(0 < report.bytes_lost);
+        world.journal.absorb([0, self.id.number() - 1, report.bytes_lost]);
+        self.notify_view(Activity::SwitchedOff { has_lost_power }, world);
         Ok(Effect::Crashed(report))
     }
 

@@ -1,6 +1,6 @@
 //! Reads a server's disk whenever it changes, and passes the result to the checks.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::collections::BTreeMap;
 
 use wavetank_process::{
     Process,
@@ -13,10 +13,10 @@ use super::SimulatedServer;
 use crate::{
     checking::{
         audit::{Advance, Auditor, Images},
-        checks::{About, Fact, SharedAuditor},
+        checks::{About, Fact},
         names,
     },
-    cluster::{event::What, implementation::Audit, self_audit::SelfAudit, world::World},
+    cluster::{event::What, world::World},
     environment::disk::{self, SectorDisk},
 };
 
@@ -74,21 +74,6 @@ impl Images for Cached<'_> {
 }
 
 impl SimulatedServer {
-    /// The auditor that reads the disk for the checks.
-    pub(super) fn auditor(&self) -> Option<SharedAuditor> {
-        let auditor: Box<dyn Auditor> = match self.program.audit() {
-            Audit::By(auditor) => auditor,
-            Audit::ByItself => {
-                Box::new(SelfAudit::new(Arc::clone(&self.program), self.boot.clone(), self.tick))
-            }
-            Audit::No => return None,
-        };
-        Some(auditor.into())
-    }
-}
-
-/// Reading the disk.
-impl SimulatedServer {
     /// The process makes a disk request. If this writes to a file that the auditor reads, the
     /// checks see the new state.
     pub(super) fn audit_write(&mut self, world: &mut World, request: &Request) {
@@ -118,11 +103,12 @@ impl SimulatedServer {
     /// Reads the files again after blocking code has changed them.
     pub(super) fn audit_written(&mut self, world: &mut World) {
         // The files of a database are not its log.
-        if !self.program.keeps_state()
+        if !self.software.program().keeps_state()
             && let Some(written) = &mut world.observed[self.id].written
+            && let Some(incarnation) = &self.incarnation
         {
-            let images = Cached(&self.disk, self.process.as_deref());
-            let advance = self.with_files(|| written.advance(&images));
+            let images = Cached(&self.disk, self.process());
+            let advance = incarnation.sandbox.enter(|| written.advance(&images));
             self.check_written(world, &advance);
         }
     }
@@ -139,8 +125,9 @@ impl SimulatedServer {
     /// Checks that the process can restart if it is killed between two file operations. This is tried
     /// before and after each operation that removes something.
     pub(super) fn check_interruption(&mut self, world: &mut World, operation: &Operation) {
-        let takes_away = self.disk.takes_away(operation);
-        if !std::mem::replace(&mut self.has_taken_away, takes_away) && !takes_away {
+        let deletes = self.disk.deletes(operation);
+        let follows_deletion = std::mem::replace(&mut self.running().has_just_deleted, deletes);
+        if !deletes && !follows_deletion {
             return;
         }
         let Some(written) = &world.observed[self.id].written else { return };

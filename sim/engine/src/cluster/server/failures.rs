@@ -7,7 +7,7 @@
 use std::iter;
 
 use wavetank_process::{
-    Input, Output,
+    Output,
     disk::DiskError,
     fs::{disk::FailedSyncs, simulated},
 };
@@ -42,14 +42,12 @@ impl SimulatedServer {
     /// Whether data could not be written back, and the process has not got this error yet. It halts
     /// when it gets the error. Blocking code may have got the error already, and halts when its
     /// earlier operations are done.
-    pub(in crate::cluster) fn owes_disk_error(&self) -> bool {
-        let files = self.files.borrow();
-        let is_error = |input: &Input| matches!(input, Input::Disk { result: Err(_), .. });
-        let is_parked = self.disk.syncs_in_background && self.parked.iter().any(is_error);
-        is_parked
-            || self.disk.owes_error()
-            || files.owes_error()
-            || (self.unfinished.is_some() && files.has_failed())
+    pub(crate) fn owes_disk_error(&self) -> bool {
+        let Some(incarnation) = &self.incarnation else { return false };
+        let files = incarnation.sandbox.files.borrow();
+        let is_parked = self.disk.syncs_in_background && incarnation.parked.has_disk_error();
+        let is_ahead_of_disk = incarnation.blocked.is_some() && files.has_failed();
+        is_parked || is_ahead_of_disk || self.disk.owes_error() || files.owes_error()
     }
 
     /// A request that has failed, for the trace.
@@ -78,9 +76,11 @@ impl SimulatedServer {
     }
 
     fn report_failures(&self) {
+        let Some(incarnation) = &self.incarnation else { return };
+        let mut files = incarnation.sandbox.files.borrow_mut();
         let [sync, write_back] = self.disk.will_fail();
-        self.files.borrow_mut().set_failing(sync, write_back);
-        self.files.borrow_mut().is_full = self.disk.is_full();
+        files.set_failing(sync, write_back);
+        files.is_full = self.disk.is_full();
     }
 
     /// A process has panicked. This is allowed if a sync has failed or its operator has made a
@@ -97,24 +97,23 @@ impl SimulatedServer {
         let has_left = self.may_exit(world) && matches!(&panic, Panic::Crashed(crash) if crash.has_exited);
         let may_end = match &panic {
             Panic::Unsupported(..) | Panic::OfHost(_) => false,
-            _ if world.is_damaged(self.id) => true,
+            _ if world.service.is_damaged(self.id) => true,
             // A hang or memory exhaustion is not an acceptable way to stop, except after an
             // operator error, when nothing is guaranteed.
-            Panic::Crashed(crash) if panics::exceeded_limit(crash).is_some() => self.before_mistake.is_some(),
-            _ => self.files.borrow().has_failed() || self.before_mistake.is_some() || has_left,
+            Panic::Crashed(crash) if panics::exceeded_limit(crash).is_some() => self.is_mistaken(),
+            _ => self.has_seen_disk_error() || self.is_mistaken() || has_left,
         };
         if !may_end {
             return Err(panic);
         }
-        self.keep_remains();
+        self.orphan_sockets();
         self.adapt_disk();
-        let process = self.process.take();
-        self.with_files(|| {
-            // The destructors of the process may panic again.
-            _ = panics::catch(|| drop(process));
-            outputs.extend(iter::from_fn(|| simulated::take_operation(u64::MAX)).map(Output::File));
-        });
-        outputs.push(Output::Halt { reason: panic.told_of("it") });
+        let sandbox = &mut self.running().sandbox;
+        // The destructors of the process may panic again.
+        _ = sandbox.end_process();
+        let last_operations = iter::from_fn(|| simulated::take_operation(u64::MAX));
+        sandbox.enter(|| outputs.extend(last_operations.map(Output::File)));
+        outputs.push(Output::Halt { reason: panic.message_for("it") });
         Ok(())
     }
 }

@@ -102,25 +102,26 @@ impl SimulatedServer {
     /// Adds the changes of the log in the process's memory to the trace, when its last entry has
     /// changed. `recovered` says that the process has just started.
     pub(super) fn trace_log(&mut self, world: &mut World, last: EntryId, recovered: bool) {
-        let mut told = if recovered { TracedLog::default() } else { mem::take(&mut self.logs.memory) };
-        self.trace_log_since(&mut told, world, last, recovered);
-        self.logs.memory = told;
+        let mut traced =
+            if recovered { TracedLog::default() } else { mem::take(&mut self.traced_logs.memory) };
+        self.trace_log_since(&mut traced, world, last, recovered);
+        self.traced_logs.memory = traced;
     }
 
     /// The same for the last event of a run, after which nothing has to be remembered.
     pub(super) fn trace_last_log(&self, world: &mut World, last: EntryId) {
-        self.trace_log_since(&mut self.logs.memory.clone(), world, last, false);
+        self.trace_log_since(&mut self.traced_logs.memory.clone(), world, last, false);
     }
 
-    fn trace_log_since(&self, told: &mut TracedLog, world: &mut World, last: EntryId, recovered: bool) {
-        let end = told.last_index();
+    fn trace_log_since(&self, traced: &mut TracedLog, world: &mut World, last: EntryId, recovered: bool) {
+        let end = traced.last_index();
         let observed = &world.observed[self.id];
         // If an implementation does not show its log, the log that it has written is used. Entries
         // there after `last` are about to be overwritten.
-        let shows_log = self.shown(|process| process.log_behind(last.index)).is_some();
+        let shows_log = self.inspect(|process| process.log_behind(last.index)).is_some();
         let news = match observed.written().filter(|_| !shows_log) {
-            Some(written) => told.read(written, last.index),
-            None => self.shown_news(told, last),
+            Some(written) => traced.read(written, last.index),
+            None => self.shown_news(traced, last),
         };
         let Some(News { base, kept, entries }) = news else { return };
         let leads = observed.observation.is_some_and(|now| now.role == Role::Leader);
@@ -134,38 +135,38 @@ impl SimulatedServer {
 
     /// Adds the commands after this index to the backdrop of the trace.
     fn trace_commands(&self, world: &mut World, kept: LogIndex) {
-        let Some((_, appended)) = self.shown(|process| process.log_behind(kept)) else { return };
-        let Some(backdrop) = world.backdrop() else { return };
+        let Some((_, appended)) = self.inspect(|process| process.log_behind(kept)) else { return };
+        let Some(backdrop) = world.journal.backdrop() else { return };
         for (id, entry) in appended.iter() {
             // Some adapters show only a placeholder for each command, which has no description.
             if let Payload::Command(command) = &entry.payload
-                && !self.program.render_command(command).is_empty()
+                && !self.software.program().render_command(command).is_empty()
             {
                 backdrop.commands.insert(id, command.clone());
             }
         }
     }
 
-    /// Updates `told` to the log that the process shows, and returns the changes.
-    fn shown_news(&self, told: &mut TracedLog, last: EntryId) -> Option<News> {
+    /// Updates `traced` to the log that the process shows, and returns the changes.
+    fn shown_news(&self, traced: &mut TracedLog, last: EntryId) -> Option<News> {
         // If the log cannot be seen at all, only its end is known.
         let behind = |index| {
-            let shown = self.shown(|process| process.log_behind(index));
+            let shown = self.inspect(|process| process.log_behind(index));
             shown.unwrap_or_else(|| (last, LogSlice::empty(last)))
         };
-        let kept = told.update(|index| {
+        let kept = traced.update(|index| {
             let (base, rest) = behind(index);
             (base, rest.entries().iter().map(AuditEntry::from).collect())
         })?;
         let (base, new) = behind(kept);
-        let entries = new.entries().iter().map(|entry| entry_words(&*self.program, entry)).collect();
+        let entries = new.entries().iter().map(|entry| entry_words(self.software.program(), entry)).collect();
         Some(News { base, kept, entries })
     }
 
     /// Adds the changes of the durable log to the trace.
     pub(super) fn trace_durable_log(&mut self, world: &mut World) {
-        if let Some(log) = world.observed[self.id].durable().filter(|_| world.keeps_trace())
-            && let Some(News { base, kept, entries }) = self.logs.disk.read(log, log.last().index)
+        if let Some(log) = world.observed[self.id].durable().filter(|_| world.journal.keeps_trace())
+            && let Some(News { base, kept, entries }) = self.traced_logs.disk.read(log, log.last().index)
         {
             world.note(None, || What::Entries {
                 server: self.id,
@@ -209,8 +210,8 @@ mod tests {
     }
 
     /// Updates the known log by the whole present one, and returns the last unchanged index.
-    fn update(told: &mut TracedLog, base: EntryId, log: &[AuditEntry]) -> Option<LogIndex> {
-        told.update(|index| {
+    fn update(traced: &mut TracedLog, base: EntryId, log: &[AuditEntry]) -> Option<LogIndex> {
+        traced.update(|index| {
             let count = index.0.saturating_sub(base.index.0) as usize;
             (base, log.get(count..).unwrap_or_default().to_vec())
         })
@@ -219,8 +220,8 @@ mod tests {
     #[test]
     fn only_new_entries_are_reported() {
         let (origin, first) = (EntryId::ORIGIN, EntryId { term: Term(1), index: LogIndex(1) });
-        let mut told = TracedLog::default();
-        let mut update = |base, terms: &[u64]| update(&mut told, base, &log(terms));
+        let mut traced = TracedLog::default();
+        let mut update = |base, terms: &[u64]| update(&mut traced, base, &log(terms));
         assert_eq!(update(origin, &[]), None);
         assert_eq!(update(origin, &[1, 1]), Some(LogIndex(0)));
         assert_eq!(update(origin, &[1, 1]), None);
@@ -233,34 +234,34 @@ mod tests {
     /// The cost of a change does not grow with the log.
     #[test]
     fn only_the_end_of_a_long_log_is_compared() {
-        let mut told = TracedLog::default();
+        let mut traced = TracedLog::default();
         let mut terms = vec![1; 10_000];
-        update(&mut told, EntryId::ORIGIN, &log(&terms));
+        update(&mut traced, EntryId::ORIGIN, &log(&terms));
         terms.push(1);
-        let kept = told.update(|LogIndex(index)| {
+        let kept = traced.update(|LogIndex(index)| {
             assert!(terms.len() as u64 <= index + 1 + COMPARED, "it looks at all behind {index}");
             (EntryId::ORIGIN, log(&terms[index as usize..]))
         });
-        assert_eq!((kept, told.entries.len()), (Some(LogIndex(10_000)), 10_001));
+        assert_eq!((kept, traced.entries.len()), (Some(LogIndex(10_000)), 10_001));
     }
 
     /// A change far back in a log is shown as if the whole log were compared.
     #[test]
     fn changes_far_back_in_long_logs_are_reported() {
-        let mut told = TracedLog::default();
+        let mut traced = TracedLog::default();
         let (mut base, mut terms) = (EntryId::ORIGIN, vec![1; 1_000]);
-        assert_eq!(update(&mut told, base, &log(&terms)), Some(LogIndex(0)));
+        assert_eq!(update(&mut traced, base, &log(&terms)), Some(LogIndex(0)));
         for (term, kept, added) in [(2, 990, 30), (3, 900, 400), (4, 10, 2_000), (5, 0, 500), (6, 400, 0)] {
             terms.truncate(kept);
             terms.resize(kept + added, term);
-            assert_eq!(update(&mut told, base, &log(&terms)), Some(LogIndex(kept as u64)), "term {term}");
-            assert_eq!(told.entries, log(&terms));
+            assert_eq!(update(&mut traced, base, &log(&terms)), Some(LogIndex(kept as u64)), "term {term}");
+            assert_eq!(traced.entries, log(&terms));
         }
         base = EntryId { term: Term(5), index: LogIndex(300) };
-        assert_eq!(update(&mut told, base, &log(&terms[300..])), Some(LogIndex(400)), "it was compacted");
-        assert_eq!((told.base, &told.entries), (base, &log(&terms[300..])));
+        assert_eq!(update(&mut traced, base, &log(&terms[300..])), Some(LogIndex(400)), "it was compacted");
+        assert_eq!((traced.base, &traced.entries), (base, &log(&terms[300..])));
         base.index = LogIndex(700);
-        assert_eq!(update(&mut told, base, &log(&[7])), Some(LogIndex(700)), "a snapshot took its place");
-        assert_eq!(told.entries, log(&[7]));
+        assert_eq!(update(&mut traced, base, &log(&[7])), Some(LogIndex(700)), "a snapshot took its place");
+        assert_eq!(traced.entries, log(&[7]));
     }
 }

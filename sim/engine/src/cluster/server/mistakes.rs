@@ -11,11 +11,9 @@
 //! If an implementation declares that it [detects](wavetank_process::Semantics::notices) an error,
 //! the server must refuse to serve.
 
-use std::mem;
-
 use wavetank_process::{OperatorMistake, raft_core::NodeId};
 
-use super::SimulatedServer;
+use super::{SimulatedServer, software::Founders};
 use crate::{
     checking::{checks::ObservedServer, names},
     cluster::{
@@ -26,12 +24,18 @@ use crate::{
     environment::{disk::SectorDisk, order::sorted_by_key},
 };
 
-/// The disk and the founding members that a server had before its operator made a mistake.
-#[derive(Clone)]
-pub(super) struct BeforeMistake {
-    disk: SectorDisk,
-    voters: Vec<NodeId>,
-    learners: Vec<NodeId>,
+/// The disks that an operator has set aside.
+#[derive(Clone, Default)]
+pub(super) struct DiskCopies {
+    backup: Option<SectorDisk>,
+    /// The server's own disk and founding members, until a mistake is corrected.
+    before_mistake: Option<(SectorDisk, Founders)>,
+}
+
+impl DiskCopies {
+    pub(super) fn is_empty(&self) -> bool {
+        self.backup.is_none() && self.before_mistake.is_none()
+    }
 }
 
 impl Cluster {
@@ -41,69 +45,65 @@ impl Cluster {
         id: NodeId,
         mistake: &WrongStart,
     ) -> Result<(), Impossible> {
-        let (server, world) = self.server(id)?;
+        let (server, world) = self.server_mut(id)?;
         server.ensure_off(world)?;
         let disk = match mistake {
             WrongStart::EmptyDisk => Some(SectorDisk::new(world.options.disk.clone())),
-            WrongStart::OldDisk => Some(server.backup.clone().ok_or(Impossible::NoBackup)?),
+            WrongStart::OldDisk => Some(server.disk_copies.backup.clone().ok_or(Impossible::NoBackup)?),
             WrongStart::DiskOf(other) => {
-                let disk = self.server(*other)?.0.copy_of_disk();
+                let disk = self.server_mut(*other)?.0.copy_of_disk();
                 possible(disk.file_lengths().any(|length| 0 < length), Impossible::NoMistake)?;
                 Some(disk)
             }
             WrongStart::Founders(founders) => {
-                founders.iter().try_for_each(|founder| self.server(*founder).map(drop))?;
+                founders.iter().try_for_each(|founder| self.server_mut(*founder).map(drop))?;
                 None
             }
         };
-        let (server, world) = self.server(id)?;
-        let (mut voters, mut learners) = (server.boot.voters.clone(), server.boot.learners.clone());
-        if let WrongStart::Founders(founders) = mistake {
-            voters = sorted_by_key(founders.clone(), |id| id.number().into());
-            learners = Vec::new();
-        }
+        let (server, world) = self.server_mut(id)?;
+        let own_founders = server.software.founders();
+        let founders = match mistake {
+            WrongStart::Founders(voters) => {
+                (sorted_by_key(voters.clone(), |id| id.number().into()), Vec::new())
+            }
+            _ => own_founders.clone(),
+        };
         let is_other_disk = disk.as_ref().is_some_and(|disk| !disk.reads_like(&server.disk));
-        let has_other_founders = (&voters, &learners) != (&server.boot.voters, &server.boot.learners);
-        possible(is_other_disk || has_other_founders && !voters.is_empty(), Impossible::NoMistake)?;
+        let has_other_founders = founders != own_founders && !founders.0.is_empty();
+        possible(is_other_disk || has_other_founders, Impossible::NoMistake)?;
         let own_disk = match disk {
             Some(disk) => server.disk.exchange(disk),
             None => server.disk.clone(),
         };
-        let own_voters = mem::replace(&mut server.boot.voters, voters);
-        let own_learners = mem::replace(&mut server.boot.learners, learners);
-        server.before_mistake.get_or_insert(BeforeMistake {
-            disk: own_disk,
-            voters: own_voters,
-            learners: own_learners,
-        });
-        world.mistakes.entry(id).or_default().kinds.insert(mistake.kind());
+        server.software.set_founders(founders);
+        server.disk_copies.before_mistake.get_or_insert((own_disk, own_founders));
+        world.checker.note_mistake(id, mistake.kind());
         server.audit_afresh(world);
         Ok(())
-    }
-
-    /// A server with a mistake that was not corrected. Raft promises no recovery then.
-    pub(crate) fn mistaken_server(&self) -> Option<NodeId> {
-        self.world.mistakes.keys().next().copied()
-    }
-
-    /// Whether a server was started with a mistake, and has not taken part so far.
-    pub(crate) fn is_bystander(&self, server: NodeId) -> bool {
-        self.world.is_bystander(server)
     }
 }
 
 impl SimulatedServer {
+    pub(super) fn back_up(&mut self) {
+        self.disk_copies.backup = Some(self.copy_of_disk());
+    }
+
+    /// Whether an operator's mistake with this server is not corrected.
+    pub(super) fn is_mistaken(&self) -> bool {
+        self.disk_copies.before_mistake.is_some()
+    }
+
     /// Gives a server that is off its own disk and founding members back. This is impossible once
     /// the server has taken part: its own disk lacks what the server has promised since.
     pub(super) fn correct(&mut self, world: &mut World) -> Result<(), Impossible> {
-        possible(self.before_mistake.is_some(), Impossible::NoMistakeMade)?;
-        possible(world.is_bystander(self.id), Impossible::HasTakenPart)?;
+        possible(self.is_mistaken(), Impossible::NoMistakeMade)?;
+        possible(world.checker.is_bystander(self.id), Impossible::HasTakenPart)?;
         self.ensure_off(world)?;
-        if let Some(BeforeMistake { disk, voters, learners }) = self.before_mistake.take() {
+        if let Some((disk, founders)) = self.disk_copies.before_mistake.take() {
             self.disk.exchange(disk);
-            (self.boot.voters, self.boot.learners) = (voters, learners);
+            self.software.set_founders(founders);
         }
-        world.mistakes.remove(&self.id);
+        world.checker.note_correction(self.id);
         self.audit_afresh(world);
         Ok(())
     }
@@ -112,12 +112,9 @@ impl SimulatedServer {
     /// violation if its implementation declares that it notices the mistake with which the server
     /// was started.
     pub(super) fn take_part(&self, world: &mut World) {
-        let Some(mistake) = world.mistakes.get_mut(&self.id) else { return };
-        if mem::replace(&mut mistake.has_taken_part, true) {
-            return;
-        }
+        let Some(mistakes) = world.checker.note_participation(self.id) else { return };
         let ObservedServer { id, semantics, .. } = &world.observed[self.id];
-        if let Some(mistake) = mistake.kinds.intersection(&semantics.notices).next() {
+        if let Some(mistake) = mistakes.intersection(&semantics.notices).next() {
             let message = format!(
                 "{id} was started with {} and participated in the cluster. Its implementation declares that \
                  it detects this error, so it must refuse to serve",

@@ -19,10 +19,8 @@ use crate::{
     cluster::{
         event::{self, What},
         panics,
-        per_server::position,
-        world::{World, excuses},
+        world::World,
     },
-    environment::time::Time,
 };
 
 /// Once in this many events, the whole state of a process goes into the fingerprint. To compute the
@@ -34,40 +32,36 @@ impl SimulatedServer {
     /// Looks at the state of the process, and passes it to the fingerprint, the trace and the
     /// checks.
     pub(in crate::cluster) fn observe(&mut self, world: &mut World) {
-        if !self.status.hears() {
+        if !self.status().hears() {
             return;
         }
-        let Some(now) = self.shown(|process| process.observe()) else { return };
+        let Some(now) = self.inspect(|process| process.observe()) else { return };
         let observed = &mut world.observed[self.id];
         let before = observed.observe(now);
         observed.highest_commit = observed.highest_commit.max(now.commit);
         let has_changed = observed.log_changed || before != Some(now);
-        world.contents.difference = None;
+        world.contents.take_difference();
         if has_changed {
             self.note_change(world, before, now);
         }
         self.look_at_log(world, now.last);
-        if world.events.is_multiple_of(DIGEST_EVERY) {
-            world
-                .fingerprint
-                .absorb(halves(self.shown(|process| Some(process.digest())).unwrap_or_default()));
+        if world.journal.events().is_multiple_of(DIGEST_EVERY) {
+            let digest = self.inspect(|process| Some(process.digest())).unwrap_or_default();
+            world.journal.absorb(halves(digest));
         }
         match &before {
             Some(before) => self.check(world, &Fact::Observed { before, now: &now }),
             None => {
                 world.observed[self.id].has_disk_fault = !self.disk.is_sound();
-                let log = self.shown(|process| process.log());
+                let log = self.inspect(|process| process.log());
                 self.check(world, &Fact::Recovered { now: &now, log: log.as_ref() });
-                self.interrupted = None;
+                self.file_history.interrupted = None;
             }
         }
-        if !world.is_bystander(self.id) {
+        if !world.checker.is_bystander(self.id) {
             world.answers.note_state(&now);
         }
-        let lease = world.options.longest_election_timeout();
-        while let World { answers, checks, observed, .. } = world
-            && let Some(found) = answers.check(self.id, &now, lease, checks, observed)
-        {
+        while let Some(found) = world.check_answers(self.id, &now) {
             self.report(world, found);
         }
         if has_changed {
@@ -83,7 +77,7 @@ impl SimulatedServer {
     pub(super) fn note_unshown_commit(&self, world: &mut World) {
         let observed = &mut world.observed[self.id];
         if observed.observation.is_some_and(|shown| shown.role != Role::Follower)
-            && let Some(ahead) = self.shown(|process| process.observe())
+            && let Some(ahead) = self.inspect(|process| process.observe())
         {
             observed.highest_commit = observed.highest_commit.max(ahead.commit);
         }
@@ -91,40 +85,38 @@ impl SimulatedServer {
 
     /// The state of the process or its log on the disk has changed.
     fn note_change(&mut self, world: &mut World, before: Option<Observation>, now: Observation) {
-        world.observed[self.id].claimed_in_force = self.shown(|process| process.configuration_in_force());
+        world.observed[self.id].claimed_in_force = self.inspect(|process| process.configuration_in_force());
         let mut new_members = None;
         let is_restored = |shown: Observation| shown.machine_digest != Observation::NOT_RESTORED;
         let has_applied =
             |before: Observation| before.applied != now.applied || is_restored(before) != is_restored(now);
         if before.is_none_or(has_applied) {
             new_members = self.look_at_members(world, before.is_none(), &now);
-            if world.keeps_trace() && world.contents.has_room() && is_restored(now) {
+            if world.journal.keeps_trace() && world.contents.has_room() && is_restored(now) {
                 // A process may panic when it shows its state machine.
-                let contents = self.shown(|process| panics::catch(|| process.contents()).ok());
+                let contents = self.inspect(|process| panics::catch(|| process.contents()).ok());
                 world.contents.note(self.id, now.applied, contents.unwrap_or_default());
             }
         }
         if let Some(before) = before.filter(|before| is_restored(*before) && is_restored(now)) {
             // Until it has applied something, a server may report any digest.
-            world.tally.has_state_changed |=
+            world.statistics.tally.has_state_changed |=
                 0 < before.applied.0 && before.machine_digest != now.machine_digest;
         }
         if before != Some(now) {
             let [a, b] = halves(now.machine_digest);
-            world.fingerprint.absorb([self.id.number() - 1, a, b, now.commit.0, now.applied.0]);
+            world.journal.absorb([self.id.number() - 1, a, b, now.commit.0, now.applied.0]);
         }
         if before.is_some_and(|before| (before.term, before.vote) != (now.term, now.vote)) {
-            let mut campaigns = world.campaigns;
-            campaigns.note(&now, &world.observed, world.latest_members(), world.now);
-            world.campaigns = campaigns;
+            world.note_vote(&now);
         }
         let led = before.is_some_and(|before| before.role == Role::Leader && before.term == now.term);
         if now.role == Role::Leader && !led {
-            world.tally.elections += 1;
+            world.statistics.tally.elections += 1;
             world.observed[self.id].led.insert(now.term);
         }
         self.trace_state(world, before, now);
-        if world.keeps_trace() && before.is_none_or(|before| before.last != now.last) {
+        if world.journal.keeps_trace() && before.is_none_or(|before| before.last != now.last) {
             self.trace_log(world, now.last, before.is_none());
         }
         // A commit brings the new members, so the trace shows it first.
@@ -135,14 +127,8 @@ impl SimulatedServer {
 
     /// Passes a fact about this server to the checks.
     pub(super) fn check(&self, world: &mut World, fact: &Fact<'_>) {
-        if world.is_bystander(self.id) {
-            return;
-        }
-        let World { checks, observed, mistakes, .. } = world;
-        let may_be_late =
-            |check: &str| names::is_about_time(check) && self.may_be_late(observed[self.id].clock);
-        let excuses = |check: &str| excuses(mistakes, check) || may_be_late(check);
-        if let Some(found) = checks.check(fact, position(self.id), observed, excuses) {
+        let may_be_late = || self.may_be_late(world.observed[self.id].clock);
+        if let Some(found) = world.checker.check(fact, self.id, &world.observed, may_be_late) {
             self.report(world, found);
         }
     }
@@ -150,22 +136,22 @@ impl SimulatedServer {
     /// Records the violation that a check has found.
     fn report(&self, world: &mut World, (check, details): Found) {
         let ViolationDetails { mut message, about } = *details;
-        if world.violation.is_none()
-            && let Some(now) = self.shown(|process| process.observe())
+        if !world.is_over()
+            && let Some(now) = self.inspect(|process| process.observe())
             && let Some(shown) = &mut world.observed[self.id].observation
         {
             // The last decision of the process may be the reason for the violation, so the trace
             // shows it.
             let before = std::mem::replace(shown, now);
             self.trace_state(world, Some(before), now);
-            if world.keeps_trace() && before.last != now.last {
+            if world.journal.keeps_trace() && before.last != now.last {
                 self.trace_last_log(world, now.last);
             }
         }
         if check == names::STATE_MACHINE_SAFETY {
-            let interrupted = self.interrupted.as_ref();
+            let interrupted = self.file_history.interrupted.as_ref();
             message.extend(interrupted.map(|words| format!("; {} crashed before it {words}", self.id)));
-            message.extend(world.contents.difference.take().map(|difference| format!(": {difference}")));
+            message.extend(world.contents.take_difference().map(|difference| format!(": {difference}")));
         }
         // The check has seen only the disk, and the reader would blame a missing sync.
         if check == names::PROMISES
@@ -179,10 +165,8 @@ impl SimulatedServer {
 
     fn trace_state(&self, world: &mut World, before: Option<Observation>, now: Observation) {
         let is_news = || before.is_none_or(|before| !event::changes(&before, &now).is_empty());
-        if world.keeps_trace() && is_news() {
-            // Ordinary drift is not worth telling.
-            let is_wrong = self.is_skewed && self.clock_is_off(world.now);
-            let clock = is_wrong.then(|| Time(self.clock.read(world.now).0));
+        if world.journal.keeps_trace() && is_news() {
+            let clock = self.clock.skewed_reading(world.now(), world.options.tick);
             world.note(None, || What::State { server: self.id, before, now, clock });
         }
     }
@@ -192,7 +176,7 @@ impl SimulatedServer {
         let is_late = |shown: &Observation| shown.machine_digest == Observation::NOT_RESTORED;
         // It may have done so in this very event.
         if world.observed[self.id].observation.as_ref().is_some_and(is_late)
-            && let Some(now) = self.shown(|process| process.observe()).filter(is_late)
+            && let Some(now) = self.inspect(|process| process.observe()).filter(is_late)
         {
             let message = format!(
                 "{} responded to a client before restoring its state machine to index {}",
@@ -231,7 +215,7 @@ impl SimulatedServer {
         {
             appended.read(written.state(), &world.founding, last.index);
             let in_memory =
-                self.shown(|process| with_unwritten_changes(written.state(), process, last, last.index));
+                self.inspect(|process| with_unwritten_changes(written.state(), process, last, last.index));
             appended.read_unwritten(in_memory.as_ref(), &world.founding, last.index);
         }
     }
@@ -244,7 +228,7 @@ impl SimulatedServer {
             observed.configurations = Configurations::founding(Arc::clone(&world.founding));
         }
         let before = Arc::clone(observed.configurations.at(LogIndex(u64::MAX)));
-        observed.claimed = self.shown(|process| process.configuration());
+        observed.claimed = self.inspect(|process| process.configuration());
         // Only the durable log has shown each entry that was also appended in this event.
         for auditor in [observed.durable.as_deref(), observed.written.as_deref()].into_iter().flatten() {
             observed.configurations.read_compacted(auditor, applied);
@@ -253,7 +237,7 @@ impl SimulatedServer {
         // being written. Then the durable log still has the entries.
         let logs = [observed.written.as_deref(), observed.durable.as_deref()].into_iter().flatten();
         let log = logs.map(Auditor::state).find(|log| log.base.index <= applied);
-        let in_memory = self.shown(|process| with_unwritten_changes(log?, process, now.last, applied));
+        let in_memory = self.inspect(|process| with_unwritten_changes(log?, process, now.last, applied));
         let log = in_memory.as_ref().or(log);
         match (log, &observed.claimed) {
             (Some(log), _) => observed.configurations.read(log, applied),
@@ -266,22 +250,19 @@ impl SimulatedServer {
             // unknown until that one is applied.
             (None, _) => (),
         }
-        let counted_to = world.changes_counted;
+        let counted_to = world.statistics.count_changes_to(applied);
         // A joint configuration and its end count as one change.
         let changes = observed.configurations.iter().zip(observed.configurations.iter().skip(1));
         let counted = changes.filter(|((_, left), (from, entered))| {
             counted_to < *from && (entered.is_joint() || !left.is_joint())
         });
-        world.tally.changes += counted.count() as u64;
+        world.statistics.tally.changes += counted.count() as u64;
         if let Some(log) = log.filter(|_| counted_to < applied) {
             let new = log.changes.range((Bound::Excluded(counted_to), Bound::Included(applied)));
             let steps = new.flat_map(|(_, change)| &change.changes);
-            let updates = steps.filter(|step| matches!(step, MemberChange::Update(_))).count() as u64;
-            if 0 < updates {
-                *world.branches.entry(branches::MEMBER_UPDATED).or_default() += updates;
-            }
+            let updates = steps.filter(|step| matches!(step, MemberChange::Update(_)));
+            updates.for_each(|_| world.statistics.count(branches::MEMBER_UPDATED));
         }
-        world.changes_counted = counted_to.max(applied);
         let now = observed.configurations.at(applied);
         (**now != *before).then(|| Arc::clone(now))
     }

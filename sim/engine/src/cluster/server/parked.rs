@@ -1,9 +1,11 @@
 //! Queues inputs that arrive while a process is paused or busy.
 
+use std::collections::VecDeque;
+
 use litemap::LiteMap;
 use wavetank_process::{Description, Input, raft_core::NodeId};
 
-use super::{SimulatedServer, Unfinished};
+use super::SimulatedServer;
 use crate::{
     checking::checks::Fact,
     cluster::world::World,
@@ -13,30 +15,25 @@ use crate::{
     },
 };
 
-impl SimulatedServer {
-    /// Gives the process the inputs that have waited for it.
-    pub(in crate::cluster) fn catch_up(&mut self, world: &mut World) {
-        let is_done = |unfinished: &mut Unfinished| unfinished.waits_for.is_none();
-        if let Some(Unfinished { rest, .. }) = self.unfinished.take_if(is_done) {
-            return self.do_the_rest(world, rest);
-        }
-        while self.is_ready()
-            && let Some(input) = self.next_parked(&mut world.choices)
-        {
-            world.count_event();
-            if let Input::Message { from, bytes } = &input
-                && let Some(message) = self.program.describe(bytes)
-            {
-                self.check_arrival(world, *from, &message, bytes);
-            }
-            self.handle(world, input);
-        }
-        self.reschedule(world);
+#[derive(Clone, Default)]
+pub(super) struct ParkedInputs(VecDeque<Input>);
+
+impl ParkedInputs {
+    pub(super) fn push(&mut self, input: Input) {
+        self.0.push_back(input);
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.0.len()
+    }
+
+    pub(super) fn has_disk_error(&self) -> bool {
+        self.0.iter().any(|input| matches!(input, Input::Disk { result: Err(_), .. }))
     }
 
     /// Takes the next input among those that wait. Inputs from the same sender or from the disk
     /// keep their order.
-    fn next_parked(&mut self, choices: &mut Choices) -> Option<Input> {
+    fn pop(&mut self, server: NodeId, choices: &mut Choices) -> Option<Input> {
         let source = |input: &Input| match input {
             Input::Message { from, .. } => (1, from.number()),
             Input::Request { id, .. } => (2, id.client.0),
@@ -44,12 +41,34 @@ impl SimulatedServer {
             Input::Start | Input::Control(_) | Input::Timer => (4, 0),
         };
         let mut sources = LiteMap::<_, ()>::new();
-        let is_first = |place: &usize| sources.insert(source(&self.parked[*place]), ()).is_none();
-        let first = (0..self.parked.len()).filter(is_first);
+        let is_first = |place: &usize| sources.insert(source(&self.0[*place]), ()).is_none();
+        let first = (0..self.0.len()).filter(is_first);
         let first = first.collect::<Vec<_>>();
-        let site = Site::of(labels::PARKED_ORDER, self.id.number());
+        let site = Site::of(labels::PARKED_ORDER, server.number());
         let place = if first.len() < 2 { 0 } else { *choices.pick(site, &first) };
-        self.parked.remove(place)
+        self.0.remove(place)
+    }
+}
+
+impl SimulatedServer {
+    /// Gives the process the inputs that have waited for it.
+    pub(in crate::cluster) fn catch_up(&mut self, world: &mut World) {
+        if let Some(blocked) = self.running().blocked.take_if(|blocked| blocked.waits_for.is_none()) {
+            return self.unblock(world, blocked.later_outputs);
+        }
+        let id = self.id;
+        while self.is_ready()
+            && let Some(input) = self.running().parked.pop(id, &mut world.choices)
+        {
+            world.journal.count_event();
+            if let Input::Message { from, bytes } = &input
+                && let Some(message) = self.software.program().describe(bytes)
+            {
+                self.check_arrival(world, *from, &message, bytes);
+            }
+            self.handle(world, input);
+        }
+        self.reschedule(world);
     }
 
     /// Shows the checks a message that the process is about to handle.
@@ -61,18 +80,17 @@ impl SimulatedServer {
         bytes: &[u8],
     ) {
         let observed = &mut world.observed[self.id];
-        observed.clock = self.clock.read(world.now);
+        observed.clock = self.clock.read(world.scheduler.now());
         observed.waits_for_disk = self.next_request().is_some();
         let is_reply = message.known_kind().is_reply_to_leader();
-        observed.discards_reply =
-            is_reply && self.process.as_ref().is_some_and(|process| process.discards(bytes));
+        observed.discards_reply = is_reply && self.process().is_some_and(|process| process.discards(bytes));
         let is_old = observed.observation.is_some_and(|shown| message.term < shown.term);
-        observed.is_timer_due = is_old && self.until_timer(world.now) == Some(Span::ZERO);
+        observed.is_timer_due = is_old && self.until_timer(world.scheduler.now()) == Some(Span::ZERO);
         // The commit index of a deposed leader is still true, and openraft adopts it.
         let leader = world.observed.of(from).filter(|sender| sender.led.contains(&message.term));
         if let Some(commit) = leader.map(|leader| leader.highest_commit) {
-            let told = &mut world.observed[self.id].told_commit;
-            *told = commit.max(*told);
+            let known = &mut world.observed[self.id].leader_commit;
+            *known = commit.max(*known);
         }
         self.check(world, &Fact::Received { from, message });
     }

@@ -17,33 +17,72 @@ use crate::cluster::{action::Impossible, event::What, world::World};
 /// take that long until a leader has noticed that it has no quorum.
 const EXCUSED_TIMEOUTS: u64 = 5;
 
-/// What preemption has done to a server.
-#[derive(Clone, Debug, Default)]
-pub(in crate::cluster) struct Preemptions {
+/// Where the threads of any server can be held.
+#[derive(Clone, Default)]
+pub(crate) struct PreemptionPoints {
+    /// In the order in which they were first reached.
+    places: Vec<String>,
+    /// Whether no more threads will be held in this run.
+    is_over: bool,
+}
+
+impl PreemptionPoints {
+    pub(crate) fn places(&self) -> &[String] {
+        &self.places
+    }
+
+    pub(crate) fn stop(&mut self) {
+        self.is_over = true;
+    }
+}
+
+/// What preemption has done to all processes of a server.
+#[derive(Clone, Default)]
+pub(super) struct PreemptionHistory {
     /// The places at which a thread was ever held.
-    pub(in crate::cluster) struck: BTreeSet<String>,
-    /// The place of each thread that is held. `None` unless its process was told to hold one, and not yet to
-    /// resume.
-    pub(in crate::cluster) held_threads: Option<Vec<String>>,
+    held_places: BTreeSet<String>,
     /// The last request for a class of places, until a thread is held.
     request: Option<String>,
     /// The place of the first thread that was held after each request.
-    pub(in crate::cluster) outcomes: BTreeMap<String, String>,
+    outcomes: BTreeMap<String, String>,
+}
+
+/// The preempted threads of one process.
+#[derive(Clone, Default)]
+pub(super) struct HeldThreads {
+    places: Option<Vec<String>>,
     /// By the server's clock.
     excused_until: LocalTime,
 }
 
-impl Preemptions {
-    /// The process has ended, and its threads with it.
-    pub(super) fn end_process(&mut self) {
-        self.held_threads = None;
-        self.excused_until = LocalTime(0);
-    }
-}
-
 impl SimulatedServer {
-    pub(super) fn preemption(&mut self) -> Option<&mut Preemption> {
-        self.process.as_mut().filter(|_| self.declared.is_preemptible)?.preemption()
+    /// Returns the places at which threads are held, oldest first. Returns `None` unless preemption was
+    /// requested and the server has not been resumed since.
+    pub fn held_threads(&self) -> Option<&[String]> {
+        self.incarnation.as_ref()?.threads.places.as_deref()
+    }
+
+    /// Whether a thread was ever held at this place.
+    pub(crate) fn was_preempted(&self, place: &str) -> bool {
+        self.preemptions.held_places.contains(place)
+    }
+
+    /// Returns the place at which this request has held a thread. The place differs from the
+    /// request if the request names a class of places.
+    pub fn struck_place(&self, request: &str) -> Option<&String> {
+        self.preemptions.outcomes.get(request)
+    }
+
+    fn preemption(&mut self) -> Option<&mut Preemption> {
+        if self.software.declared().is_preemptible { self.process_mut()?.preemption() } else { None }
+    }
+
+    /// Tells the process whether it can stop looking for threads to hold.
+    pub(super) fn announce_end_of_preemption(&mut self, world: &World) {
+        if let Some(preemption) = self.preemption() {
+            // A `HoldAt` that was queued during a file operation must still take effect.
+            preemption.is_over = world.preemption.is_over && preemption.orders.is_empty();
+        }
     }
 
     /// Orders the process to hold the next thread that comes to this place.
@@ -51,7 +90,7 @@ impl SimulatedServer {
         self.must_run()?;
         let preemption = self.preemption().ok_or(Impossible::NotPreemptible)?;
         preemption.orders.push(PreemptionOrder::HoldAt(place.to_owned()));
-        self.preemptions.held_threads.get_or_insert_default();
+        self.running().threads.places.get_or_insert_default();
         self.preemptions.request = matches!(Hold::decode(place), Hold::In(..)).then(|| place.to_owned());
         Ok(())
     }
@@ -59,11 +98,11 @@ impl SimulatedServer {
     /// Orders the process to let its threads go on. Returns how many were held, or `None` if there was no
     /// preemption.
     pub(super) fn end_preemption(&mut self, world: &World) -> Option<u64> {
-        let held = self.preemptions.held_threads.take()?.len() as u64;
+        let held = self.running().threads.places.take()?.len() as u64;
         self.preemption()?.orders.push(PreemptionOrder::Resume);
         if 0 < held {
             let excused = world.observed[self.id].election_timeout * EXCUSED_TIMEOUTS;
-            self.preemptions.excused_until = self.clock.read(world.now).after(excused.as_nanos());
+            self.running().threads.excused_until = self.clock.read(world.now()).after(excused.as_nanos());
         }
         Some(held)
     }
@@ -81,26 +120,26 @@ impl SimulatedServer {
         let new_places = mem::take(&mut preemption.new_places);
         let preempted = mem::take(&mut preemption.preempted);
         for place in new_places {
-            if !world.places.contains(&place) {
-                world.places.push(place);
+            if !world.preemption.places.contains(&place) {
+                world.preemption.places.push(place);
             }
         }
         for Preempted { place, before, .. } in preempted {
             // A process that waits for its disk may get its order to resume only after this input.
-            if let Some(held) = &mut self.preemptions.held_threads {
+            if let Some(held) = &mut self.running().threads.places {
                 held.push(place.clone());
             }
             if let Some(request) = self.preemptions.request.take() {
                 self.preemptions.outcomes.insert(request, place.clone());
             }
-            self.preemptions.struck.insert(place.clone());
+            self.preemptions.held_places.insert(place.clone());
             world.note(None, || What::Preempted { server: self.id, place, before });
         }
     }
 
     /// Whether the server may be late, because one of its threads is held or has just been.
     pub(super) fn may_be_late(&self, clock: LocalTime) -> bool {
-        let holds_thread = self.preemptions.held_threads.as_ref().is_some_and(|held| !held.is_empty());
-        holds_thread || clock < self.preemptions.excused_until
+        let holds_thread = self.held_threads().is_some_and(|held| !held.is_empty());
+        holds_thread || self.incarnation.as_ref().is_some_and(|it| clock < it.threads.excused_until)
     }
 }

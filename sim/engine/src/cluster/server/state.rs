@@ -4,7 +4,7 @@ use std::{hash::Hash, mem};
 
 use wavetank_process::{StateHasher, raft_core::NodeId};
 
-use super::{SimulatedServer, Status};
+use super::SimulatedServer;
 
 /// The reason why a state cannot be hashed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -27,23 +27,21 @@ pub enum Unrecognised {
 impl SimulatedServer {
     /// Adds everything that decides what can happen to this server from now on.
     pub(in crate::cluster) fn hash_state(&self, state: &mut StateHasher) -> Result<(), Unrecognised> {
-        let is_settled = self.asked.is_empty()
-            && self.unfinished.is_none()
-            && self.parked.is_empty()
-            && self.preemptions.held_threads.is_none()
-            && self.remains.is_none()
-            && self.backup.is_none()
-            && self.before_mistake.is_none();
+        let is_busy = self.incarnation.as_ref().is_some_and(|it| it.blocked.is_some() || 0 < it.parked.len());
+        let is_settled = !is_busy
+            && self.next_request().is_none()
+            && self.held_threads().is_none()
+            && self.orphaned_sockets.is_none()
+            && self.disk_copies.is_empty();
         if !is_settled {
             return Err(Unrecognised::Busy(self.id()));
         }
-        (self.version(), self.boot.incarnation, self.recorded_clock, self.is_lost).hash(state);
+        let (version, _) = self.software.versions();
+        (version, self.software.starts(), self.clock.recorded(), self.is_lost).hash(state);
         (self.demanded_busy_ticks, self.lasting_fault, self.is_retired).hash(state);
         (mem::discriminant(self.status()), self.disk.is_sound()).hash(state);
-        let is_recognised = match &self.process {
-            Some(process) if *self.status() == Status::Up => self.with_files(|| process.hash_state(state)),
-            _ => true,
-        };
-        if is_recognised { Ok(()) } else { Err(Unrecognised::Process(self.id())) }
+        let is_opaque =
+            self.is_up() && self.inspect(|process| Some(process.hash_state(state))) == Some(false);
+        if is_opaque { Err(Unrecognised::Process(self.id())) } else { Ok(()) }
     }
 }

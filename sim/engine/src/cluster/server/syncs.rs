@@ -5,7 +5,7 @@ use wavetank_process::{
     fs::disk::{Operation, TOP},
 };
 
-use super::{BLOCKING, SimulatedServer};
+use super::{SimulatedServer, disk_requests::BLOCKING};
 use crate::{
     cluster::{
         event::{BEGIN_SYNC, What},
@@ -18,32 +18,44 @@ use crate::{
 #[derive(Clone, Default)]
 pub(super) struct Syncs {
     begun: u64,
-    pub(super) in_flight: Vec<OpenSync>,
+    in_flight: Vec<OpenSync>,
 }
 
 #[derive(Clone)]
-pub(super) struct OpenSync {
+struct OpenSync {
     /// The id at the disk. These count down, so that they differ from the process's own ids.
-    pub(super) id: RequestId,
+    id: RequestId,
     /// The id by which the process knows the sync.
     own_id: RequestId,
     began: Time,
     /// The position among the server's file operations, if the view records them.
     position: Option<usize>,
     /// The sync as the trace shows it at its end.
-    pub(super) told: Option<What>,
+    trace_event: Option<What>,
+}
+
+impl Syncs {
+    pub(super) fn last_trace_event(&self) -> Option<&What> {
+        self.in_flight.last()?.trace_event.as_ref()
+    }
+
+    /// Forgets the syncs in flight, and returns their ids at the disk.
+    pub(super) fn drain(&mut self) -> impl Iterator<Item = RequestId> {
+        self.in_flight.drain(..).map(|sync| sync.id)
+    }
 }
 
 impl SimulatedServer {
     /// Counts a sync, and returns whether the process waits for it.
     pub(super) fn begins_blocking_sync(&mut self) -> bool {
-        self.syncs.begun += 1;
-        let waits = self.process.as_ref().is_some_and(|process| process.waits_for_sync(self.syncs.begun));
+        self.running().syncs.begun += 1;
+        let waits = self.process().is_some_and(|process| process.waits_for_sync(self.begun_syncs()));
         waits || !self.disk.syncs_in_background
     }
 
-    pub(in crate::cluster) fn begun_syncs(&self) -> u64 {
-        self.syncs.begun
+    /// The number of syncs that the present process has begun.
+    pub(crate) fn begun_syncs(&self) -> u64 {
+        self.incarnation.as_ref().map_or(0, |incarnation| incarnation.syncs.begun)
     }
 
     /// Notes that a background sync begins, and returns its id at the disk.
@@ -51,40 +63,45 @@ impl SimulatedServer {
         &mut self,
         world: &mut World,
         operation: &Operation,
-        told: Option<What>,
+        trace_event: Option<What>,
     ) -> RequestId {
-        let id = RequestId(BLOCKING.0 - self.syncs.begun);
-        if let Some(What::File { file, .. }) = &told {
+        let id = RequestId(BLOCKING.0 - self.begun_syncs());
+        if let Some(What::File { file, .. }) = &trace_event {
             let words = match operation {
                 Operation::SyncFolder(TOP) => "begins to sync the root folder".to_owned(),
                 Operation::SyncFolder(_) => format!("begins to sync the folder {file}"),
                 _ => format!("begins to sync {file}"),
             };
             let beginning = What::File { server: self.id, operation: BEGIN_SYNC, file: file.clone(), words };
-            world.note_beginning((self.id, id), beginning);
+            world.journal.note_beginning(world.now(), (self.id, id), beginning);
         }
-        let own_id = RequestId(self.syncs.begun);
-        let position = self.file_operations.len().checked_sub(1);
-        self.syncs.in_flight.push(OpenSync { id, own_id, began: world.now, position, told });
+        let own_id = RequestId(self.begun_syncs());
+        let position = self.file_operations().len().checked_sub(1);
+        self.running().syncs.in_flight.push(OpenSync {
+            id,
+            own_id,
+            began: world.now(),
+            position,
+            trace_event,
+        });
         id
     }
 
     /// Notes that a request has ended, if it is a background sync. Returns the process's id for it.
     pub(super) fn close_sync(&mut self, world: &mut World, id: RequestId) -> Option<RequestId> {
-        let position = self.syncs.in_flight.iter().position(|sync| sync.id == id)?;
-        let sync = self.syncs.in_flight.remove(position);
-        if let Some(done) = sync.told {
-            world.note_end((self.id, id), self.with_fate_of_data(done));
+        let position = self.running().syncs.in_flight.iter().position(|sync| sync.id == id)?;
+        let sync = self.running().syncs.in_flight.remove(position);
+        if let Some(done) = sync.trace_event {
+            world.journal.note_end(world.now(), (self.id, id), self.with_fate_of_data(done));
         }
-        if self.unfinished.is_none() {
-            self.disk.free_released(&mut self.files.borrow_mut());
-        }
+        self.free_closed_files();
         Some(sync.own_id)
     }
 
     /// When the file operation at this position began, if it is a background sync in flight.
-    pub(in crate::cluster) fn start_of_sync(&self, position: usize) -> Option<Time> {
-        let sync = self.syncs.in_flight.iter().find(|sync| sync.position == Some(position))?;
-        self.status.hears().then_some(sync.began)
+    pub(super) fn start_of_sync(&self, position: usize) -> Option<Time> {
+        let in_flight = &self.incarnation.as_ref()?.syncs.in_flight;
+        let sync = in_flight.iter().find(|sync| sync.position == Some(position))?;
+        self.status().hears().then_some(sync.began)
     }
 }

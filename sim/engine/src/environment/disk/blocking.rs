@@ -83,7 +83,7 @@ impl SectorDisk {
     }
 
     /// Whether this operation removes something from the files.
-    pub(crate) fn takes_away(&self, operation: &Operation) -> bool {
+    pub(crate) fn deletes(&self, operation: &Operation) -> bool {
         match operation {
             Operation::File(file, FileOperation::Edit(edit)) => {
                 self.files.get(&name_of(*file)).is_some_and(|file| edit.range().0 < file.content.now.size())

@@ -81,7 +81,7 @@ pub(super) fn tactics(service: &'static Service, choices: &mut Choices) -> (Box<
 
 impl Turn<'_> {
     fn service(&self) -> &'static Service {
-        self.cluster.service().expect("only the tactics for a service use this module")
+        self.cluster.as_service().declared()
     }
 }
 
@@ -128,12 +128,13 @@ impl Tactics for BlackBoxTactics {
         // Note the file operation that the last event has begun, if there is one.
         self.begun = None;
         for server in cluster.ids() {
-            let operations = cluster.file_operations(server);
+            let operations = cluster.server(server).file_operations();
             if self.counted.insert(server, operations.len()) == Some(operations.len()) {
                 continue;
             }
-            self.begun =
-                cluster.pending_file_operation(server).map(|_| (server, cluster.visits_of_place(server)));
+            self.begun = cluster
+                .pending_file_operation(server)
+                .map(|_| (server, cluster.as_service().visits_of_place(server)));
         }
     }
 
@@ -145,7 +146,7 @@ impl Tactics for BlackBoxTactics {
     /// the cluster is still forming.
     fn may_damage(&mut self, server: NodeId, cluster: &Cluster) -> bool {
         let minority = cluster.options().voters.saturating_sub(1) / 2;
-        if (self.victims.len() as u64) < minority && cluster.is_complete() {
+        if (self.victims.len() as u64) < minority && cluster.as_service().is_complete() {
             self.victims.insert(server);
         }
         self.victims.contains(&server)
@@ -161,11 +162,11 @@ impl Tactics for BlackBoxTactics {
     }
 
     fn needs_restart(&self, server: NodeId, cluster: &Cluster) -> bool {
-        cluster.owes_disk_error(position(server)) || cluster.lingers(server)
+        cluster.server(server).owes_disk_error() || cluster.server(server).lingers()
     }
 
     fn may_lose(&self, turn: &Turn<'_>, _lost: NodeId) -> bool {
-        turn.cluster.has_formed()
+        turn.cluster.as_service().has_formed()
     }
 
     fn victim_at_place(&mut self, choices: &mut Choices) -> Option<NodeId> {
@@ -195,15 +196,15 @@ impl Tactics for BlackBoxTactics {
     fn operate(&mut self, _: &mut Operator, cluster: &mut Cluster) -> bool {
         for server in cluster.ids() {
             let action = match cluster.status(position(server)) {
-                Status::Up if !cluster.roster().may_run(server) => Action::Crash(server),
-                Status::Halted { .. } if !cluster.is_damaged(server) => Action::Start(server),
+                Status::Up if !cluster.as_service().roster().may_run(server) => Action::Crash(server),
+                Status::Halted { .. } if !cluster.as_service().is_damaged(server) => Action::Start(server),
                 _ => continue,
             };
             // This fails for a removed server, which must stay down.
             _ = cluster.apply(action);
         }
-        let Some(change) = cluster.roster().unconfirmed() else { return false };
-        let members = cluster.roster().members();
+        let Some(change) = cluster.as_service().roster().unconfirmed() else { return false };
+        let members = cluster.as_service().roster().members();
         self.repetitions += 1;
         let in_turn = members[self.repetitions % members.len()];
         let server = cluster.leader().map_or(in_turn, |leader| cluster.servers()[leader].id);
@@ -216,6 +217,6 @@ impl Tactics for BlackBoxTactics {
         let has_caught_up = |id| cluster.shown(id).is_some_and(|shown| period.committed <= shown.applied);
         RECOVERED_ANSWERS <= period.answers(cluster)
             && (!self.service.has(Function::Status)
-                || cluster.roster().intact_members().into_iter().all(has_caught_up))
+                || cluster.as_service().roster().intact_members().into_iter().all(has_caught_up))
     }
 }

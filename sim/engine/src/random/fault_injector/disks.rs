@@ -51,7 +51,7 @@ pub(super) const DAMAGED: Proof = Proof::Growth(|_, disk| disk.damaged);
 /// failing read the server restarts. For a failing write-back by the operating system, the server
 /// restarts too: the next process does not get this error.
 pub(super) fn fail(turn: &mut Turn<'_>, server: NodeId, _: Phase) -> Option<Strike> {
-    let handles_all = turn.cluster.handles_disk_errors(position(server));
+    let handles_all = turn.cluster.server(server).software.program().handles_disk_errors();
     let operations: &[_] = match handles_all {
         true => &[DiskOperation::Write, DiskOperation::Sync, DiskOperation::Read, DiskOperation::WriteBack],
         false => &[DiskOperation::Sync, DiskOperation::WriteBack],
@@ -116,7 +116,7 @@ impl Fault for Corruption {
             return None;
         }
         let proven = cluster.servers()[victim].unproven().filter(|unproven| unproven.start != 0)?.start;
-        let files = (0..).zip(cluster.file_lengths(victim)).filter(|(_, length)| *length != 0);
+        let files = (0..).zip(cluster.server(server).disk.file_lengths()).filter(|(_, length)| *length != 0);
         let &(file, length) = turn.choices.pick(SITE, &files.collect::<Vec<(u64, u64)>>());
         let most = proven.min(length);
         // The first sector is hit as often as all the rest.

@@ -106,11 +106,11 @@ impl Goal {
             Self::Answered => answer() != Some(&client::Status::Open),
             Self::Acknowledged => matches!(answer(), Some(client::Status::Done(_))),
             Self::LeaderOtherThan(old) => cluster.leader().is_some_and(|leader| leader != position(old)),
-            Self::Held(server) => cluster.held_threads(server).is_some_and(|held| !held.is_empty()),
-            Self::Synced(server, before) => before < cluster.begun_syncs(server),
-            Self::UsedFiles(server, before) => before < cluster.file_operations(server).len(),
+            Self::Held(server) => cluster.server(server).held_threads().is_some_and(|held| !held.is_empty()),
+            Self::Synced(server, before) => before < cluster.server(server).begun_syncs(),
+            Self::UsedFiles(server, before) => before < cluster.server(server).file_operations().len(),
             Self::Custom(condition, server) => condition(cluster, server),
-            Self::Restored(before) => before < cluster.restored_snapshots(),
+            Self::Restored(before) => before < cluster.as_service().restored_snapshots(),
         }
     }
 }

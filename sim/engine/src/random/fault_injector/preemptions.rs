@@ -76,7 +76,7 @@ impl Fault for Preemptions {
                 continue;
             }
             // A crash, or the end of another fault, may have ended its preemption.
-            if turn.cluster.held_threads(server).is_none() {
+            if turn.cluster.server(server).held_threads().is_none() {
                 self.ongoing.remove(&server);
                 for _ in 0..places_per_server.min(self.places.len() as u64) {
                     let place = turn.choices.pick(site(server), &self.places);
@@ -110,7 +110,7 @@ impl Ongoing {
     }
 
     fn watch(&mut self, server: NodeId, turn: &mut Turn<'_>) {
-        let held_threads = turn.cluster.held_threads(server).unwrap_or_default().len() as u64;
+        let held_threads = turn.cluster.server(server).held_threads().unwrap_or_default().len() as u64;
         if self.held_threads < held_threads {
             turn.counters.of(FaultKind::Preemption).fired += held_threads - self.held_threads;
             let awaited = *turn.choices.pick(site(server), &AWAITED);

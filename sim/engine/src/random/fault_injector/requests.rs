@@ -11,7 +11,7 @@
 //!
 //! Random runs must exercise every operation that an implementation supports. When you add an
 //! operation, add a request for it here unless something else already triggers it. Then add a line
-//! to `wavetank/tests/seeds/random.rs` or `wavetank/tests/programs/any_language.rs` that verifies
+//! to `quality/simulation/support/mod.rs` or `wavetank/tests/programs/any_language.rs` that verifies
 //! that the operation took effect.
 
 use wavetank_process::{

@@ -235,7 +235,8 @@ impl Turn<'_> {
                     .is_some_and(|state| matches!(state.role, Role::PreCandidate | Role::Candidate))
             }),
             Phase::TearableAppend => cluster.ids().find(|&server| {
-                cluster.pending_file_operation(server).is_some() && cluster.has_tearable_append(server)
+                cluster.pending_file_operation(server).is_some()
+                    && cluster.server(server).disk.has_tearable_append()
             }),
             Phase::Place => self.tactics.victim_at_place(self.choices),
             Phase::WholeCluster => cluster.ids().next(),

@@ -73,7 +73,7 @@ pub(super) trait Tactics: Debug + Send + Sync + UnwindSafe + RefUnwindSafe {
     /// Returns `true` if the operator restarts this server when the faults end.
     fn needs_restart(&self, server: NodeId, cluster: &Cluster) -> bool {
         // A process with a pending disk error would halt when it receives the error.
-        cluster.owes_disk_error(position(server))
+        cluster.server(server).owes_disk_error()
     }
 
     /// Returns the server whose file operation a waiting crash interrupts now.

@@ -17,7 +17,7 @@ use wavetank_process::{Control, raft_core::NodeId};
 use super::{Budget, Fault, FaultKind, Turn, members};
 use crate::{
     cluster::{
-        Among, Cluster,
+        Cluster,
         action::{Action, Effect},
         position,
     },
@@ -27,6 +27,7 @@ use crate::{
         order::sorted_by_key,
         time::Span,
     },
+    steering::{Among, Steering},
 };
 
 /// Something that happens during a term.
@@ -223,7 +224,7 @@ impl TermStep<'_> {
         let attempts = if self.can_win(candidate) { ELECTIONS } else { 1 };
         self.terms.began = self.turn.cluster.events();
         let elections = self.turn.cluster.tally().elections;
-        self.turn.cluster.elect(candidate, &voters, attempts);
+        Steering::of(self.turn.cluster).elect(candidate, &voters, attempts);
         let counter = self.turn.counters.of(FaultKind::ShortTerm);
         counter.fired += 1;
         counter.effective += u64::from(elections < self.turn.cluster.tally().elections);
@@ -281,8 +282,8 @@ impl TermStep<'_> {
         if self.terms.stalled.is_some() {
             self.stall();
         }
-        for server in self.servers(|id| self.turn.cluster.held_threads(id).is_some()) {
-            self.turn.cluster.apply_at_once(Action::Resume(server));
+        for server in self.servers(|id| self.turn.cluster.server(id).held_threads().is_some()) {
+            Steering::of(self.turn.cluster).apply_at_once(Action::Resume(server));
         }
         for (.., message) in self.messages(true) {
             _ = self.turn.cluster.apply(Action::Release(message));
@@ -332,7 +333,7 @@ impl TermStep<'_> {
             Activity::Snapshot => {
                 let server = self.leader_or_any();
                 for control in [Control::Snapshot, Control::Compact] {
-                    self.turn.cluster.apply_at_once(Action::Order { server, control });
+                    Steering::of(self.turn.cluster).apply_at_once(Action::Order { server, control });
                 }
             }
             Activity::Crash => self.restart(FaultKind::Crash, Action::Crash),
@@ -350,7 +351,7 @@ impl TermStep<'_> {
     /// Lets some servers run for this time. Messages up to the event `after` stay in flight.
     fn run(&mut self, servers: &[NodeId], after: Option<u64>, within: Span) {
         // Servers that never stop answering each other are cut off like all others.
-        _ = self.turn.cluster.run_among(Among { servers, after, within }, |_| false);
+        _ = Steering::of(self.turn.cluster).run_among(Among { servers, after, within }, |_| false);
     }
 
     /// Lets a leader and some servers exchange their messages. If it has not committed its log then, it
@@ -375,16 +376,17 @@ impl TermStep<'_> {
         let client = self.turn.cluster.client(place).id();
         let command = self.turn.cluster.choose_operation(place, is_read);
         let before = self.turn.cluster.events();
-        self.turn.cluster.apply_at_once(Action::Ask { client, command, to });
+        Steering::of(self.turn.cluster).apply_at_once(Action::Ask { client, command, to });
         self.run(&[to], Some(before), Span::ZERO);
     }
 
     fn hop(&mut self) {
         let Some((from, to, one)) = self.pick(&self.messages(false)) else { return };
         let messages = if self.percent(35) { self.on_link(from, to) } else { vec![one] };
-        self.turn.cluster.deliver_each(messages);
+        Steering::of(self.turn.cluster).deliver_each(messages);
         if self.percent(40) {
-            self.turn.cluster.deliver_each(self.on_link(to, from));
+            let replies = self.on_link(to, from);
+            Steering::of(self.turn.cluster).deliver_each(replies);
         }
     }
 
@@ -393,7 +395,7 @@ impl TermStep<'_> {
             && let Some((.., message)) = self.pick(&self.messages(true))
         {
             _ = self.turn.cluster.apply(Action::Release(message));
-            return self.turn.cluster.deliver_or_lose(message);
+            return Steering::of(self.turn.cluster).deliver_or_lose(message);
         }
         let Some((from, to, _)) = self.pick(&self.messages(false)) else { return };
         let repeats = 0 < self.turn.cluster.options().network.duplicate_permille;
@@ -411,7 +413,7 @@ impl TermStep<'_> {
         self.send_request(server, true);
         for (_, to, message) in self.messages(false) {
             if to == server && self.percent(30) {
-                self.turn.cluster.deliver_or_lose(message);
+                Steering::of(self.turn.cluster).deliver_or_lose(message);
             }
         }
         // It hears some of those that know of no later term.
@@ -461,7 +463,7 @@ impl TermStep<'_> {
                 Action::Stall { server, after: self.below(3) }
             }
         };
-        self.turn.cluster.apply_at_once(action);
+        Steering::of(self.turn.cluster).apply_at_once(action);
     }
 
     /// Carries out the action of a fault, and counts it. Returns whether it was done.

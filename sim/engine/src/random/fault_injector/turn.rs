@@ -159,7 +159,7 @@ impl Turn<'_> {
         let mut repairs = vec![Action::MendAll];
         for server in self.cluster.ids() {
             // A server may notice an operator error later. It cannot be corrected while the server runs.
-            repairs.extend(self.cluster.is_bystander(server).then_some(Action::Crash(server)));
+            repairs.extend(self.cluster.checker().is_bystander(server).then_some(Action::Crash(server)));
             repairs.extend([Action::Correct(server), Action::MendDisk(server), Action::Resume(server)]);
             repairs.extend(self.tactics.needs_restart(server, self.cluster).then_some(Action::Crash(server)));
             repairs.push(Action::Start(server));

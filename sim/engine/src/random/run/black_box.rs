@@ -1,8 +1,8 @@
 //! The recovery phase of a service. It relies on what clients see, since the status is optional.
 
-use wavetank_process::service::Function;
+use wavetank_process::service_branches;
 
-use super::{Run, Stage, recovery::RecoveryPlan};
+use super::{Cluster, Run, Span, Stage, recovery::RecoveryPlan};
 use crate::{
     cluster::action::{Action, Demand},
     environment::{client::ClientOptions, time::Time},
@@ -48,7 +48,7 @@ impl Run {
         } else if self.is_due(until) {
             let began = self.recovery.step_began;
             if began + until.since(began) / DRIFT_DIVISOR <= self.cluster.now() {
-                self.cluster.synchronise_clocks();
+                synchronise_clocks(&mut self.cluster);
             }
             _ = self.injector.step(&mut self.cluster);
         } else {
@@ -67,20 +67,20 @@ impl Run {
     /// Lets the members catch up first, so that the restart also tests the state that they have just received.
     fn await_repairs(&mut self) -> Option<Stage> {
         let until = self.cluster.now() + self.cluster.options().longest_election_timeout() * 2;
-        self.cluster.wants_final_restart().then_some(Stage::Rest { demand: None, until })
+        self.cluster.as_service().wants_final_restart().then_some(Stage::Rest { demand: None, until })
     }
 
     /// A prober reads the old keys only after a write has succeeded, so this need not wait.
     fn restart_all(&mut self) -> Option<Stage> {
-        if self.cluster.wants_final_restart() {
-            self.cluster.restart_members();
+        if self.cluster.as_service().wants_final_restart() {
+            restart_members(&mut self.cluster);
         }
         None
     }
 
     /// Gives damaged servers time to detect the damage and exit, so that the probers do not wait for them.
     fn await_damaged(&mut self) -> Option<Stage> {
-        self.cluster.ids().find(|server| self.cluster.is_damaged(*server))?;
+        self.cluster.ids().find(|server| self.cluster.as_service().is_damaged(*server))?;
         Some(Stage::Rest {
             demand: None,
             until: self.cluster.now() + self.cluster.options().longest_election_timeout(),
@@ -96,12 +96,13 @@ impl Run {
     /// Adds a client for each member. It writes through that member, and then reads every key.
     fn probe_members(&mut self) -> Option<Stage> {
         let election_timeout = self.cluster.election_timeout();
-        let members = self.cluster.roster().intact_members();
+        let members = self.cluster.as_service().roster().intact_members();
         let further_keys =
             self.cluster.recorder().keys_per_prober(members.len() as u64).saturating_sub(USUAL_KEYS);
         let mut until = self.service_deadline() + election_timeout * further_keys;
         // A prober that is refused may try damaged servers first, and wait for each in vain.
-        let damaged = self.cluster.ids().filter(|server| self.cluster.is_damaged(*server)).count() as u64;
+        let damaged =
+            self.cluster.ids().filter(|server| self.cluster.as_service().is_damaged(*server)).count() as u64;
         until += until.since(self.cluster.now()) * 2 * damaged;
         for member in members {
             let prober = ClientOptions {
@@ -120,15 +121,37 @@ impl Run {
     /// Requires all members to reach the highest applied index. A follower that only refuses
     /// requests has not shown that it replicates the log.
     fn apply_everywhere(&mut self) -> Option<Stage> {
-        self.cluster.service().filter(|service| service.has(Function::Status))?;
+        if !self.cluster.as_service().has_status() {
+            return None;
+        }
         _ = self.cluster.apply(Action::StopClients);
-        let demand = Demand::Applied(self.cluster.highest_applied());
+        let demand = Demand::Applied(self.cluster.as_service().highest_applied());
         Some(Stage::Demand { demand, until: self.service_deadline() })
     }
 
     /// Lets all members report their state at the last index.
     fn compare_states(&mut self) -> Option<Stage> {
-        self.cluster.service().filter(|service| service.has(Function::Status))?;
-        Some(Stage::Rest { demand: None, until: self.cluster.now() + self.cluster.election_timeout() })
+        let until = self.cluster.now() + self.cluster.election_timeout();
+        self.cluster.as_service().has_status().then_some(Stage::Rest { demand: None, until })
     }
+}
+
+/// Ends all drift, and sets each clock to the one that is furthest ahead.
+fn synchronise_clocks(cluster: &mut Cluster) {
+    let readings = Vec::from_iter(cluster.ids().map(|id| cluster.server(id).clock.read(cluster.now()).0));
+    let latest = readings.iter().copied().max().unwrap_or(0);
+    for (server, reading) in cluster.ids().zip(readings) {
+        // This fails for a clock that is right already.
+        _ = cluster.apply(Action::Skew { server, forward: Span::from_nanos(latest - reading), ppm: 0 });
+    }
+}
+
+fn restart_members(cluster: &mut Cluster) {
+    for action in [Action::Crash, Action::Start] {
+        for member in cluster.as_service().roster().members() {
+            // A violation may have ended the run in the meantime.
+            _ = cluster.apply(action(member));
+        }
+    }
+    cluster.count(service_branches::FINAL_RESTART);
 }

@@ -122,7 +122,7 @@ impl Run {
     /// faulty servers, unless it could lead on with such a fault.
     pub(super) fn begin_lasting_fault(&mut self) -> Option<Stage> {
         let (fault, leader) = self.options.tank.lasting_fault.zip(self.cluster.leader())?;
-        self.recovery.asked_again = false;
+        self.recovery.has_retried = false;
         let mut servers = self.cluster.ids().collect::<Vec<_>>();
         let leader = servers.remove(leader);
         let leads_on = match fault {
@@ -219,7 +219,7 @@ impl Run {
     /// without it.
     pub(super) fn remove_faulty(&mut self) -> Option<Stage> {
         // If a removal was accepted before, new clients show whether it has ended.
-        let over = (!self.recovery.asked_again).then_some(Stage::Over);
+        let over = (!self.recovery.has_retried).then_some(Stage::Over);
         let servers = &self.lasting.as_ref()?.servers;
         let leader = self.cluster.leading_server()?;
         let faulty = servers.iter().find(|server| leader.members().contains(**server)).copied();

@@ -13,7 +13,10 @@ use wavetank_process::{
 use super::{Run, Stage};
 use crate::{
     checking::members::Members,
-    cluster::action::{Action, Applied, Demand, Effect},
+    cluster::{
+        Demands,
+        action::{Action, Applied, Demand, Effect},
+    },
     environment::{
         client::{self, ClientOptions},
         disk::DiskOptions,
@@ -112,7 +115,7 @@ pub(super) struct RecoveryProgress {
     /// The server that the last change of members removes, if it removes one.
     removed: Option<NodeId>,
     /// Whether a change of members has been requested a second time.
-    pub(super) asked_again: bool,
+    pub(super) has_retried: bool,
     /// The number of elections when new clients were added. `None` once they have been added again.
     elections_at_probe: Option<u64>,
     /// The last term whose leader got a command because it had appended nothing.
@@ -127,7 +130,7 @@ impl RecoveryProgress {
             plan,
             begun_steps: 0,
             removed: None,
-            asked_again: false,
+            has_retried: false,
             elections_at_probe: None,
             last_command: Term(0),
             step_began: Time::ZERO,
@@ -180,7 +183,7 @@ impl Run {
             return self.begin_next_step();
         }
         if self.is_due(until) {
-            let waiting = self.cluster.waits_for_command(demand);
+            let waiting = Demands::of(&self.cluster).waits_for_command(demand);
             if let Some(term) = waiting.filter(|term| self.recovery.last_command < *term) {
                 self.recovery.last_command = term;
                 let client = ClientOptions { operations: 1, read_percent: 0, ..self.patient_client(until) };
@@ -193,9 +196,10 @@ impl Run {
             // The change may have been lost when its leader was deposed. But a retry would mask a member that
             // is stuck since the change took effect.
             Demand::Membership { server, belongs }
-                if !self.recovery.asked_again && !self.cluster.is_stuck_after_change(server, belongs) =>
+                if !self.recovery.has_retried
+                    && !Demands::of(&self.cluster).is_stuck_after_change(server, belongs) =>
             {
-                self.recovery.asked_again = true;
+                self.recovery.has_retried = true;
                 let again = if self.lasting.is_some() { Self::remove_faulty } else { Self::change_members };
                 match again(self) {
                     Some(stage) => self.stage = stage,
@@ -244,7 +248,7 @@ impl Run {
             self.stage = Stage::Over;
             return;
         }
-        if let Some(server) = self.cluster.mistaken_server() {
+        if let Some(server) = self.cluster.checker().mistaken_server() {
             self.stage = Stage::Unrecovered { server };
             return;
         }
@@ -332,7 +336,8 @@ impl Run {
         let now = leader.observation?;
         // A new leader may drop requests until it has committed an entry of its term.
         let is_established = now.last.term == now.term && now.applied == now.last.index;
-        let is_all_well = self.cluster.mistaken_server().is_none() && self.cluster.lost_quorum().is_none();
+        let is_all_well =
+            self.cluster.checker().mistaken_server().is_none() && self.cluster.lost_quorum().is_none();
         if leader.semantics.answers_every_request || !is_established || !is_all_well {
             return None;
         }

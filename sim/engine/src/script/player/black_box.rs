@@ -12,9 +12,10 @@ impl Player {
     pub(super) fn run_until_disk(&mut self, server: Server, name: &str, nth: usize, within: Span) -> Played {
         possible(self.cluster.service().is_some(), "this step needs a service")?;
         let server = self.scene().id(server)?;
-        let first = self.cluster.next_file_operation(server);
+        let first = self.cluster.server(server).next_file_operation();
         let has_begun = |cluster: &Cluster| {
-            let mut alike = cluster.file_operations(server)[first..].iter().filter(|other| *other == name);
+            let mut alike =
+                cluster.server(server).file_operations()[first..].iter().filter(|other| *other == name);
             alike.nth(nth - 1).is_some()
         };
         let until = self.cluster.now() + within;

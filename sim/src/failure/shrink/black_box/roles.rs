@@ -90,7 +90,7 @@ impl Annotated {
             let step = replayer.next(played)?;
             // Losing a server too early can only violate liveness, so it is harmless for the other checks.
             let is_harmless = matches!(step, Step::Abandon(_)) && oracle.check != names::LIVENESS;
-            if !is_harmless && !played.is_ready_for(&step) {
+            if !is_harmless && !played.as_service().is_ready_for(&step) {
                 return None;
             }
             let is_done = |client: usize| matches!(played.client(client).status(), Some(Answer::Done(_)));

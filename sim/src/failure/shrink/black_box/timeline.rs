@@ -40,7 +40,7 @@ pub(super) fn script_of_seed(run: &FailingRun<'_, '_>, seed: u64) -> Option<Scri
 
     let signature = Signature::detailed(run.violation);
     let oracle = Oracle::new(run.options, run.subject, signature.check(), RECOVERY_LIMIT).only(&signature);
-    let timeline = original.cluster().timeline();
+    let timeline = original.cluster().journal().timeline();
     let recovers = timeline.iter().any(|moment| moment.action == Action::StopClients);
     let recoveries = if recovers { RECOVERIES } else { 1 };
     (0..recoveries).take_while(|_| !cutoff::has_come()).find_map(|timer_seed| {
@@ -86,10 +86,10 @@ impl<'o> Converter<'o> {
     fn of(original: &'o Cluster) -> Self {
         // A scenario starts its servers and adds its clients by itself.
         let is_setup = |moment: &&Moment| matches!(moment.action, Action::Start(_) | Action::AddClient(_));
-        let setup = original.timeline().iter().take_while(is_setup).count();
+        let setup = original.journal().timeline().iter().take_while(is_setup).count();
         Self {
             original,
-            left: &original.timeline()[setup..],
+            left: &original.journal().timeline()[setup..],
             has_waited: false,
             last_requests: LiteMap::new(),
         }
@@ -132,9 +132,9 @@ impl<'o> Converter<'o> {
         else {
             return Some(Step::RunFor(span));
         };
-        let operations = &self.original.file_operations(*server)[..=*position];
+        let operations = &self.original.server(*server).file_operations()[..=*position];
         let begins = operations[*position].clone();
-        let upcoming = operations.iter().skip(played.next_file_operation(*server));
+        let upcoming = operations.iter().skip(played.server(*server).next_file_operation());
         let nth =
             NonZeroUsize::new(upcoming.filter(|name| **name == begins).count()).filter(|nth| 1 < nth.get());
         let within = margin * (1 + span.0 / margin.0);
@@ -168,7 +168,7 @@ impl<'o> Converter<'o> {
             }
             // Name the place that was chosen, and not its class.
             Action::Preempt { server, place } => {
-                let place = self.original.struck_place(*server, place).unwrap_or(place);
+                let place = self.original.server(*server).struck_place(place).unwrap_or(place);
                 Some(Step::Preempt(Server::from(*server), place.clone()))
             }
             _ => step_for(action, played),

@@ -187,7 +187,7 @@ fn leader_stickiness_is_not_required_in_doubtful_cases() {
     assert_eq!(helps(|voter| voter.show(Role::Follower, None)), FREE, "it is forgotten");
     assert_eq!(helps(|voter| voter.receives(2, 1, "TimeoutNow", 3)), FREE, "a transfer");
     assert_ne!(helps(|voter| voter.receives(2, 1, "TimeoutNow", 1)), FREE, "an old transfer");
-    assert_eq!(helps(|voter| voter.cluster[2].told_to_campaign = Some(LocalTime(0))), FREE, "an order");
+    assert_eq!(helps(|voter| voter.cluster[2].campaign_requested_at = Some(LocalTime(0))), FREE, "an order");
     assert_eq!(helps(|voter| voter.cluster[1].checks_quorum = false), FREE, "as in etcd");
     assert_eq!(helps(|voter| voter.cluster[1].gives_up_as_etcd = false), FREE, "a shorter timeout");
 }

@@ -58,7 +58,7 @@ fn take_down(turn: &mut Turn<'_>, victim: NodeId, action: fn(NodeId) -> Action) 
 /// One of the stops begins the rolling upgrade.
 fn stop(turn: &mut Turn<'_>, server: NodeId, phase: Phase) -> Option<Strike> {
     if is_upgrade_due(turn) {
-        turn.operator.is_upgrading = turn.cluster.may_upgrade();
+        turn.operator.is_upgrading = turn.cluster.as_service().may_upgrade();
         turn.operator.is_upgrading.then_some(Strike::Episode(restarts::upgrade_all))
     } else if phase == Phase::Any && can_hold_thread(turn, server) {
         Some(Strike::Episode(restarts::stop_while_starting))
@@ -112,12 +112,12 @@ fn damage(turn: &mut Turn<'_>, server: NodeId, _: Phase) -> Option<Strike> {
 /// Asks a server to add a spare, or to remove a founder. The cluster's size varies by at most one.
 fn change_members(turn: &mut Turn<'_>, server: NodeId) -> Option<Strike> {
     // An old version may be unable to join a cluster that is being upgraded.
-    if turn.operator.is_upgrading || is_upgrade_due(turn) || !turn.cluster.may_begin_change() {
+    if turn.operator.is_upgrading || is_upgrade_due(turn) || !turn.cluster.as_service().may_begin_change() {
         return None;
     }
     let Turn { cluster, choices, .. } = turn;
     let founders = cluster.options().voters;
-    let roster = cluster.roster();
+    let roster = cluster.as_service().roster();
     let size = roster.members().len() as u64;
     let is_possible = |change: &MemberChange| roster.obstacle_to(*change).is_none();
     let addition = cluster.ids().skip(founders as usize).map(MemberChange::AddVoter).find(is_possible);
@@ -142,5 +142,6 @@ fn has_minority(turn: &Turn<'_>) -> bool {
 }
 
 fn can_hold_thread(turn: &Turn<'_>, server: NodeId) -> bool {
-    *turn.cluster.status(position(server)) == Status::Up && turn.cluster.held_threads(server).is_none()
+    *turn.cluster.status(position(server)) == Status::Up
+        && turn.cluster.server(server).held_threads().is_none()
 }

@@ -48,7 +48,10 @@ impl Turn<'_> {
     }
 
     fn await_restore(&self) -> Stage {
-        Stage::Await(Goal::Restored(self.cluster.restored_snapshots()), self.timeout() * RESTORE_TIMEOUTS)
+        Stage::Await(
+            Goal::Restored(self.cluster.as_service().restored_snapshots()),
+            self.timeout() * RESTORE_TIMEOUTS,
+        )
     }
 }
 
@@ -121,7 +124,7 @@ pub(super) fn restore_amid_work(turn: &mut Turn<'_>, victim: NodeId) -> Vec<Stag
 }
 
 fn restore(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
-    if turn.budget.preemptions == 0 || turn.cluster.held_threads(server).is_some() {
+    if turn.budget.preemptions == 0 || turn.cluster.server(server).held_threads().is_some() {
         let mut stages = vec![turn.await_restore()];
         if 0 < turn.budget.stops && turn.happens(turn.odds.either) {
             stages.push(Stage::Then(restarts::stop, server));

@@ -59,7 +59,9 @@ impl Turn<'_> {
 
     pub(super) fn preempt(&mut self, server: NodeId, class: PlaceClass) -> Stage {
         let known = self.cluster.places();
-        let place = if self.cluster.offers(server, Capability::PlaceClasses) || known.is_empty() {
+        let place = if self.cluster.server(server).software.program().offers(Capability::PlaceClasses)
+            || known.is_empty()
+        {
             Hold::In(class, self.choices.choose(SITE, 1 << 32)).encode()
         } else {
             self.choices.pick(SITE, known).clone()
@@ -191,7 +193,7 @@ pub(super) fn stall_disk(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
         Stage::Do(Action::SetDisk { server, options: stalled }),
         Stage::Write(turn.leader().unwrap_or(server)),
         Stage::Sleep(turn.timeout() / 4),
-        Stage::Proof(Goal::Synced(server, turn.cluster.begun_syncs(server))),
+        Stage::Proof(Goal::Synced(server, turn.cluster.server(server).begun_syncs())),
         Stage::Do(Action::SetDisk { server, options: usual }),
         Stage::Sleep(latency),
     ]
@@ -203,7 +205,7 @@ pub(super) fn stall_disk(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
 pub(super) fn interrupt_write(turn: &mut Turn<'_>, victim: NodeId) -> Vec<Stage> {
     // Usually spare the leader: followers store writes too, and crashing one causes no election.
     let spared = turn.leader().filter(|_| turn.happens(turn.odds.usual));
-    let is_free = |server: &NodeId, turn: &Turn<'_>| turn.cluster.held_threads(*server).is_none();
+    let is_free = |server: &NodeId, turn: &Turn<'_>| turn.cluster.server(*server).held_threads().is_none();
     let server = turn.others(spared).into_iter().find(|server| is_free(server, turn)).unwrap_or(victim);
     vec![
         turn.preempt(server, PlaceClass::Storage),
@@ -216,7 +218,7 @@ pub(super) fn interrupt_write(turn: &mut Turn<'_>, victim: NodeId) -> Vec<Stage>
 }
 
 fn crash_after_sync(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
-    let synced = Goal::Synced(server, turn.cluster.begun_syncs(server));
+    let synced = Goal::Synced(server, turn.cluster.server(server).begun_syncs());
     vec![Stage::Await(synced, turn.timeout() / 4), Stage::If(synced, crash_soon, server)]
 }
 

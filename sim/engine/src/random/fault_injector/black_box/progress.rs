@@ -33,7 +33,7 @@ impl Progress {
     /// Notes what the last event has achieved. Nothing counts while planned faults have to wait.
     pub(super) fn update(&mut self, cluster: &Cluster, faults_wait: bool) {
         let writes = cluster.recorder().acknowledged_writes();
-        let restored = cluster.restored_snapshots();
+        let restored = cluster.as_service().restored_snapshots();
         let time = cluster.now().since(Time::ZERO).0 / (cluster.election_timeout().0 / PER_TIMEOUT).max(1);
         let achieved = writes * PER_WRITE
             + cluster.tally().elections * PER_ELECTION

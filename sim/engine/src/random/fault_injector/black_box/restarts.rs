@@ -26,7 +26,7 @@ fn shut_down(turn: &Turn<'_>, server: NodeId) -> Vec<Stage> {
 }
 
 fn kill_if_lingering(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
-    if turn.cluster.lingers(server) { vec![Stage::Do(Action::Crash(server))] } else { Vec::new() }
+    if turn.cluster.server(server).lingers() { vec![Stage::Do(Action::Crash(server))] } else { Vec::new() }
 }
 
 pub(super) fn stop(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
@@ -60,13 +60,13 @@ pub(super) fn stop_while_starting(turn: &mut Turn<'_>, server: NodeId) -> Vec<St
 }
 
 fn await_start(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
-    let operations = turn.cluster.file_operations(server).len();
+    let operations = turn.cluster.server(server).file_operations().len();
     vec![Stage::Await(Goal::UsedFiles(server, operations), turn.timeout() / 8)]
 }
 
 /// Restarts one server after the other with the next version.
 pub(super) fn upgrade_all(turn: &mut Turn<'_>, _victim: NodeId) -> Vec<Stage> {
-    let mut servers = turn.cluster.roster().members();
+    let mut servers = turn.cluster.as_service().roster().members();
     let first = turn.choices.choose(SITE, servers.len() as u64);
     servers.rotate_left(first as usize);
     // Most operators upgrade the leader last.
@@ -137,7 +137,7 @@ fn restart_damaged(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
 
 fn damage_disk(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
     let service = turn.service();
-    let files = turn.cluster.stored_files(server);
+    let files = turn.cluster.as_service().stored_files(server);
     if files.is_empty() {
         return Vec::new();
     }

@@ -1,25 +1,20 @@
 //! Passes what the server of a service shows to the fingerprint, the trace and the checks.
 
-mod statuses;
-mod history;
-mod setup;
-mod budget;
-mod inspection;
-
 use wavetank_process::{
     Input, Service, branches,
+    counter::Counter,
     fs::disk::{Edit, FileOperation, Operation},
     raft_core::MemberChange,
     service::{Function, Instruction, Notice},
     service_branches,
 };
-use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-use super::{Activity, SimulatedServer, observe::halves};
+use super::{budget, history, inspection, statuses};
 use crate::{
     checking::{checks::About, names},
     cluster::{
-        service_state::{CHECK_NOT_RUN, Setup},
+        black_box::state::{CHECK_NOT_RUN, Setup},
+        server::{Activity, SimulatedServer, halves},
         world::World,
     },
 };
@@ -34,14 +29,13 @@ pub(super) fn observe(
         Activity::Created => {
             // etcd and HashiCorp's Raft rely on this.
             server.disk.keeps_new_names = true;
-            server.exits_when_retired = true;
             for (name, value) in service.settings_with(&world.options.settings) {
-                world.count(service_branches::setting(&name, &value));
+                world.statistics.increment(Counter::Setting { name, value });
             }
             if world.service.roster.may_damage(server.id()) && world.founding.contains(server.id()) {
-                world.count(service_branches::HAS_MINORITY);
+                world.statistics.count(service_branches::HAS_MINORITY);
             }
-            if let Some(backdrop) = world.backdrop() {
+            if let Some(backdrop) = world.journal.backdrop() {
                 backdrop.is_black_box = true;
                 backdrop.warnings.extend(service.has(Function::Check).then(|| service.spell(CHECK_NOT_RUN)));
                 server.disk.undone = Some(Vec::new());
@@ -61,8 +55,8 @@ pub(super) fn observe(
             if matches!(input, Input::Start | Input::Request { .. }) {
                 update_instructions(server, world);
             }
-            if world.keeps_trace() {
-                server.note_input(input, world);
+            if world.journal.keeps_trace() {
+                inspection::note_input(input, server, world);
             }
         }
         Activity::Reached(service_branches::NO_SPACE) => {
@@ -74,7 +68,7 @@ pub(super) fn observe(
             }
         }
         Activity::SwitchedOff { has_lost_power } => {
-            world.service.outages.since.insert(server.id(), world.now);
+            world.service.outages.since.insert(server.id(), world.now());
             world.service.statuses.pasts.switched_off(server.id(), has_lost_power);
             world.service.setup = world.service.setup.failed_on(server.id(), world);
         }
@@ -82,10 +76,15 @@ pub(super) fn observe(
             world.service.statuses.pasts.restored(server.id());
         }
         Activity::Abandoned => world.service.roster.lost = Some(server.id()),
-        Activity::Crashes if server.pending_file_operation(world.now).is_some() => {
-            world.service.places.entry(server.place).or_default().crashes += 1;
+        Activity::Crashes => {
+            if server.has_seen_disk_error() {
+                world.service.had_disk_error.insert(server.id());
+            }
+            if server.pending_file_operation(world.now()).is_some() {
+                world.service.places.entry(server.file_history.last_site()).or_default().crashes += 1;
+            }
         }
-        Activity::Crashes | Activity::AnsweredClient | Activity::Reached(_) => (),
+        Activity::AnsweredClient | Activity::Reached(_) => (),
     }
 }
 
@@ -106,14 +105,14 @@ fn update_instructions(server: &mut SimulatedServer, world: &mut World) {
 
 fn take_notice(notice: &Notice, service: &Service, server: &mut SimulatedServer, world: &mut World) {
     let id = server.id();
-    if let Some(backdrop) = world.backdrop() {
+    if let Some(backdrop) = world.journal.backdrop() {
         backdrop.clues.entry(id).or_default().add(notice);
     }
-    let has_disk_fault = world.is_damaged(id) || server.has_seen_disk_error();
+    let has_disk_fault = world.service.is_damaged(id) || server.has_seen_disk_error();
     match notice {
         Notice::Clue(_) => (),
-        Notice::Stack(hash) => server.stack = Some(*hash),
-        Notice::ForbiddenLine { .. } if has_disk_fault || server.had_disk_error => (),
+        Notice::Stack(hash) => server.file_history.note_call_stack(*hash),
+        Notice::ForbiddenLine { .. } if has_disk_fault || world.service.had_disk_error.contains(&id) => (),
         Notice::ForbiddenLine { part, line } => {
             let about = About {
                 kind: Some("forbidden-log".into()),
@@ -130,21 +129,22 @@ fn take_notice(notice: &Notice, service: &Service, server: &mut SimulatedServer,
         Notice::Confirmed(change) => {
             let is_removal = matches!(change, MemberChange::Remove(_));
             world.reach(id, if is_removal { branches::MEMBER_REMOVED } else { branches::VOTER_ADDED });
-            world.tally.changes += u64::from(world.service.roster.confirm(*change));
+            world.statistics.tally.changes += u64::from(world.service.roster.confirm(*change));
         }
         Notice::Began(call, arguments) => history::begin((id, *call), arguments, world),
         Notice::Recorded(call, value) => history::record((id, *call), value, service, world),
         Notice::Finished(call, ending) => history::finish((id, *call), ending, service, world),
-        Notice::Warning(warning) => world.warn(warning),
+        Notice::Warning(warning) => warn(warning, world),
         Notice::Printed { lines, bytes, last_line } => {
             world.service.work.log_lines += lines;
             world.service.work.logged_bytes += bytes;
             budget::enforce(world, || format!("{id} keeps logging: {last_line}"));
         }
-        Notice::Counted(name) => world.count(name),
+        Notice::Counted(name) => world.statistics.count(name),
+        Notice::Incremented(counter) => world.statistics.increment(counter.clone()),
         // Some services assert that their disks work.
         Notice::FailedAssertion { .. } if has_disk_fault => {
-            world.count(service_branches::ASSERTION_EXCUSED);
+            world.statistics.count(service_branches::ASSERTION_EXCUSED);
         }
         Notice::FailedAssertion { name, details } => {
             let about = About { reason: Some(name.as_str().into()), ..About::default() };
@@ -154,12 +154,20 @@ fn take_notice(notice: &Notice, service: &Service, server: &mut SimulatedServer,
     }
 }
 
+/// An exploration lists the warning in its summary, and a scenario below its verdict.
+pub(super) fn warn(warning: &str, world: &mut World) {
+    world.statistics.increment(Counter::Warning(warning.to_owned()));
+    if let Some(backdrop) = world.journal.backdrop() {
+        backdrop.warnings.insert(warning.to_owned());
+    }
+}
+
 fn read_status(server: &SimulatedServer, world: &mut World) {
-    let shown = server.shown(|process| Some((process.digest(), process.service_status())));
+    let shown = server.inspect(|process| Some((process.digest(), process.service_status())));
     let Some((digest, status)) = shown.filter(|_| server.status().hears()) else { return };
-    world.fingerprint.absorb(halves(digest));
+    world.journal.absorb(halves(digest));
     if let Some(status) = status {
-        if let Some(backdrop) = world.backdrop() {
+        if let Some(backdrop) = world.journal.backdrop() {
             backdrop.clues.entry(server.id()).or_default().applied = Some(status.applied);
         }
         statuses::record(status, server, world);
@@ -168,20 +176,8 @@ fn read_status(server: &SimulatedServer, world: &mut World) {
 
 fn record_file_operation(operation: &Operation, server: &mut SimulatedServer, world: &mut World) {
     let (kind, path, words) = server.disk.describe_operation(operation);
-    let name = format!("{kind} {}", without_numbers(&path));
-    server.place = match server.stack {
-        Some(stack) => {
-            let extension = name
-                .rsplit_once('.')
-                .map(|(_, end)| end)
-                .filter(|end| end.bytes().all(|it| it.is_ascii_lowercase()));
-            xxh3_64_with_seed([kind, extension.unwrap_or_default()].concat().as_bytes(), stack)
-        }
-        // An executable from an earlier release reports no stacks.
-        None => xxh3_64_with_seed(name.as_bytes(), 0),
-    };
-    world.service.places.entry(server.place).or_default().visits += 1;
-    server.file_operations.push(name);
+    server.file_history.note_operation(kind, &without_numbers(&path));
+    world.service.places.entry(server.file_history.last_site()).or_default().visits += 1;
     world.service.work.file_operations += 1;
     if let Operation::File(_, FileOperation::Edit(Edit::Write(_, bytes))) = operation {
         world.service.work.written_bytes += bytes.len() as u64;
@@ -190,7 +186,7 @@ fn record_file_operation(operation: &Operation, server: &mut SimulatedServer, wo
 }
 
 /// Replaces each decimal or hexadecimal number in a path with `*`, so that all snapshots have one name.
-pub(in crate::cluster) fn without_numbers(path: &str) -> String {
+pub(super) fn without_numbers(path: &str) -> String {
     let is_separator = |letter: char| !letter.is_ascii_alphanumeric();
     let mut name = String::new();
     for part in path.split_inclusive(is_separator) {

@@ -10,7 +10,7 @@
 
 use wavetank_process::Observation;
 
-use super::{Cluster, action::Demand};
+use super::{Demand, Demands};
 use crate::{
     checking::checks::{self, ObservedServer},
     environment::time::Time,
@@ -23,7 +23,7 @@ const NO_LEADER: &str = "no-leader";
 /// recovery phase that the shrinker uses, so the elections of the fault phase do not count.
 const RECENT_TIMEOUTS: u64 = 3;
 
-impl Cluster {
+impl Demands<'_> {
     /// Returns the reason why the cluster does not meet `demand`.
     pub(super) fn stuck_kind(&self, demand: Demand) -> &'static str {
         let otherwise = match demand {
@@ -41,22 +41,24 @@ impl Cluster {
     /// Returns the [`detail`](crate::checks::About::detail) for a cluster that is stuck in this way.
     pub(super) fn stuck_detail(&self, kind: &str) -> Option<&'static str> {
         // A lone voter needs no message to be elected or to commit, so it runs different code.
-        if self.ids().any(|id| self.latest_members().is_only_voter(id)) {
+        if self.cluster.ids().any(|id| self.cluster.latest_members().is_only_voter(id)) {
             return Some("lone-voter");
         }
-        let recent = self.options().longest_election_timeout() * RECENT_TIMEOUTS;
-        let since = Time(self.now().0.saturating_sub(recent.as_nanos()));
-        (kind == NO_LEADER).then(|| self.world.campaigns.furthest_stage(since, self.servers()))
+        let recent = self.cluster.options().longest_election_timeout() * RECENT_TIMEOUTS;
+        let since = Time(self.cluster.now().0.saturating_sub(recent.as_nanos()));
+        (kind == NO_LEADER)
+            .then(|| self.cluster.checker().campaigns().furthest_stage(since, self.cluster.servers()))
     }
 
     /// Returns the [`symptom`](crate::checks::About::symptom) of a cluster that does not serve a client.
-    pub(super) fn outage(&self) -> &'static str {
-        if self.recorder().has_served() { "stopped-serving" } else { "never-served" }
+    pub(in crate::cluster) fn outage(&self) -> &'static str {
+        if self.cluster.recorder().has_served() { "stopped-serving" } else { "never-served" }
     }
 
     /// Returns the first thing that keeps the members from applying the leader's whole log.
     fn broken_link(&self) -> Option<&'static str> {
-        let Some((leader, led)) = checks::leader(self.servers()).and_then(|it| Some((it, it.observation?)))
+        let Some((leader, led)) =
+            checks::leader(self.cluster.servers()).and_then(|it| Some((it, it.observation?)))
         else {
             return Some(NO_LEADER);
         };

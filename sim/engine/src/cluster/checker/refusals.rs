@@ -4,28 +4,42 @@
 use bytes::Bytes;
 use wavetank_process::{Observation, RequestId, raft_core::NodeId};
 
-use super::world::World;
+use super::World;
 use crate::checking::{checks::About, names, refusals::WrongRefusal};
 
 impl World {
+    /// A client sends a request, or repeats it.
+    pub(in crate::cluster) fn note_request(
+        &mut self,
+        id: RequestId,
+        to: NodeId,
+        bytes: &Bytes,
+        is_new: bool,
+    ) {
+        if is_new {
+            self.answers.note_request(self.now(), id, bytes, &self.observed);
+        }
+        self.checker.refusals.note_sent(id, to, bytes, is_new);
+    }
+
     /// A server refuses a request.
-    pub(super) fn check_refusal(&mut self, server: NodeId, id: RequestId) {
-        let wrong = self.refusals.check_refusal(id, server, &*self.recorder);
+    pub(in crate::cluster) fn check_refusal(&mut self, server: NodeId, id: RequestId) {
+        let wrong = self.checker.refusals.check_refusal(id, server, &*self.recorder);
         self.report_refusal(wrong);
     }
 
     /// A client has accepted a response.
-    pub(super) fn check_response(&mut self, id: RequestId, response: Bytes) {
-        if self.violation.is_none() {
-            let wrong = self.refusals.check_response(id, response, &*self.recorder);
+    pub(in crate::cluster) fn check_response(&mut self, id: RequestId, response: Bytes) {
+        if !self.is_over() {
+            let wrong = self.checker.refusals.check_response(id, response, &*self.recorder);
             self.report_refusal(wrong);
         }
     }
 
     /// The state or the log of a server has changed.
-    pub(super) fn check_refused_entries(&mut self, server: NodeId, now: &Observation) {
+    pub(in crate::cluster) fn check_refused_entries(&mut self, server: NodeId, now: &Observation) {
         if let Some(log) = self.observed[server].written() {
-            let wrong = self.refusals.check_log(log, now, &*self.recorder);
+            let wrong = self.checker.refusals.check_log(log, now, &*self.recorder);
             self.report_refusal(wrong);
         }
     }
@@ -33,7 +47,7 @@ impl World {
     fn report_refusal(&mut self, wrong: Option<WrongRefusal>) {
         let Some(WrongRefusal { rule, request, server, entry, message }) = wrong else { return };
         let observed = &self.observed[server];
-        if !self.checks.breaks(rule, observed) {
+        if !self.checker.breaks(rule, observed) {
             return;
         }
         let about = About {

@@ -1,26 +1,25 @@
-//! What the simulator has learned about a service. `server/black_box.rs` updates it, and `black_box.rs` reads it.
-
-mod roster;
-mod past;
+//! What the simulator has learned about a service. `observe.rs` updates it, and `queries.rs` reads it.
 
 use std::collections::BTreeSet;
 
 use litemap::LiteMap;
 use wavetank_process::{
     raft_core::{LogIndex, NodeId},
-    service::{Call, Instruction},
+    service::{Call, Function, Instruction, Service},
 };
 
-use crate::{checking::checks::CheckCounters, environment::time::Time};
-pub(super) use past::{Past, Pasts};
-pub(super) use roster::Roster;
+use super::{
+    past::{Past, Pasts},
+    roster::Roster,
+};
+use crate::{checking::checks::CheckCounters, cluster::ClusterOptions, environment::time::Time};
 
 /// A trace has this warning until the user's check has run.
 pub(super) const CHECK_NOT_RUN: &str = "`Check` did not run, because it needs the step \"recover\"";
 
 /// For a Raft, all of this stays empty.
-#[derive(Clone)]
-pub(super) struct ServiceState {
+#[derive(Clone, Default)]
+pub(in crate::cluster) struct ServiceState {
     pub(super) roster: Roster,
     pub(super) statuses: Statuses,
     pub(super) history: History,
@@ -31,6 +30,22 @@ pub(super) struct ServiceState {
     pub(super) places: LiteMap<u64, CrashPlace>,
     /// What to tell each damaged server at its next start.
     pub(super) unseen_damage: Vec<(NodeId, Instruction)>,
+    /// The servers on which an earlier process has got a disk error, whose damage a later one may report.
+    pub(super) had_disk_error: BTreeSet<NodeId>,
+}
+
+impl ServiceState {
+    pub(in crate::cluster) fn new(service: &Service, options: &ClusterOptions) -> Self {
+        let roster =
+            Roster::new(options.servers(), options.founding_members().into(), service.repeated_changes);
+        let setup =
+            if service.has(Function::Setup) { Setup::Wanted { turn: 0, failures: 0 } } else { Setup::Done };
+        Self { roster, setup, ..Self::default() }
+    }
+
+    pub(in crate::cluster) fn is_damaged(&self, server: NodeId) -> bool {
+        self.roster.damaged.contains(&server)
+    }
 }
 
 #[derive(Clone, Default)]
@@ -111,7 +126,7 @@ impl History {
 }
 
 /// The progress of the function that prepares a cluster.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(super) enum Setup {
     /// The next attempt is made in `turn` or later. `failures` counts the failed attempts.
     Wanted {
@@ -122,5 +137,6 @@ pub(super) enum Setup {
         server: NodeId,
         failures: u64,
     },
+    #[default]
     Done,
 }

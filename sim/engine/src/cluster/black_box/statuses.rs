@@ -9,6 +9,7 @@ use wavetank_process::{
     service_branches,
 };
 
+use super::past::Past;
 use crate::{
     checking::{
         checks::{About, STATES_DIFFER, states_differ},
@@ -17,8 +18,8 @@ use crate::{
     },
     cluster::{
         backdrop::Detail,
+        black_box::state::{ReportedState, Statuses},
         server::SimulatedServer,
-        service_state::{Past, ReportedState, Statuses},
         world::World,
     },
 };
@@ -43,25 +44,25 @@ pub(super) fn record(status: Status, server: &SimulatedServer, world: &mut World
         return;
     }
     world.annotate(Detail::Status { server: id, is_leader: status.is_leader, applied: status.applied });
-    world.count(service_branches::STATUS_REPORTED);
+    world.statistics.count(service_branches::STATUS_REPORTED);
     if before.is_some_and(|before| LogIndex(0) < before.applied && before.applied < now.applied) {
-        world.count(service_branches::APPLIED_GREW);
+        world.statistics.count(service_branches::APPLIED_GREW);
         world.service.statuses.following.insert(id);
     }
     if status.is_leader && before.is_none_or(|before| before.role != Role::Leader) {
         world.service.statuses.elected.push(id);
-        world.tally.elections += 1;
+        world.statistics.tally.elections += 1;
         world.reach(id, service_branches::BECOMES_LEADER);
     }
     // A damaged server may be wrong, as long as no client and no other server learns of that.
-    let Some(digest) = status.state.filter(|_| !world.is_damaged(id)) else { return };
-    world.count(service_branches::STATE_REPORTED);
-    world.contents.difference = None;
+    let Some(digest) = status.state.filter(|_| !world.service.is_damaged(id)) else { return };
+    world.statistics.count(service_branches::STATE_REPORTED);
+    world.contents.take_difference();
     // The status already contains the state as text, so this is cheap enough to do without a trace.
     let is_known =
         world.service.statuses.states.get(&status.applied).is_some_and(|first| first.digest == digest);
     if !is_known && world.contents.has_room() {
-        let contents = server.shown(|process| Some(process.contents()));
+        let contents = server.inspect(|process| Some(process.contents()));
         world.contents.note(id, status.applied, contents.unwrap_or_default());
     }
     if status.applied != LogIndex(0) {
@@ -74,7 +75,7 @@ fn compare(index: LogIndex, digest: u128, server: NodeId, world: &mut World) {
     let has_changed =
         world.service.statuses.states.first().is_some_and(|(_, oldest)| oldest.digest != digest);
     if has_changed {
-        world.count(service_branches::STATE_CHANGED);
+        world.statistics.count(service_branches::STATE_CHANGED);
     }
     let Statuses { states, pasts, comparisons, .. } = &mut world.service.statuses;
     let first = states.entry(index).or_insert(ReportedState {
@@ -98,10 +99,10 @@ fn compare(index: LogIndex, digest: u128, server: NodeId, world: &mut World) {
     }
     let symptom = Some(first.past.or(pasts.of(server)).name().into());
     let mut message = states_differ(first.server, server, index);
-    message.extend(world.contents.difference.take().map(|difference| format!(": {difference}")));
+    message.extend(world.contents.take_difference().map(|difference| format!(": {difference}")));
     let mut blamed = vec![first.server, server];
     let first = first.clone();
-    let members = world.service_members();
+    let members = world.view.members(world);
     let agreeing = members.iter().filter(|member| first.agreeing.contains(member)).count();
     if members.len().max(2) < 2 * agreeing && !first.agreeing.contains(&server) {
         message +=

@@ -11,18 +11,17 @@
 
 use wavetank_process::{Control, MessageKind, Observation, Role, raft_core::NodeId};
 
-use super::{Cluster, Packet, position};
 use crate::{
-    cluster::action::{Action, Effect, Impossible},
+    cluster::{
+        Cluster, Packet,
+        action::{Action, Effect, Impossible},
+        position,
+    },
     environment::{
         network::{Endpoint, InFlight, MessageId},
         time::Span,
     },
 };
-
-/// Events within this time count as simultaneous. Disks that answer at once do so a nanosecond
-/// apart, to keep the order of their requests.
-const MOMENT: Span = Span::from_nanos(1_000);
 
 /// A clock jumps by at least this part of an election timeout. Some Rafts want a timer for each tick.
 const JUMPS_PER_TIMEOUT: u64 = 10;
@@ -43,42 +42,21 @@ pub(crate) struct Among<'s> {
     pub(crate) within: Span,
 }
 
-impl Cluster {
-    /// Lets everything happen that takes no time.
-    pub(crate) fn settle_moment(&mut self) {
-        let now = self.now();
-        self.run_to(now);
-        while self.violation().is_none()
-            && !self.is_spinning()
-            && let Some(next) = self.next_event().filter(|next| *next < now + MOMENT)
-        {
-            self.run_to(next);
-        }
+pub(crate) struct Steering<'a> {
+    cluster: &'a mut Cluster,
+}
+
+impl<'a> Steering<'a> {
+    pub(crate) fn of(cluster: &'a mut Cluster) -> Self {
+        Self { cluster }
     }
 
     /// Carries out an action and its immediate consequences. Returns whether it was possible, and
     /// not refused.
     pub(crate) fn apply_at_once(&mut self, action: Action) -> bool {
-        let applied = self.apply(action);
-        self.settle_moment();
+        let applied = self.cluster.apply(action);
+        self.cluster.settle_moment();
         !matches!(applied, Err(_) | Ok(Effect::Refused(_)))
-    }
-
-    /// Returns the state of a server, if it is running.
-    #[doc(hidden)] // Internal.
-    pub fn shown(&self, server: NodeId) -> Option<Observation> {
-        self.servers()[position(server)].observation
-    }
-
-    /// Returns `true` if a server considers itself the leader.
-    #[doc(hidden)] // Internal.
-    pub fn believes_to_lead(&self, server: NodeId) -> bool {
-        self.shown(server).is_some_and(|shown| shown.role == Role::Leader)
-    }
-
-    /// The shortest election timeout.
-    pub(crate) fn election_timeout(&self) -> Span {
-        self.options().tick * self.options().raft.election_timeout_ticks
     }
 
     /// Delivers the messages among some servers and all clients, the oldest first. Whenever none is
@@ -89,7 +67,7 @@ impl Cluster {
     pub(crate) fn run_among(
         &mut self,
         Among { servers, after, within }: Among<'_>,
-        mut goal: impl FnMut(&Self) -> bool,
+        mut goal: impl FnMut(&Cluster) -> bool,
     ) -> Result<bool, Impossible> {
         let takes_part = |end: Endpoint| end.server().is_none_or(|server| servers.contains(&server));
         let arrives = |message: &&InFlight<Packet>| {
@@ -98,12 +76,15 @@ impl Cluster {
         };
         let mut passed = Span::ZERO;
         let mut deliveries = 0;
-        while self.violation().is_none() && !self.is_spinning() && !goal(self) {
-            let next = self.network().in_flight().find(arrives).map(|message| message.id);
+        while self.cluster.violation().is_none()
+            && !self.cluster.scheduler().is_spinning()
+            && !goal(self.cluster)
+        {
+            let next = self.cluster.network().in_flight().find(arrives).map(|message| message.id);
             if let Some(message) = next {
                 self.deliver_or_lose(message);
                 deliveries += 1;
-                if self.world.most_deliveries <= deliveries {
+                if self.cluster.scheduler().most_deliveries() <= deliveries {
                     self.move_leaders_clocks(servers, passed);
                     return Err(Impossible::NeverSettles(deliveries));
                 }
@@ -115,20 +96,20 @@ impl Cluster {
             passed += jump;
         }
         self.move_leaders_clocks(servers, passed);
-        Ok(goal(self))
+        Ok(goal(self.cluster))
     }
 
     /// Makes a server campaign, up to this many times, and lets only these voters hear it. Stops at the
     /// moment when it leads, and returns whether it does. Older messages stay in flight.
     pub(crate) fn elect(&mut self, candidate: NodeId, voters: &[NodeId], attempts: u64) -> bool {
         for attempt in 0..attempts {
-            self.tell_of_later_term(candidate, voters);
-            let began = self.events();
-            if self.believes_to_lead(candidate) || !self.begin_election(candidate) {
+            self.depose_stale_leader(candidate, voters);
+            let began = self.cluster.events();
+            if self.cluster.believes_to_lead(candidate) || !self.begin_election(candidate) {
                 break;
             }
             self.ask_for_votes(candidate, voters, began);
-            if self.believes_to_lead(candidate) || attempt + 1 == attempts {
+            if self.cluster.believes_to_lead(candidate) || attempt + 1 == attempts {
                 break;
             }
             // Let time pass for the voters that may still protect an earlier leader. A candidate that
@@ -137,15 +118,15 @@ impl Cluster {
                 self.make_ready_to_vote(*voter, candidate, attempt);
             }
         }
-        self.leader() == Some(position(candidate))
+        self.cluster.leader() == Some(position(candidate))
     }
 
     /// Makes a server begin an election: by an order if it takes one, and otherwise by its timer.
     fn begin_election(&mut self, server: NodeId) -> bool {
-        let Some(before) = self.shown(server) else { return false };
+        let Some(before) = self.cluster.shown(server) else { return false };
         // After an order, an implementation may skip the pre-vote that is under way.
-        let may_order = self.takes_requests() && before.role != Role::PreCandidate;
-        let began = self.events();
+        let may_order = self.cluster.takes_requests() && before.role != Role::PreCandidate;
+        let began = self.cluster.events();
         if may_order && self.apply_at_once(Action::Order { server, control: Control::Campaign }) {
             return self.has_campaigned(server, &before, began) || self.wait_for_election(server);
         }
@@ -154,10 +135,10 @@ impl Cluster {
 
     /// Lets time pass for one server until it begins an election. Returns whether it does.
     pub(crate) fn wait_for_election(&mut self, server: NodeId) -> bool {
-        let Some(before) = self.shown(server) else { return false };
-        let began = self.events();
+        let Some(before) = self.cluster.shown(server) else { return false };
+        let began = self.cluster.events();
         let mut passed = Span::ZERO;
-        let patience = self.election_timeout() * PATIENCE;
+        let patience = self.cluster.election_timeout() * PATIENCE;
         while passed < patience
             && !self.has_campaigned(server, &before, began)
             && let Some(jump) = self.jump_to_timer(&[server])
@@ -173,7 +154,7 @@ impl Cluster {
 
     /// Whether a server has begun an election since this event, at which it was in this state.
     fn has_campaigned(&self, server: NodeId, before: &Observation, event: u64) -> bool {
-        let Some(now) = self.shown(server) else { return false };
+        let Some(now) = self.cluster.shown(server) else { return false };
         let campaigns = now.role != Role::Follower;
         let has_changed = (now.role, now.term) != (before.role, before.term);
         // A repeated pre-vote changes no state, and some Rafts show none for the first.
@@ -181,14 +162,14 @@ impl Cluster {
             let is_new = message.from == server.into() && event < message.id.event;
             is_new && (campaigns || message.payload.known_kind() == MessageKind::RequestPreVote)
         };
-        campaigns && has_changed || self.network().in_flight().any(asks)
+        campaigns && has_changed || self.cluster.network().in_flight().any(asks)
     }
 
     /// Delivers what a candidate has sent since this event, and the replies, until it leads.
     fn ask_for_votes(&mut self, candidate: NodeId, voters: &[NodeId], began: u64) {
         for _ in 0..ELECTION_ROUNDS {
             for voter in voters {
-                if self.believes_to_lead(candidate) {
+                if self.cluster.believes_to_lead(candidate) {
                     return;
                 }
                 self.exchange(candidate, *voter, began);
@@ -198,22 +179,24 @@ impl Cluster {
 
     /// Delivers what one server has sent another since this event, and then the replies.
     fn exchange(&mut self, asker: NodeId, other: NodeId, after: u64) {
-        let asked = self.events();
+        let before_requests = self.cluster.events();
         self.deliver_new(asker, other, after);
-        self.deliver_new(other, asker, asked);
+        self.deliver_new(other, asker, before_requests);
     }
 
     /// Deposes a leader of an old term, if one of these servers knows a later term.
-    fn tell_of_later_term(&mut self, server: NodeId, others: &[NodeId]) {
-        let term = |cluster: &Self, id| cluster.shown(id).map(|shown| shown.term);
+    fn depose_stale_leader(&mut self, server: NodeId, others: &[NodeId]) {
+        let term = |cluster: &Cluster, id| cluster.shown(id).map(|shown| shown.term);
         for other in others {
-            if !self.believes_to_lead(server) || term(self, *other) <= term(self, server) {
+            if !self.cluster.believes_to_lead(server)
+                || term(self.cluster, *other) <= term(self.cluster, server)
+            {
                 continue;
             }
             // Some Rafts do not answer a message of an earlier term, but all heed a request of a later one.
-            let before = self.events();
-            if self.believes_to_lead(*other) {
-                self.pass_time_alone(*other, self.election_timeout() / 2);
+            let before = self.cluster.events();
+            if self.cluster.believes_to_lead(*other) {
+                self.pass_time_alone(*other, self.cluster.election_timeout() / 2);
             } else {
                 self.begin_election(*other);
             }
@@ -224,22 +207,22 @@ impl Cluster {
     /// Lets time pass for a server that has not voted for a candidate. It may protect a leader that it has
     /// heard lately: for an election timeout, or in some Rafts until its own timer fires.
     fn make_ready_to_vote(&mut self, voter: NodeId, candidate: NodeId, attempt: u64) {
-        let Some(shown) = self.shown(voter) else { return };
-        let own = self.shown(candidate).map(|shown| shown.term);
+        let Some(shown) = self.cluster.shown(voter) else { return };
+        let own = self.cluster.shown(candidate).map(|shown| shown.term);
         // Before a pre-vote has succeeded, a vote in this term is one of an earlier election.
-        let is_asking = self.shown(candidate).is_some_and(|shown| shown.role == Role::Candidate);
+        let is_asking = self.cluster.shown(candidate).is_some_and(|shown| shown.role == Role::Candidate);
         let has_voted = is_asking && shown.vote == Some(candidate) && Some(shown.term) == own;
         let has_rival = Some(shown.term) == own && shown.leader.is_none() && attempt == 0;
         if has_voted || has_rival {
             return;
         }
-        let before = self.events();
+        let before = self.cluster.events();
         if attempt == 0 || shown.leader.is_none() || shown.role == Role::Leader {
-            self.pass_time_alone(voter, self.election_timeout());
+            self.pass_time_alone(voter, self.cluster.election_timeout());
         } else {
             self.wait_for_election(voter);
         }
-        let sent = self.network().in_flight().filter(|message| message.from == voter.into());
+        let sent = self.cluster.network().in_flight().filter(|message| message.from == voter.into());
         let new = sent.filter(|message| before < message.id.event).map(|message| message.id);
         for message in new.collect::<Vec<_>>() {
             self.apply_at_once(Action::Drop(message));
@@ -247,14 +230,14 @@ impl Cluster {
     }
 
     /// Lets this much time pass for one server.
-    pub(crate) fn pass_time_alone(&mut self, server: NodeId, time: Span) {
+    fn pass_time_alone(&mut self, server: NodeId, time: Span) {
         self.move_clocks(&[server], time);
         self.move_leaders_clocks(&[server], time);
     }
 
     /// Delivers what was sent on a link after this event.
     fn deliver_new(&mut self, from: NodeId, to: NodeId, after: u64) {
-        let sent = self.network().on_link(from.into(), to.into());
+        let sent = self.cluster.network().on_link(from.into(), to.into());
         let new = sent.filter(|message| after < message.id.event && !message.held).map(|message| message.id);
         self.deliver_each(new.collect());
     }
@@ -269,25 +252,25 @@ impl Cluster {
     /// Delivers a message. If it cannot arrive, it is lost, as it would be at its due time.
     pub(crate) fn deliver_or_lose(&mut self, message: MessageId) {
         if !self.apply_at_once(Action::Deliver(message)) {
-            self.world.network.drop_message(message);
+            self.cluster.forget_message(message);
         }
     }
 
     /// How far the clocks of these servers have to jump for a timer to fire. `None` if none will.
     fn jump_to_timer(&self, servers: &[NodeId]) -> Option<Span> {
-        let nearest = servers.iter().filter_map(|server| self.until_timer(position(*server))).min();
-        let least = self.election_timeout() / JUMPS_PER_TIMEOUT;
-        nearest.filter(|_| self.violation().is_none()).map(|nearest| nearest.max(least))
+        let nearest = servers.iter().filter_map(|server| self.cluster.until_timer(position(*server))).min();
+        let least = self.cluster.election_timeout() / JUMPS_PER_TIMEOUT;
+        nearest.filter(|_| self.cluster.violation().is_none()).map(|nearest| nearest.max(least))
     }
 
     /// Moves the clocks of these servers, and fires the timers that are due then.
     fn move_clocks(&mut self, servers: &[NodeId], forward: Span) {
         for &server in servers {
-            let ppm = self.drift_ppm(position(server));
+            let ppm = self.cluster.drift_ppm(position(server));
             // A jump by nothing is refused.
-            _ = self.apply(Action::Skew { server, forward, ppm });
+            _ = self.cluster.apply(Action::Skew { server, forward, ppm });
         }
-        self.settle_moment();
+        self.cluster.settle_moment();
     }
 
     /// Keeps the invariant above, after the clocks of these servers have moved by this time.
@@ -295,7 +278,8 @@ impl Cluster {
         if time == Span::ZERO {
             return;
         }
-        let leaders = self.ids().filter(|id| !moved.contains(id) && self.believes_to_lead(*id));
+        let leaders =
+            self.cluster.ids().filter(|id| !moved.contains(id) && self.cluster.believes_to_lead(*id));
         self.move_clocks(&leaders.collect::<Vec<_>>(), time);
     }
 }

@@ -5,13 +5,13 @@
 
 use wavetank_process::{raft_core::NodeId, service::Instruction};
 
-use crate::cluster::{position, server::SimulatedServer, service_state::Setup, world::World};
+use crate::cluster::{black_box::state::Setup, position, server::SimulatedServer, world::World};
 
 /// An election timeout is divided into this many turns. Each turn has at most one setup attempt.
 const TURNS_PER_TIMEOUT: u64 = 4;
 
 fn present_turn(server: NodeId, world: &World) -> u64 {
-    world.now.0 * TURNS_PER_TIMEOUT / world.observed[server].election_timeout.0
+    world.now().0 * TURNS_PER_TIMEOUT / world.observed[server].election_timeout.0
 }
 
 impl Setup {
@@ -21,7 +21,7 @@ impl Setup {
         let Self::Wanted { turn, failures } = self else { return self };
         let Some(waited) = present_turn(server.id(), world).checked_sub(turn) else { return self };
         let is_next = failures % world.options.voters == position(server.id()) as u64;
-        if !is_next && waited < TURNS_PER_TIMEOUT || !server.is_ready() || server.is_terminating {
+        if !is_next && waited < TURNS_PER_TIMEOUT || !server.is_ready() || server.is_terminating() {
             return self;
         }
         server.instruct(Instruction::SetUp);

@@ -23,7 +23,7 @@ pub(crate) enum Scheduled {
     /// A message arrives.
     Arrival(MessageId),
     /// A server's disk answers a request.
-    Answer { server: NodeId, asked: DiskRequestId },
+    Answer { server: NodeId, request: DiskRequestId },
     /// A server's timer fires.
     Timer { server: NodeId },
     /// A client's timer fires.

@@ -4,13 +4,14 @@
 
 use wavetank_process::{
     Service,
+    counter::Counter,
     raft_core::NodeId,
     service::{Arguments, Call, Ending, Function, OperationKind, Recorded, SETUP},
     service_branches,
 };
 
 use crate::{
-    cluster::{panics::Panic, service_state::Setup, world::World},
+    cluster::{black_box::state::Setup, panics::Panic, world::World},
     environment::time::Time,
 };
 
@@ -29,11 +30,11 @@ pub(super) fn begin(id @ (server, _): (NodeId, u64), arguments: &Arguments, worl
     history.calls.push(Call {
         arguments: arguments.clone(),
         server: server.number(),
-        start: world.now.0,
+        start: world.scheduler.now().0,
         error: Some("the call has not returned".to_owned()),
         ..Call::default()
     });
-    if let Some(backdrop) = world.backdrop() {
+    if let Some(backdrop) = world.journal.backdrop() {
         backdrop.calls.insert(arguments.record_target(), arguments.request());
     }
 }
@@ -44,15 +45,15 @@ pub(super) fn record(id @ (server, _): (NodeId, u64), value: &str, service: &Ser
     if MAX_MIB << 20 < history.bytes {
         let words = format!("records a value beyond the {MAX_MIB} MiB that a history may have. Record less");
         let limit = Panic::Unsupported(words, None);
-        return world.violate(limit.check(), limit.told_of(server), limit.about());
+        return world.violate(limit.check(), limit.message_for(server), limit.about());
     }
     let Some(call) = history.call(id) else { return };
-    call.records.extend(Recorded::new(world.now.0, value.to_owned()));
+    call.records.extend(Recorded::new(world.scheduler.now().0, value.to_owned()));
     let long = service.operation(&call.arguments.name).filter(|it| it.kind == OperationKind::Long);
     if let Some(operation) = long.filter(|_| call.records.len() == WORKING_RECORDS) {
-        world.count(operation.counter);
+        world.statistics.count(operation.counter);
     }
-    world.count(service_branches::VALUE_RECORDED);
+    world.statistics.count(service_branches::VALUE_RECORDED);
 }
 
 pub(super) fn finish(id @ (server, _): (NodeId, u64), ending: &Ending, service: &Service, world: &mut World) {
@@ -63,7 +64,7 @@ pub(super) fn finish(id @ (server, _): (NodeId, u64), ending: &Ending, service: 
         Ending::Refused => call.is_refused = true,
         Ending::Unknown(error) => call.error = Some(error.clone()),
     }
-    call.end = call.error.is_none().then_some(world.now.0);
+    call.end = call.error.is_none().then_some(world.scheduler.now().0);
 
     let name = &*call.arguments.name;
     let is_counted = service.kind_of(name) == OperationKind::Long && WORKING_RECORDS <= call.records.len();
@@ -78,7 +79,9 @@ pub(super) fn finish(id @ (server, _): (NodeId, u64), ending: &Ending, service: 
             world.service.setup = Setup::Done;
         }
         (SETUP, ..) => world.service.setup = world.service.setup.failed_on(server, world),
-        (_, Ending::Succeeded(_), Some(operation)) if !is_counted => world.count(operation.counter),
+        (_, Ending::Succeeded(_), Some(operation)) if !is_counted => {
+            world.statistics.count(operation.counter);
+        }
         _ => (),
     }
     if is_write && matches!(ending, Ending::Succeeded(_)) {
@@ -93,9 +96,10 @@ fn count_outages(writer: NodeId, start: Time, world: &mut World) {
     for member in world.service.roster.known_to(writer) {
         let went_down_before = world.service.outages.since.get(&member).is_some_and(|since| *since <= start);
         if went_down_before && !world.observed[member].hears {
-            world.count(service_branches::served_without(member.number(), world.options.voters));
+            let founders = world.options.voters;
+            world.statistics.increment(Counter::ServedWithout { server: member.number(), founders });
             if member == first_leader {
-                world.count(service_branches::SERVED_WITHOUT_FIRST_LEADER);
+                world.statistics.count(service_branches::SERVED_WITHOUT_FIRST_LEADER);
             }
         }
     }

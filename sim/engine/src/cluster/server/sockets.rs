@@ -8,36 +8,36 @@ use super::SimulatedServer;
 use crate::cluster::{Parcel, world::World};
 
 impl SimulatedServer {
-    /// Saves the `Remains` of a process that is about to end. For a halted process, they were saved
+    /// Takes over the connections of a process that is about to end. For a halted process, they were taken over
     /// when it halted.
-    pub(super) fn keep_remains(&mut self) {
-        if self.status.hears() && self.process.is_some() {
-            self.remains = self.shown(|process| process.remains());
+    pub(super) fn orphan_sockets(&mut self) {
+        if self.status().hears() && self.process().is_some() {
+            self.orphaned_sockets = self.inspect(|process| process.remains());
         }
     }
 
     /// Sends the last messages of the process, unless they were sent already.
     pub(super) fn send_last_messages(&mut self, world: &mut World) {
-        let Some(remains) = &mut self.remains else { return };
-        for (to, message) in mem::take(&mut remains.last_messages) {
+        let Some(sockets) = &mut self.orphaned_sockets else { return };
+        for (to, message) in mem::take(&mut sockets.last_messages) {
             self.send_without_process(world, to, message);
         }
     }
 
     /// The reply to a peer's message while no process runs.
-    pub(in crate::cluster) fn answer_of_remains(&self, message: &[u8]) -> Option<Vec<u8>> {
-        (self.remains.as_ref()?.answer)(message)
+    pub(in crate::cluster) fn answer_without_process(&self, message: &[u8]) -> Option<Vec<u8>> {
+        (self.orphaned_sockets.as_ref()?.answer)(message)
     }
 
     /// Sends a message from the server's operating system. The checks do not see it, because they
     /// expect every message to come from a running process.
     pub(in crate::cluster) fn send_without_process(&self, world: &mut World, to: NodeId, message: Vec<u8>) {
-        let description = self.program.describe(&message);
+        let description = self.software.program().describe(&message);
         world.send(
             [self.id.into(), to.into()],
             Parcel::Peer(message.into()),
             description,
-            Some(&*self.program),
+            Some(self.software.program()),
         );
     }
 }

@@ -1,0 +1,124 @@
+//! What the `black_box` modules of the later layers ask about a service.
+
+use wavetank_process::{
+    Service,
+    counter::Counter,
+    raft_core::{LogIndex, NodeId},
+    service::Function,
+    service_branches,
+};
+
+use super::{
+    roster::Roster,
+    state::{ServiceState, Setup},
+};
+use crate::{cluster::Cluster, language::Step};
+
+/// A cluster that runs a service.
+#[derive(Clone, Copy)]
+#[expect(missing_debug_implementations, reason = "it only borrows a cluster")]
+pub struct AsService<'a> {
+    cluster: &'a Cluster,
+    state: &'a ServiceState,
+}
+
+impl Cluster {
+    #[doc(hidden)] // Internal.
+    pub fn as_service(&self) -> AsService<'_> {
+        AsService { cluster: self, state: &self.world.service }
+    }
+}
+
+impl<'a> AsService<'a> {
+    pub(crate) fn declared(self) -> &'static Service {
+        self.cluster.service().expect("only the code for a service asks")
+    }
+
+    pub(crate) fn has_status(self) -> bool {
+        self.declared().has(Function::Status)
+    }
+
+    pub(crate) fn roster(self) -> &'a Roster {
+        &self.state.roster
+    }
+
+    /// Returns `true` if the cluster has shown that it depends on no single founder.
+    pub(crate) fn has_formed(self) -> bool {
+        self.state.statuses.has_formed(&self.roster().members())
+    }
+
+    /// Returns `true` once all members take part, as far as the simulator can tell.
+    pub(crate) fn is_complete(self) -> bool {
+        let all_follow = || self.state.statuses.all_follow(&self.roster().intact_members());
+        0 < self.cluster.recorder().acknowledged_writes() && (!self.has_status() || all_follow())
+    }
+
+    /// A cluster may need all its members for a cold start, and has nothing to read back before its first write.
+    pub(crate) fn wants_final_restart(self) -> bool {
+        let is_whole =
+            self.roster().intact_members() == self.roster().members() && self.cluster.lost_member().is_none();
+        self.cluster.options().final_restart
+            && !self.cluster.options().is_without("crash")
+            && is_whole
+            && self.is_complete()
+    }
+
+    pub(crate) fn restored_snapshots(self) -> u64 {
+        self.cluster.branches().get(service_branches::SNAPSHOT_RESTORED).copied().unwrap_or(0)
+    }
+
+    /// Returns `false` if a correct service may never recover from this step, because its cluster is still forming.
+    pub fn is_ready_for(self, step: &Step) -> bool {
+        match step {
+            Step::Abandon(_) => self.has_formed(),
+            Step::Damage(..) | Step::Fill(_) => self.is_complete(),
+            Step::ChangeVersion(..) => self.may_upgrade(),
+            Step::Change(_) => self.may_begin_change() || self.roster().unconfirmed().is_some(),
+            _ => true,
+        }
+    }
+
+    /// Whether a membership change may begin. With repeated changes, all founders must have joined
+    /// first: a late founder would be given a different member list than the others.
+    pub(crate) fn may_begin_change(self) -> bool {
+        self.is_set_up() && (!self.declared().repeated_changes || self.is_complete())
+    }
+
+    pub(crate) fn may_upgrade(self) -> bool {
+        self.is_complete() && self.roster().unconfirmed().is_none()
+    }
+
+    pub(crate) fn is_set_up(self) -> bool {
+        self.state.setup == Setup::Done
+    }
+
+    pub(crate) fn is_damaged(self, server: NodeId) -> bool {
+        self.state.is_damaged(server)
+    }
+
+    /// The highest index that a running and intact server reports.
+    pub(crate) fn highest_applied(self) -> LogIndex {
+        let shown =
+            self.cluster.ids().filter(|id| !self.is_damaged(*id)).filter_map(|id| self.cluster.shown(id));
+        shown.map(|shown| shown.applied).max().unwrap_or_default()
+    }
+
+    /// Returns the path and the used length of each file that is not empty.
+    pub(crate) fn stored_files(self, server: NodeId) -> Vec<(String, u64)> {
+        let disk = &self.cluster.simulated[server].disk;
+        disk.stored_files().iter().map(|file| (file.path.clone(), disk.used_length(file))).collect()
+    }
+
+    /// Returns how often any server has been at the place of this server's last file operation.
+    pub(crate) fn visits_of_place(self, server: NodeId) -> u64 {
+        self.state
+            .places
+            .get(&self.cluster.simulated[server].file_history.last_site())
+            .map_or(0, |place| place.visits)
+    }
+
+    /// Returns the number of crashes at each place that the run has reached.
+    pub(crate) fn crashes_by_place(self) -> impl Iterator<Item = (&'static str, u64)> {
+        self.state.places.iter().map(|(hash, place)| (Counter::CrashPlace(*hash).key(), place.crashes))
+    }
+}

@@ -1,0 +1,178 @@
+//! Runs the checks of a cluster, and keeps the first violation, which ends the run.
+//!
+//! While an [operator's error](super::server::mistakes) is not corrected, most checks are excused.
+
+mod refusals;
+
+use std::{collections::BTreeSet, mem};
+
+use litemap::LiteMap;
+use wavetank_process::{Observation, OperatorMistake, StateHasher, raft_core::NodeId};
+
+use super::{Unrecognised, campaigns::Campaigns, event::What, position, world::World};
+use crate::checking::{
+    checks::{About, CheckSet, Fact, Found, ObservedServer, Violation},
+    invariants, names,
+    refusals::Refusals,
+};
+
+pub(crate) struct Checker {
+    checks: CheckSet,
+    refusals: Refusals,
+    campaigns: Campaigns,
+    mistakes: LiteMap<NodeId, Mistake>,
+    violation: Option<Violation>,
+}
+
+/// What an operator has done wrong with a server, and has not corrected.
+#[derive(Clone, Default)]
+struct Mistake {
+    kinds: BTreeSet<OperatorMistake>,
+    /// Whether the server has promised something, led, or answered a client since the mistake.
+    has_taken_part: bool,
+}
+
+impl Checker {
+    pub(super) fn new(checks: CheckSet) -> Self {
+        Self {
+            checks,
+            refusals: Refusals::default(),
+            campaigns: Campaigns::default(),
+            mistakes: LiteMap::new(),
+            violation: None,
+        }
+    }
+
+    /// A copy, or the name of a check that cannot be copied.
+    pub(super) fn fork(&self) -> Result<Self, &'static str> {
+        Ok(Self {
+            checks: self.checks.fork()?,
+            refusals: self.refusals.clone(),
+            campaigns: self.campaigns,
+            mistakes: self.mistakes.clone(),
+            violation: self.violation.clone(),
+        })
+    }
+
+    pub(super) fn hash_state(&self, state: &mut StateHasher) -> Result<(), Unrecognised> {
+        if let Some(server) = self.mistaken_server() {
+            return Err(Unrecognised::Busy(server));
+        }
+        self.checks.hash_state(state).map_err(Unrecognised::Check)?;
+        self.refusals.hash_state(state);
+        Ok(())
+    }
+
+    pub(crate) fn checks(&self) -> &CheckSet {
+        &self.checks
+    }
+
+    pub(super) fn campaigns(&self) -> Campaigns {
+        self.campaigns
+    }
+
+    pub(super) fn violation(&self) -> Option<&Violation> {
+        self.violation.as_ref()
+    }
+
+    /// Adds the message whose sending has caused the violation, if there is one.
+    pub(super) fn blame_message(&mut self, describe: impl FnOnce() -> String) {
+        if let Some(violation) = &mut self.violation {
+            violation.add_sent(describe());
+        }
+    }
+
+    /// Passes a fact about a server to the checks. If it `may_be_late`, rules about time do not apply.
+    pub(super) fn check(
+        &mut self,
+        fact: &Fact<'_>,
+        server: NodeId,
+        observed: &[ObservedServer],
+        may_be_late: impl Fn() -> bool,
+    ) -> Option<Found> {
+        if self.is_bystander(server) {
+            return None;
+        }
+        let is_excused =
+            |check: &str| excuses(&self.mistakes, check) || names::is_about_time(check) && may_be_late();
+        self.checks.check(fact, position(server), observed, is_excused)
+    }
+
+    /// A server has broken a rule that the simulator itself checks. Returns whether the run fails.
+    pub(super) fn breaks(&mut self, rule: &str, server: &ObservedServer) -> bool {
+        self.checks.breaks(rule, server)
+    }
+
+    pub(super) fn excuses(&self, check: &str) -> bool {
+        excuses(&self.mistakes, check)
+    }
+
+    pub(super) fn note_mistake(&mut self, server: NodeId, kind: OperatorMistake) {
+        self.mistakes.entry(server).or_default().kinds.insert(kind);
+    }
+
+    pub(super) fn note_correction(&mut self, server: NodeId) {
+        self.mistakes.remove(&server);
+    }
+
+    /// Notes that a server takes part. The first time, returns the mistakes with which it was started.
+    pub(super) fn note_participation(&mut self, server: NodeId) -> Option<&BTreeSet<OperatorMistake>> {
+        let mistake = self.mistakes.get_mut(&server)?;
+        let is_first_time = !mem::replace(&mut mistake.has_taken_part, true);
+        is_first_time.then_some(&mistake.kinds)
+    }
+
+    /// A server with a mistake that was not corrected. Raft promises no recovery then.
+    pub(crate) fn mistaken_server(&self) -> Option<NodeId> {
+        self.mistakes.keys().next().copied()
+    }
+
+    /// Whether a server was started with a mistake, and has not taken part so far. The checks do
+    /// not look at such a server.
+    pub(crate) fn is_bystander(&self, server: NodeId) -> bool {
+        self.mistakes.get(&server).is_some_and(|mistake| !mistake.has_taken_part)
+    }
+}
+
+/// Whether a violation of this check does not count, because a mistake has not been corrected.
+fn excuses(mistakes: &LiteMap<NodeId, Mistake>, check: &str) -> bool {
+    !mistakes.is_empty() && invariants::is_excused(check)
+}
+
+/// The checks that need other parts of the world.
+impl World {
+    /// Records a violation. Only the first one counts.
+    pub(super) fn violate(&mut self, check: &str, message: String, mut about: About) {
+        if !self.is_over() && !self.checker.excuses(check) {
+            about.state = self.view.describe(check, &about, self);
+            self.note(None, || What::Violation { check: check.to_owned(), message: message.clone() });
+            let event = self.journal.shown_events();
+            self.checker.violation = Some(Violation { check: check.to_owned(), event, message, about });
+        }
+    }
+
+    /// Checks the responses that a server has sent in this event, up to the next violation.
+    pub(super) fn check_answers(&mut self, server: NodeId, now: &Observation) -> Option<Found> {
+        let lease = self.options.longest_election_timeout();
+        self.answers.check(server, now, lease, &mut self.checker.checks, &self.observed)
+    }
+
+    /// A server has changed its term or its vote.
+    pub(super) fn note_vote(&mut self, voter: &Observation) {
+        let mut campaigns = self.checker.campaigns;
+        campaigns.note(voter, &self.observed, self.latest_members(), self.now());
+        self.checker.campaigns = campaigns;
+    }
+
+    /// Checks the answers that clients have got since the last call. An answer that is not
+    /// linearizable ends the run.
+    pub(super) fn check_history(&mut self) {
+        if let Some(story) = self.recorder.judge() {
+            let about = match self.recorder.symptom() {
+                Some(symptom) => About { symptom: Some(symptom.into()), ..About::default() },
+                None => About::of_anomaly(self.recorder.anomaly()),
+            };
+            self.violate(names::LINEARIZABILITY, story, about);
+        }
+    }
+}

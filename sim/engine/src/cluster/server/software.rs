@@ -1,0 +1,127 @@
+//! The implementation that is installed on a server, and the parameters with which it starts.
+
+use std::{ops::RangeInclusive, rc::Rc, sync::Arc};
+
+use wavetank_process::{Boot, Declaration, Process, raft_core::NodeId};
+
+use crate::{
+    checking::{
+        audit::Auditor,
+        checks::{ObservedServer, SharedAuditor},
+        invariants,
+        members::Members,
+    },
+    cluster::{
+        ClusterOptions,
+        action::{Impossible, possible},
+        implementation::{Audit, Implementation},
+        self_audit::SelfAudit,
+    },
+    environment::time::Span,
+};
+
+/// The initial voters and learners with which a server is configured.
+pub(super) type Founders = (Vec<NodeId>, Vec<NodeId>);
+
+#[derive(Clone)]
+pub(crate) struct Software {
+    /// The implementation as it was given, with all its versions.
+    versions: Arc<dyn Implementation>,
+    /// The installed version: its number, its implementation, and what that declares.
+    version: u64,
+    current: Arc<dyn Implementation>,
+    declared: Rc<Declaration>,
+    /// The parameters of the next start.
+    boot: Boot,
+    tick: Span,
+}
+
+impl Software {
+    pub(super) fn new(id: NodeId, versions: Arc<dyn Implementation>, options: &ClusterOptions) -> Self {
+        let current = versions.version(1).unwrap_or_else(|| Arc::clone(&versions));
+        let declared = Rc::new(current.declared());
+        for rule in declared.semantics.deviations.keys() {
+            if let Err(unknown) = invariants::find(rule) {
+                panic!("{} declares an invalid deviation: {unknown}", current.name());
+            }
+        }
+        let boot = Boot {
+            program: current.name().to_owned(),
+            id,
+            voters: options.voter_ids().collect(),
+            learners: options.learner_ids().collect(),
+            incarnation: 0,
+            seed: 0,
+            options: options.raft.clone(),
+        };
+        Self { versions, version: 1, current, declared, boot, tick: options.tick }
+    }
+
+    pub(crate) fn program(&self) -> &dyn Implementation {
+        &*self.current
+    }
+
+    pub(crate) fn declared(&self) -> &Declaration {
+        &self.declared
+    }
+
+    /// The installed version, and those to which the server may change next.
+    pub(crate) fn versions(&self) -> (u64, RangeInclusive<u64>) {
+        (self.version, self.versions.next_versions(self.version))
+    }
+
+    pub(super) fn install(&mut self, version: u64) -> Result<(), Impossible> {
+        possible(self.versions().1.contains(&version), Impossible::NoSuchVersion(version))?;
+        self.version = version;
+        self.current = self.versions.version(version).unwrap_or_else(|| Arc::clone(&self.versions));
+        self.declared = self.current.declared().into();
+        self.boot.program = self.current.name().to_owned();
+        Ok(())
+    }
+
+    pub(super) fn start(&mut self) -> Box<dyn Process> {
+        let process = self.current.boot(self.boot.clone(), self.tick);
+        self.boot.incarnation += 1;
+        process
+    }
+
+    /// How often it has been started.
+    pub(crate) fn starts(&self) -> u64 {
+        self.boot.incarnation
+    }
+
+    pub(super) fn founders(&self) -> Founders {
+        (self.boot.voters.clone(), self.boot.learners.clone())
+    }
+
+    pub(super) fn set_founders(&mut self, founders: Founders) {
+        (self.boot.voters, self.boot.learners) = founders;
+    }
+
+    /// The state of this server for the checks.
+    pub(in crate::cluster) fn observed_server(&self, founding: &Arc<Members>) -> ObservedServer {
+        let mut observed = ObservedServer {
+            election_timeout: self.tick * self.boot.options.election_timeout_ticks,
+            has_leases: self.boot.options.tuning.lease_margin_ticks.is_some(),
+            checks_quorum: self.boot.options.check_quorum,
+            keeps_state: self.current.keeps_state(),
+            written: self.auditor(),
+            durable: self.auditor(),
+            ..ObservedServer::new(self.boot.id, founding)
+        };
+        observed.declare(&self.declared);
+        observed
+    }
+
+    /// The auditor that reads the disk for the checks.
+    pub(super) fn auditor(&self) -> Option<SharedAuditor> {
+        let auditor: Box<dyn Auditor> = match self.current.audit() {
+            Audit::By(auditor) => auditor,
+            Audit::ByItself => {
+                Box::new(SelfAudit::new(Arc::clone(&self.current), self.boot.clone(), self.tick))
+            }
+            Audit::No => return None,
+        };
+        Some(auditor.into())
+    }
+}

@@ -1,0 +1,114 @@
+//! Counts what happens in a run, for its report.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::Serialize;
+use wavetank_process::{counter::Counter, raft_core::LogIndex};
+
+use super::exchange::{Arrival, Arrivals};
+use crate::{checking::rules::Warnings, environment::network::NetworkCounters};
+
+/// General counters for a run. Faults and checks are counted separately.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct Tally {
+    /// The number of elections won.
+    pub elections: u64,
+    /// The number of membership changes that took effect on any server. Leaving a joint
+    /// configuration is not counted.
+    pub changes: u64,
+    /// The number of crashes that lost data written by a process.
+    pub lossy_crashes: u64,
+    /// The number of servers that refused to serve after an operator error.
+    pub noticed_mistakes: u64,
+    /// The number of messages that a process rejected as impossible.
+    pub refused_messages: u64,
+    /// The number of messages that the sender's implementation could not describe. The checks
+    /// cannot determine what these messages promise.
+    pub undescribed_messages: u64,
+    /// Broken rules that depend on a declaration that the implementation did not make. Some only
+    /// apply to implementations with a particular feature, so `trial` determines which are reported
+    /// as warnings.
+    #[serde(skip)]
+    pub warnings: Warnings,
+    /// Whether the run is inconclusive because the linearizability checker has used up its budget.
+    #[doc(hidden)] // Internal.
+    #[serde(skip)]
+    pub is_over_budget: bool,
+    /// Whether the digest of a running server's state machine has changed.
+    #[doc(hidden)] // Internal.
+    #[serde(skip)]
+    pub has_state_changed: bool,
+    /// Whether clients have had a successful operation. Only the report of a run has this.
+    #[doc(hidden)] // Internal.
+    #[serde(skip)]
+    pub has_served: bool,
+}
+
+#[derive(Default)]
+pub(crate) struct Statistics {
+    /// A public type, to whose fields the servers add.
+    pub(super) tally: Tally,
+    /// How often each coverage point was reached, and the value of each [`Counter`] under its key.
+    branches: BTreeMap<&'static str, u64>,
+    counters: BTreeSet<Counter>,
+    /// The log index up to which membership changes have been counted.
+    changes_counted: LogIndex,
+    /// What the network did to messages whose receiver was down.
+    unnoticed: NetworkCounters,
+    arrivals: Arrivals,
+}
+
+impl Statistics {
+    /// A copy, which samples arrivals anew.
+    pub(super) fn fork(&self) -> Self {
+        Self {
+            branches: self.branches.clone(),
+            counters: self.counters.clone(),
+            arrivals: Arrivals::default(),
+            ..*self
+        }
+    }
+
+    /// Counts a coverage point.
+    pub(crate) fn count(&mut self, name: &'static str) {
+        *self.branches.entry(name).or_default() += 1;
+    }
+
+    pub(super) fn increment(&mut self, counter: Counter) {
+        self.count(counter.key());
+        self.counters.insert(counter);
+    }
+
+    pub(super) fn branches(&self) -> &BTreeMap<&'static str, u64> {
+        &self.branches
+    }
+
+    /// The counters that were incremented.
+    pub(super) fn counters(&self) -> &BTreeSet<Counter> {
+        &self.counters
+    }
+
+    /// Notes that membership changes are counted up to this index, and returns how far they were before.
+    pub(super) fn count_changes_to(&mut self, index: LogIndex) -> LogIndex {
+        let before = self.changes_counted;
+        self.changes_counted = before.max(index);
+        before
+    }
+
+    pub(super) fn add_unnoticed(&mut self, counters: NetworkCounters) {
+        self.unnoticed.add(counters);
+    }
+
+    pub(super) fn without_unnoticed(&self, all: NetworkCounters) -> NetworkCounters {
+        all.since(self.unnoticed)
+    }
+
+    pub(super) fn note_arrival(&mut self, event: u64, arrival: Arrival) {
+        self.arrivals.note(event, arrival);
+    }
+
+    /// What the servers of a run that does not end send each other, as the end of a sentence.
+    pub(super) fn endless_exchange(&self) -> String {
+        self.arrivals.exchange().map(|exchange| format!(": {exchange}")).unwrap_or_default()
+    }
+}
