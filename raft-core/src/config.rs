@@ -32,6 +32,7 @@
 //!
 //! - External input never causes a panic.
 //! - Lost read requests are reported to the driver.
+//! - During a transfer, the leader repeats `TimeoutNow` whenever the target answers a heartbeat.
 //! - A leader must commit the first entry of its term before it serves a read, even if it is the
 //!   only voter. This is because it may have committed entries beyond its recovered commit index
 //!   before it restarted.

@@ -154,6 +154,9 @@ impl Raft {
             }
             (Leader, Message::HeartbeatReply { read, sent_at }) => {
                 self.note_heartbeat_answered(from, *read, *sent_at);
+                // The target of a transfer still follows us, so it has missed our `TimeoutNow`, or has
+                // ignored it because it had yet to apply a membership change (TiKV issue 4045).
+                self.complete_transfer(from);
             }
             (Follower, Message::ReadIndexReply { read, index }) => {
                 self.finish_forwarded_read(from, *read, *index);

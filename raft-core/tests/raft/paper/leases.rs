@@ -139,9 +139,12 @@ fn a_lease_ends_for_good_with_a_transfer() {
     cluster.act(1, |raft| raft.transfer_leadership(node(2))).expect("it leads");
     let timeout_now = cluster.take(1, 2, "TimeoutNow");
     assert!(!reads_at_once(&mut cluster));
+    // Otherwise the leader would repeat the message.
+    cluster.cut_off(2);
     for _ in 0..6 {
         round(&mut cluster);
     }
+    cluster.heal();
     assert_eq!(cluster.raft(1).transferee(), None, "it was given up");
     assert!(!reads_at_once(&mut cluster));
     cluster.settle();

@@ -120,3 +120,15 @@ fn only_a_follower_acts_on_timeout_now() {
     cluster.tell(1, 2, 1, Message::TimeoutNow);
     assert_eq!((cluster.raft(1).role(), cluster.raft(1).term()), (RoleKind::Leader, Term(1)));
 }
+
+/// The target may have missed the first one, or been unable to campaign then.
+#[test]
+fn timeout_now_is_repeated_while_the_target_answers_heartbeats() {
+    let mut cluster = Cluster::new(3);
+    cluster.elect(1);
+    cluster.act(1, |raft| raft.transfer_leadership(node(3))).unwrap();
+    cluster.in_flight.clear();
+    let reply = Message::HeartbeatReply { read: None, sent_at: None };
+    assert_eq!(cluster.tell(1, 2, 1, reply.clone()), []);
+    assert_eq!(cluster.tell(1, 3, 1, reply), [envelope(1, 3, 1, Message::TimeoutNow)]);
+}
