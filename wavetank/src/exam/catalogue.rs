@@ -333,6 +333,7 @@ const QUESTIONS: &[QuestionFile] = questions! {
         "term-of-a-non-voter-ignored"
         "new-leader-drops-a-read"
         "write-spoils-a-transfer"
+        "transfer-to-a-promoted-learner-lost"
         "transfer-to-a-demoted-server-goes-on"
         "failed-transfer-leaves-the-cluster-joint"
         "request-to-a-candidate-hangs"
