@@ -60,5 +60,5 @@ fn the_exam() {
 #[test]
 fn traces_of_scenarios() {
     let _turn = Turn::take();
-    wavetank::assert_golden_traces!(harness(), "../../scenarios");
+    wavetank::assert_golden_traces!(harness(), "../../scenarios", compact);
 }

@@ -177,6 +177,7 @@ mod reduce;
 mod coverage;
 mod exploration;
 mod skipped;
+mod compact;
 mod run;
 mod playable;
 mod single;

@@ -10,6 +10,7 @@ use wavetank_sim::{
     environment::time::Time,
 };
 
+use super::compact;
 use crate::files::scenario::Scenario;
 
 /// A run that passed all checks. Returned by [`Harness::play`](super::Harness::play) and
@@ -52,6 +53,36 @@ impl Run {
         messages(&self.events)
     }
 
+    /// Like [`trace`](Self::trace), but folds each stretch of idle heartbeats and ticks into one line
+    /// with their counts. A heartbeat is idle if it repeats the previous message on its link, and
+    /// changes nothing.
+    pub fn compact_trace(&self) -> String {
+        let line = |group: &[Event]| match group {
+            [first, .., last] => {
+                format!(
+                    "{:>13}  idle until {}: {}\n",
+                    first.time.to_string(),
+                    last.time,
+                    compact::counts(group)
+                )
+            }
+            single => trace(single),
+        };
+        compact::groups(&shown(&self.events)).into_iter().map(line).collect()
+    }
+
+    /// Like [`messages`](Self::messages), but folded like [`compact_trace`](Self::compact_trace).
+    pub fn compact_messages(&self) -> String {
+        let line = |group: &[Event]| {
+            let heartbeats = group.iter().filter(|event| event.what.message().is_some());
+            match heartbeats.clone().count() {
+                0 | 1 => messages(group),
+                _ => format!("idle: {}\n", compact::counts(heartbeats)),
+            }
+        };
+        compact::groups(&shown(&self.events)).into_iter().map(line).collect()
+    }
+
     /// Returns all events of the run as structured data.
     pub fn events(&self) -> &[Event] {
         &self.events
@@ -62,7 +93,12 @@ impl Run {
 const NANOSECONDS_SHOWN: u64 = 1_000;
 
 pub(super) fn trace(events: &[Event]) -> String {
-    let mut text = String::new();
+    shown(events).iter().map(|event| format!("{event}\n")).collect()
+}
+
+/// The events that have a line in a trace, with rounded times.
+fn shown(events: &[Event]) -> Vec<Event> {
+    let mut shown = Vec::new();
     let mut last_durable = BTreeMap::new();
     for event in events {
         let is_shown = match &event.what {
@@ -73,10 +109,10 @@ pub(super) fn trace(events: &[Event]) -> String {
         };
         if is_shown {
             let time = Time(event.time.0 - event.time.0 % NANOSECONDS_SHOWN);
-            text += &format!("{}\n", Event { time, ..event.clone() });
+            shown.push(Event { time, ..event.clone() });
         }
     }
-    text
+    shown
 }
 
 pub(super) fn messages(events: &[Event]) -> String {
@@ -91,12 +127,13 @@ pub(super) fn messages(events: &[Event]) -> String {
 /// Runs every scenario in a directory and compares its [trace](crate::harness::Run::trace) with a
 /// golden trace. Golden traces are stored as [insta](https://insta.rs) snapshots, so the test's
 /// crate must depend on insta. They are kept in a `snapshots` directory next to the scenario
-/// directory.
+/// directory. With `compact` as the third argument, they are [compact
+/// traces](crate::harness::Run::compact_trace).
 ///
 /// ```no_run
 /// # use wavetank_raft_core::RaftCore as MyRaft;
 /// # use wavetank::Harness;
-/// wavetank::assert_golden_traces!(Harness::adapter::<MyRaft>(), "scenarios");
+/// wavetank::assert_golden_traces!(Harness::adapter::<MyRaft>(), "scenarios", compact);
 /// ```
 ///
 /// # Panics
@@ -104,7 +141,7 @@ pub(super) fn messages(events: &[Event]) -> String {
 /// [`Harness::play_folder`](crate::harness::Harness::play_folder) panics.
 #[macro_export]
 macro_rules! assert_golden_traces {
-    ($harness:expr, $folder:expr $(,)?) => {{
+    (@with $trace:ident, $harness:expr, $folder:expr) => {{
         let folder = ::std::path::PathBuf::from(&$folder);
         let runs = $crate::harness::Harness::play_folder(&$harness, &folder);
         let folder = folder.canonicalize().expect("its scenarios were played");
@@ -115,8 +152,14 @@ macro_rules! assert_golden_traces {
                 omit_expression => true,
                 description => run.story(),
             }, {
-                ::insta::assert_snapshot!(run.name().to_owned(), run.trace());
+                ::insta::assert_snapshot!(run.name().to_owned(), run.$trace());
             });
         }
     }};
+    ($harness:expr, $folder:expr $(,)?) => {
+        $crate::assert_golden_traces!(@with trace, $harness, $folder)
+    };
+    ($harness:expr, $folder:expr, compact $(,)?) => {
+        $crate::assert_golden_traces!(@with compact_trace, $harness, $folder)
+    };
 }

@@ -15,5 +15,5 @@ fn seed_17_passes() {
 #[test]
 fn an_election() {
     let run = harness().play("elect(server: n1), settle");
-    insta::assert_snapshot!(run.messages());
+    insta::assert_snapshot!(run.compact_messages());
 }

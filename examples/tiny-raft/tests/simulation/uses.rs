@@ -4,7 +4,7 @@ use crate::harness;
 
 #[test]
 fn golden_traces() {
-    wavetank::assert_golden_traces!(harness(), "scenarios");
+    wavetank::assert_golden_traces!(harness(), "scenarios", compact);
 }
 
 #[test]
