@@ -1,6 +1,7 @@
 //! Exports a scenario as a numbered list of steps for a bug report.
 
 use wavetank_process::raft_core::NodeId;
+use wavetank_sim::script::Step;
 
 use super::{
     Schedule,
@@ -25,13 +26,37 @@ impl Schedule {
             }
         }
         text += "t1 = term 1; 1@2 = the entry with term 1 at index 2\n\n";
-        for (number, done) in (1..).zip(conversation::settled(&self.acts, &self.messages)) {
-            text += &format!("{number}. {}.{}\n", capitalised(self.sentence(&done)), new_leaders(&done));
+        for (number, item) in (1..).zip(self.items()) {
+            text += &format!("{number}. {item}\n");
         }
         if let Some(violation) = &self.violation {
             text += &format!("\n{}: {}\n", violation.check, violation.message);
         }
         text
+    }
+
+    /// The items of the list: the acts, and the time that each `run_for` takes.
+    fn items(&self) -> Vec<String> {
+        let steps = self.scenario.whole_script().steps;
+        let mut acts = conversation::settled(&self.acts, &self.messages).into_iter().peekable();
+        let mut items = Vec::new();
+        for number in 0..self.states.len() {
+            let first = items.len();
+            while let Some(done) = acts.next_if(|done| done.step <= number) {
+                items.push(format!("{}.{}", capitalised(self.sentence(&done)), new_leaders(&done)));
+            }
+            if let Some(Step::RunFor(time)) = steps[..number].last() {
+                let wait = match items.len() - first {
+                    0 => format!("Time passes for {time}."),
+                    _ => format!(
+                        "Time passes for {time}, which includes everything up to step {}.",
+                        items.len() + 1
+                    ),
+                };
+                items.insert(first, wait);
+            }
+        }
+        items
     }
 
     /// An act in words.
