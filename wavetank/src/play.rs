@@ -214,7 +214,7 @@ fn awaits_convergence(step: &Step) -> bool {
 type ResetSetting = fn(&mut ScenarioCluster, ScenarioCluster);
 
 /// The settings that only an implementation reads, and may ignore.
-const RAFT_SETTINGS: [(&str, ResetSetting); 7] = [
+pub(crate) const RAFT_SETTINGS: [(&str, ResetSetting); 7] = [
     ("pre_vote", |cluster, usual| cluster.pre_vote = usual.pre_vote),
     ("check_quorum", |cluster, usual| cluster.check_quorum = usual.check_quorum),
     ("heartbeat_ticks", |cluster, usual| cluster.heartbeat_ticks = usual.heartbeat_ticks),
@@ -443,7 +443,10 @@ impl Scenario {
         };
         // A scenario that fails has shown its bug, even if it has a step too many.
         if let Some(step) = idle.filter(|_| !matches!(report.verdict, Verdict::Fail(_))) {
-            let reason = "the script ended before the step took effect";
+            let reason = match steps[step].step {
+                Step::KeepDropping(_) | Step::KeepHolding(_) => "no message matched this rule",
+                _ => "the script ended before the step took effect",
+            };
             ended = Err(self.mistake(steps[step].place, "this step had no effect", reason));
         }
         (ended.map(drop), passed_over, report)
@@ -504,7 +507,7 @@ impl Scenario {
         };
         match failure {
             Failure::Expectation(instead) => {
-                let message = self.mistake(place, "expectation failed", instead.into_words()).to_string();
+                let message = self.mistake(place, "expectation failed", instead.into_words()).without_level();
                 Ok(Some(Verdict::Fail(player.unexpected(&scripted.step, message))))
             }
             Failure::Step(reason) | Failure::Endless(reason) => {

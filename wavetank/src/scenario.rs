@@ -4,6 +4,7 @@
 //!
 //! - `story`: a description of what the scenario demonstrates;
 //! - `cluster`: the [cluster settings](ScenarioCluster);
+//! - `seed`: a seed for its timers and latencies, as `wavetank run --seeds` reports it;
 //! - `given`: the initial [disk contents](Given) of the servers, if any;
 //! - `script`: the [steps](Step) to execute. The scenario fails if an `expect` step does not hold;
 //! - `may`: what can happen after the script. `wavetank model-check` uses this to try [every
@@ -57,6 +58,8 @@
 //!   in the order they were sent. Use `nth` to select a single message, or `nth_last` to count from
 //!   the end (not supported by `delay`). A step does not act on messages that are sent as a result
 //!   of it, so an exchange of messages takes several steps.
+//! - `keep_dropping` and `keep_holding` also act on later messages, until `lift`.
+//! - `repeat(3, [wake(n1), settle])` stands for three copies of its steps.
 //! - Time advances only in `run_for` and `run_until`. Disk requests complete immediately, within
 //!   the same step. After `slow`, each disk request takes the given time. Making data durable takes
 //!   two requests: a write and a sync.

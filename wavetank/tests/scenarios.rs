@@ -94,7 +94,15 @@ fn near_misses(expectation: &Condition) -> Vec<Condition> {
         C::Down(server) => vec![C::Halted(*server)],
         C::Halted(server) => vec![C::Down(*server)],
         C::LaterTerm(server, other) => vec![C::LaterTerm(*other, *server)],
+        C::Follows(server, leader) => vec![C::Follows(*server, other(*leader))],
+        C::Applied(server, index) => {
+            vec![C::Applied(*server, beside(index)), C::AppliedAtLeast(*server, beside(index))]
+        }
+        C::AppliedAtLeast(server, _) => vec![C::AppliedAtLeast(*server, u64::MAX)],
+        C::OutageAtMost(_) => vec![C::OutageAtMost("1ms".parse().expect("a duration"))],
         C::NoLeader
+        | C::Queued(_)
+        | C::Sent { .. }
         | C::Campaigned(_)
         | C::BeganCampaign(_)
         | C::LostElection(_)
@@ -151,7 +159,9 @@ fn another_implementation_plays_them_as_well() {
     let programs = implementation::find(&["raft-rs".to_owned()]).expect("the feature brings it");
     let fails =
         |scenario: &Scenario| scenario::play(scenario, Subject::new(&programs)).verdict != Ok(Verdict::Pass);
-    let scenarios = scenarios();
+    let mut scenarios = scenarios();
+    // The scenarios of bug reports claim more than Raft guarantees, and some reports are about this design.
+    scenarios.retain(|scenario| scenario.seen().is_empty());
     let failed: Vec<_> =
         scenarios.iter().filter(|scenario| fails(scenario)).map(|scenario| scenario.name()).collect();
     assert_eq!(failed, OTHERWISE.map(|(name, _)| name));

@@ -70,6 +70,7 @@ use std::rc::Rc;
 use wavetank_process::{Input, raft_core::NodeId};
 
 use crate::environment::{
+    network::Interceptor,
     shared::Shared,
     time::{Span, Time},
 };
@@ -223,6 +224,10 @@ impl Cluster {
 
     pub(crate) fn scheduler_mut(&mut self) -> &mut Scheduler {
         &mut self.world.scheduler
+    }
+
+    pub(crate) fn interceptor_mut(&mut self) -> &mut Option<Box<Interceptor>> {
+        &mut self.world.network.interceptor
     }
 
     /// Counts a coverage point.

@@ -21,6 +21,7 @@
 //! To add a condition, add a variant to [`Condition`] and evaluate it in `script/evaluation.rs`.
 
 mod scene;
+mod messages;
 mod evaluation;
 mod settings;
 mod player;

@@ -127,6 +127,10 @@ impl Listener {
                         &format!("from now on, each disk request on {server} takes {time}"),
                     );
                 }
+                // An exported test cannot lose a message at the moment when it is sent.
+                Step::KeepDropping(_) => {
+                    self.push(event, Act::Other, &format!("the rule `{step}` takes effect"));
+                }
                 // The trace has their actions, or the messages and timers that they decide about.
                 Step::Campaign(..)
                 | Step::Transfer { .. }
@@ -143,6 +147,11 @@ impl Listener {
                 | Step::Duplicate(..)
                 | Step::Hold(..)
                 | Step::Release(..)
+                | Step::KeepHolding(_)
+                | Step::Lift(_)
+                | Step::ResetCounts
+                | Step::StartLoad { .. }
+                | Step::StopLoad
                 | Step::Delay { .. }
                 | Step::Partition(..)
                 | Step::Cut { .. }

@@ -267,6 +267,15 @@ impl Mistake {
 
     /// Renders the error as a diagnostic, in color if `colours` is `true`.
     pub fn render(&self, colours: bool) -> String {
+        self.render_as(Level::ERROR, colours)
+    }
+
+    /// Renders the diagnostic without the word "error", for a report that has its own verdict.
+    pub(crate) fn without_level(&self) -> String {
+        self.render_as(Level::ERROR.no_name(), false)
+    }
+
+    fn render_as(&self, level: Level<'_>, colours: bool) -> String {
         let [path, title, label] = [&self.path, &self.title, &self.label].map(|text| printable(text));
         let Place { start, end } = self.lines();
         if self.source.trim().is_empty() || MAX_SHOWN_BYTES < end - start {
@@ -282,7 +291,7 @@ impl Mistake {
         // length.
         let source = self.source[start..end].replace(|c| ('\u{80}'..='\u{9f}').contains(&c), "¿");
         let lines = Snippet::source(source).line_start(self.line());
-        let report = [Level::ERROR.primary_title(&*title).element(lines.path(&*path).annotation(annotation))];
+        let report = [level.primary_title(&*title).element(lines.path(&*path).annotation(annotation))];
         let renderer = if colours { Renderer::styled() } else { Renderer::plain() };
         renderer.render(&report)
     }

@@ -4,8 +4,10 @@
 pub(crate) mod given;
 pub(crate) mod text;
 mod may;
+mod steps;
 mod validate;
 mod in_test;
+mod timing;
 
 use std::{
     fs,
@@ -28,6 +30,8 @@ use super::{
 };
 use crate::precondition::Precondition;
 
+const PARSE_ERROR: &str = "cannot parse this scenario";
+
 /// A parsed and validated scenario.
 #[derive(Clone, Debug)]
 pub struct Scenario {
@@ -38,6 +42,8 @@ pub struct Scenario {
     implementation: Option<String>,
     implementation_in_comment: Option<String>,
     cluster: ScenarioCluster,
+    /// Where the file has the value of its `seed`.
+    seed_place: Option<Place>,
     given: Vec<(Given, Place)>,
     /// Implementations that have made the mistake, each with a link.
     seen: Vec<String>,
@@ -71,6 +77,8 @@ pub(crate) enum Refuser {
 pub(crate) struct Scripted {
     pub(crate) step: Step,
     pub(crate) place: Place,
+    /// The place of the outermost `repeat` around the step, or else that of the step.
+    outermost: Place,
     /// The comment before the step, which the trace shows.
     pub(crate) remark: String,
 }
@@ -85,6 +93,8 @@ struct ScenarioFile<'a> {
     implementation: Option<String>,
     #[serde(default)]
     cluster: ScenarioCluster,
+    #[serde(default, borrow)]
+    seed: Option<&'a RawValue>,
     #[serde(default, borrow)]
     given: Vec<&'a RawValue>,
     #[serde(default)]
@@ -205,16 +215,15 @@ impl Scenario {
     /// The text of the scenario's file in pieces, so that it can be cut off after any step.
     pub(crate) fn pieces(&self) -> Pieces<'_> {
         let mut at = 0;
-        let mut up_to = |end| {
-            let text = self.source.get(at..end).unwrap_or_default();
-            at = end;
-            text
+        let mut piece = |step: &Scripted| {
+            // The steps of a `repeat` are written out, so no text lies between them.
+            let before = self.source.get(at..step.outermost.start).unwrap_or(", ");
+            at = step.outermost.end;
+            format!("{before}{}", step.place.text(&self.source))
         };
-        let mut steps =
-            |steps: &[Scripted]| steps.iter().map(|step| up_to(step.place.end)).collect::<Vec<_>>();
-        let script = steps(&self.script);
-        let then = steps(&self.then);
-        Pieces { script, then, end: up_to(self.source.len()) }
+        let script = self.script.iter().map(&mut piece).collect();
+        let then = self.then.iter().map(&mut piece).collect();
+        Pieces { script, then, end: &self.source[at..] }
     }
 
     /// Returns an iterator over the steps of the script.
@@ -227,9 +236,9 @@ impl Scenario {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct Pieces<'s> {
     /// The steps of `script`, each with the text before it.
-    script: Vec<&'s str>,
+    script: Vec<String>,
     /// The steps of `then`, likewise.
-    then: Vec<&'s str>,
+    then: Vec<String>,
     /// The text after the last step.
     end: &'s str,
 }
@@ -277,15 +286,6 @@ pub(crate) fn load_script(path: &Path) -> Result<Scenario, Mistake> {
     }
 }
 
-/// Adds an example of a step to an error in it. `source` is what the file has.
-fn with_example(source: &str, mistake: Mistake) -> Mistake {
-    let first_word = source.split(|letter: char| !letter.is_alphanumeric() && letter != '_').next();
-    match first_word.and_then(Step::example) {
-        Some(example) => mistake.with(&format!("example: `{example}`")),
-        None => mistake,
-    }
-}
-
 /// The implementation in the first line of a file that was written before there was a field for it.
 fn implementation_in_comment(source: &str) -> Option<String> {
     let name = source.lines().next()?.strip_prefix("// Found in ")?.strip_suffix(", which it breaks.")?;
@@ -317,21 +317,14 @@ pub fn parse(path: &str, source: &str) -> Result<Scenario, Mistake> {
 pub(crate) fn parse_script(path: &str, source: &str) -> Result<Scenario, Mistake> {
     let options = language();
     let whole = Place::whole(source);
-    let title = "cannot parse this scenario";
+    let title = PARSE_ERROR;
     let mistake = |place, error| Mistake::syntax(path, source, place, title, &error);
     let file: ScenarioFile<'_> = options.from_str(source).map_err(|error| mistake(whole, error))?;
     let given = file.given.into_iter().map(|raw| parse_part(path, source, raw, title));
     let given = given.collect::<Result<_, _>>()?;
     let preconditions = file.preconditions.into_iter().map(|raw| parse_part(path, source, raw, title));
     let preconditions = preconditions.collect::<Result<_, _>>()?;
-    let scripted = |raw: &RawValue| {
-        let (place, remark) = Place::of(source, raw.get_ron());
-        let text = place.text(source);
-        let step = options.from_str(text).map_err(|error| with_example(text, mistake(place, error)))?;
-        Ok(Scripted { step, place, remark })
-    };
-    let [script, then] =
-        [file.script, file.then].map(|steps| steps.into_iter().map(scripted).collect::<Result<_, _>>());
+    let [script, then] = [file.script, file.then].map(|list| steps::parse(path, source, &list));
     let breaks = file.breaks.map(|raw| {
         let (place, _) = Place::of(source, raw.get_ron());
         (place.text(source).trim_matches('"').to_owned(), place)
@@ -344,7 +337,8 @@ pub(crate) fn parse_script(path: &str, source: &str) -> Result<Scenario, Mistake
     // Only old saved runs need this.
     cluster.tuning.trusts_second_sync = false;
     cluster.clients = cluster.clients.saturating_add(may.as_ref().map_or(0, |(may, _)| may.clients()));
-    let scenario = Scenario {
+    let (seed, seed_place) = file.seed.map(|raw| parse_part(path, source, raw, title)).transpose()?.unzip();
+    let mut scenario = Scenario {
         name,
         path: path.to_owned(),
         source: source.to_owned(),
@@ -352,6 +346,7 @@ pub(crate) fn parse_script(path: &str, source: &str) -> Result<Scenario, Mistake
         implementation: file.implementation,
         implementation_in_comment: implementation_in_comment(source),
         cluster,
+        seed_place,
         given,
         seen: file.seen,
         breaks,
@@ -365,5 +360,6 @@ pub(crate) fn parse_script(path: &str, source: &str) -> Result<Scenario, Mistake
         untold_settings: Vec::new(),
     };
     validate::validate(&scenario)?;
+    scenario.vary_timing(seed.unwrap_or(0));
     Ok(scenario)
 }

@@ -3,7 +3,7 @@
 //! These runs use all the settings of the [`Harness`]. A single run cannot exercise every check, so
 //! unexercised checks and faults do not fail the test.
 
-use std::{cell::RefCell, collections::BTreeSet, path::Path};
+use std::{cell::RefCell, collections::BTreeSet, ops::Range, path::Path};
 
 use wavetank_sim::{
     checking::{checks::Violation, invariants::Warnings},
@@ -69,6 +69,46 @@ impl Harness {
         let place = Place::here();
         self.play_named_scenario(&place)?;
         self.play_script(script.into(), &place, false)
+    }
+
+    /// Runs a script once for each seed, with different timers and latencies. Seed 0 is the script as
+    /// written.
+    ///
+    /// # Panics
+    /// Panics if [`try_play_seeds`](Self::try_play_seeds) would return an error or panic.
+    #[track_caller]
+    pub fn play_seeds(&self, script: impl Into<Playable>, seeds: Range<u64>) {
+        passed(self.try_play_seeds(script, seeds));
+    }
+
+    /// Like [`play_seeds`](Self::play_seeds), but returns the failure instead of panicking.
+    ///
+    /// # Errors
+    /// Returns the error of [`try_play`](Self::try_play) for the first seed that has one, and names
+    /// that seed.
+    ///
+    /// # Panics
+    /// Panics if `seeds` is empty.
+    #[track_caller]
+    pub fn try_play_seeds(&self, script: impl Into<Playable>, seeds: Range<u64>) -> Result<(), Failure> {
+        assert!(!seeds.is_empty(), "the range of seeds {seeds:?} is empty");
+        let place = Place::here();
+        self.play_named_scenario(&place)?;
+        let Playable { scenario, skipping } = script.into();
+        let scenario = scenario.map_err(|mistake| Failure::Script(Box::new(mistake)))?;
+        for seed in seeds {
+            let varied = Playable { scenario: scenario.with_seed(seed), skipping };
+            let Err(mut failure) = self.play_script(varied, &place, false) else { continue };
+            let note = format!("this happens with seed {seed}");
+            match &mut failure {
+                Failure::Scenario(broken) => broken.account.violation.message += &format!("\n{note}"),
+                Failure::Script(mistake) => **mistake = mistake.clone().with(&note),
+                Failure::Unjudged { reason, .. } => *reason += &format!("; {note}"),
+                _ => (),
+            }
+            return Err(failure);
+        }
+        Ok(())
     }
 
     /// Runs every scenario file in a directory, sorted by file name. To also compare the traces

@@ -6,6 +6,7 @@ mod background;
 mod child;
 mod harness;
 mod input_files;
+mod language;
 #[cfg(feature = "slog")]
 mod logs;
 mod mistakes;

@@ -512,14 +512,26 @@ fn only_a_service_gets_signals_and_damaged_files() {
     }
 }
 
+const LOAD: &str = r#"elect(n1), start_load(clients: 2), run_for("100ms"), expect(outage_at_most("5ms")),
+    expect(applied_at_least(n2, 12)), crash(n1), run_for("90ms"), expect(not(outage_at_most("70ms"))),
+    run_for("1s"), expect(not(outage_at_most("90ms"))), expect(outage_at_most("500ms")),
+    stop_load, settle, reset_counts, run_for("100ms"), expect(not(sent(kind: Request))),
+    start_load(reads: true), run_for("100ms"), expect(sent(kind: Reply, at_least: 4)),
+    expect(not(sent(kind: AppendEntries, to: follower))), recover"#;
+
+#[test]
+fn background_clients_find_each_leader_and_measure_the_outage() {
+    play("timer_seed: 1", LOAD);
+}
+
 /// A step that nobody uses might as well do nothing.
 #[test]
 fn every_step_is_used_here_or_in_a_scenario() {
-    let unknown = scenario::parse("x.ron", "Scenario(story: \"s\", script: [dance])").unwrap_err();
-    // The second is the old name of `mend_disk`.
-    let left_out = ["dance", "make_room"];
+    let unknown = "dance".parse::<scenario::Step>().unwrap_err().to_string();
+    // The last is the old name of `mend_disk`.
+    let left_out = ["dance", "Step", "make_room"];
     let steps: BTreeSet<_> =
-        unknown.expected().split('`').skip(1).step_by(2).filter(|step| !left_out.contains(step)).collect();
+        unknown.split('`').skip(1).step_by(2).filter(|step| !left_out.contains(step)).collect();
     assert!(30 < steps.len(), "{steps:?}");
     let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../scenarios");
     let files = std::fs::read_dir(folder).expect("the scenarios are beside the crate");
@@ -531,6 +543,7 @@ fn every_step_is_used_here_or_in_a_scenario() {
     for (_, script) in MESSAGES.iter().chain(&BY_HAND).chain(&MACHINES).chain(&CLIENTS).chain(&STEERING) {
         used.extend([" ", script]);
     }
+    used.extend([" ", LOAD]);
     used.extend([" ", SIGNAL, " ", DAMAGE]);
     used.extend([UPGRADE, " ", PREEMPTION, " ", FILE_OPERATION]);
     let words: BTreeSet<_> = used.split(|c: char| !c.is_alphanumeric() && c != '_').collect();

@@ -73,9 +73,21 @@ const TABLES: &[Table] = &[
         rows: variant,
     },
     Table {
-        head: "| in `cluster` | meaning |",
+        head: "| in `cluster` | default | meaning |",
         path: "sim/engine/src/script/settings.rs",
         block: "pub struct ScenarioCluster {",
+        rows: |member, _| setting(member, ""),
+    },
+    Table {
+        head: "| in `environment` | default | meaning |",
+        path: "sim/engine/src/script/settings.rs",
+        block: "pub struct Environment {",
+        rows: |member, _| setting(member, "/environment"),
+    },
+    Table {
+        head: "| in `given` | meaning |",
+        path: "wavetank/src/files/scenario/given.rs",
+        block: "pub struct Given {",
         rows: argument,
     },
     Table {
@@ -258,6 +270,18 @@ fn variant(member: &Member<'_>, _source: &str) -> String {
 /// The row for a field that a scenario can set.
 fn argument(member: &Member<'_>, _source: &str) -> String {
     format!("| `{}` | {} |\n", member.name(), member.meaning())
+}
+
+/// The row for a cluster setting, with its default. `group` is a JSON pointer.
+fn setting(member: &Member<'_>, group: &str) -> String {
+    let defaults = wavetank::scenario::ScenarioCluster::default().as_value();
+    let default = match defaults.pointer(&format!("{group}/{}", member.name())) {
+        Some(value) if value.is_object() => "see below".to_owned(),
+        Some(value) if !value.is_null() => format!("`{value}`"),
+        None if member.code.ends_with("bool,") => "`false`".to_owned(),
+        _ => "none".to_owned(),
+    };
+    format!("| `{}` | {default} | {} |\n", member.name(), member.meaning())
 }
 
 /// The row for a field. If its type is an enum of the same file, or a set of one, a row for each

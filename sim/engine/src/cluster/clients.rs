@@ -43,6 +43,12 @@ impl Cluster {
         &self.clients[place].client
     }
 
+    /// Keeps a client from beginning further operations. A recording needs no entry for this, because it
+    /// lists each request.
+    pub(crate) fn stop_client(&mut self, place: usize) {
+        self.clients[place].client.stop();
+    }
+
     pub(super) fn simulated_clients(&self) -> &[SimulatedClient] {
         &self.clients
     }

@@ -31,7 +31,7 @@ use crate::{
     environment::{
         choices::Choices,
         client::Recorder,
-        network::{DropReason, Endpoint, Network, NetworkCounters, Sent},
+        network::{DropReason, Endpoint, Network, NetworkCounters, Sent, Treatment},
         shared::Shared,
         time::Time,
     },
@@ -131,6 +131,7 @@ impl World {
             dump.messages.push((now, [from, to], bytes.clone()));
         }
         let packet = Packet { parcel, description };
+        let kind = packet.kind();
         let lost = self.journal.keeps_trace().then(|| packet.clone());
         let before = self.network.counters();
         let sent = self.network.send((event, now), ends, packet, &mut self.choices);
@@ -140,6 +141,9 @@ impl World {
         }
         for (id, due) in sent.in_flight() {
             self.scheduler.schedule(due, Scheduled::Arrival(id));
+        }
+        if self.network.interceptor.is_some() {
+            self.intercept(ends, kind, sent, sender);
         }
         // While a recording is played, messages stay in flight until an action delivers them.
         if MAX_IN_FLIGHT < self.network.len() && from.server().is_some() && !self.scheduler.is_manual() {
@@ -156,6 +160,28 @@ impl World {
                 DropReason::QueueFull => Loss::QueueFull,
             };
             self.note_lost(event, ends, &packet, reason, sender);
+        }
+    }
+
+    /// Counts a message for a script, and applies the script's rules to it.
+    fn intercept(
+        &mut self,
+        ends: [Endpoint; 2],
+        kind: &'static str,
+        sent: Sent,
+        sender: Option<&dyn Implementation>,
+    ) {
+        let Some(interceptor) = &mut self.network.interceptor else { return };
+        interceptor.count(ends, kind);
+        // The network of a script makes no copies by itself.
+        let Sent::InFlight { message: (id, _), .. } = sent else { return };
+        match interceptor.treat(ends, kind) {
+            Some(Treatment::Hold) => _ = self.network.hold(id),
+            Some(Treatment::Drop) => {
+                let message = self.network.drop_message(id).expect("it has just been sent");
+                self.note_lost(id.event, ends, &message.payload, Loss::Dropped, sender);
+            }
+            None => (),
         }
     }
 

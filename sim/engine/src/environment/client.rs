@@ -122,6 +122,10 @@ pub struct Client {
     /// The server to ask first: it answered the last request, or was named as the leader.
     leader: Option<NodeId>,
     counts: ClientCounts,
+    /// When the first operation since the last acknowledged one began.
+    waiting_since: Option<Time>,
+    /// The longest such wait that has ended.
+    longest_wait: Option<Span>,
 }
 
 /// An operation that waits for its answer.
@@ -197,6 +201,8 @@ impl Client {
             stopped: false,
             leader: None,
             counts: ClientCounts::default(),
+            waiting_since: None,
+            longest_wait: None,
         }
     }
 
@@ -275,6 +281,8 @@ impl Client {
                 recorder.complete(open.operation, &bytes, now);
                 self.leader = Some(open.target);
                 self.counts.acknowledged += 1;
+                self.longest_wait = self.longest_outage(now);
+                self.waiting_since = None;
                 self.status = Some(Status::Done(bytes));
                 self.rest(now, choices);
             }
@@ -347,6 +355,12 @@ impl Client {
         self.counts
     }
 
+    /// The longest time that the client has waited for any operation to succeed. `None` before its first
+    /// request.
+    pub(crate) fn longest_outage(&self, now: Time) -> Option<Span> {
+        self.longest_wait.max(self.waiting_since.map(|since| now - since))
+    }
+
     /// Starts an operation on the given server on behalf of a scenario. The request is only retried
     /// when [`resend`](Self::resend) is called. If another operation is still outstanding, the
     /// client stops waiting for it. The usual timeout applies, and is checked by
@@ -414,6 +428,7 @@ impl Client {
     ) -> Request {
         let operation = recorder.invoke(self.id, &request, now);
         self.last_sequence += 1;
+        self.waiting_since.get_or_insert(now);
         let mut open = OpenOperation {
             operation,
             id: RequestId { client: self.id, sequence: self.last_sequence },

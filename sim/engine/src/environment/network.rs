@@ -15,6 +15,7 @@
 //! [`NetworkCounters`] records how often each fault took effect.
 
 mod counters;
+mod interceptor;
 
 use std::{fmt, sync::Arc};
 
@@ -30,6 +31,7 @@ use crate::environment::{
 };
 
 pub use counters::NetworkCounters;
+pub(crate) use interceptor::{Filter, Interceptor, Treatment};
 
 /// A sender or receiver.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -325,6 +327,8 @@ pub struct Network<P> {
     is_ordered: bool,
     /// Whether the messages of a server are lost when it ends.
     has_connections: bool,
+    /// Only present while a script is played.
+    pub(crate) interceptor: Option<Box<Interceptor>>,
 }
 
 /// Connections that keep messages in order.
@@ -397,6 +401,7 @@ impl<P: Clone> Network<P> {
             copies: LiteMap::new(),
             is_ordered: false,
             has_connections: false,
+            interceptor: None,
         }
     }
 

@@ -2,12 +2,13 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{ClientName, EndpointName, RoleName, Server};
+use super::{ClientName, EndpointName, Kind, Messages, RoleName, Server};
+use crate::environment::time::Span;
 
 /// A condition on the current state of the cluster. "The server" means the first server that the
 /// condition names.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
+#[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Condition {
     /// The server is the leader of the latest term that has a leader: `leader(n1)`.
     Leader(Server),
@@ -57,6 +58,8 @@ pub enum Condition {
     /// `commits_log_of(n2, n1)`.
     CommitsLogOf(Server, Server),
     /// The client's last request got this answer, as written in the trace: `answer(c1, "written")`.
+    /// A `get` answers with the value, and a `cas` with `"swapped"` or `"not swapped, was 1"`. Write a
+    /// missing value as `"<none>"` or `"∅"`.
     Answer(ClientName, String),
     /// The client's last request has not been answered yet: `waiting(c1)`.
     Waiting(ClientName),
@@ -86,6 +89,36 @@ pub enum Condition {
     /// The server's candidacy ended without a win during the previous step: `lost_election(n2)`.
     /// Expectations do not count as steps.
     LostElection(Server),
+    /// The server is a follower or learner, and reports the second server as its leader: `follows(n2, n1)`.
+    Follows(Server, Server),
+    /// The server has applied its log up to exactly this index: `applied(n1, 2)`.
+    Applied(Server, u64),
+    /// The server has applied its log up to at least this index: `applied_at_least(n1, 2)`.
+    AppliedAtLeast(Server, u64),
+    /// A matching message is queued or held: `queued(kind: InstallSnapshot, to: n3)`.
+    Queued(Messages),
+    /// Matching messages were sent since the script began, or since the last `reset_counts`:
+    /// `sent(kind: TimeoutNow)`, `sent(kind: RequestVote, from: n3, at_most: 0)`. Lost messages count too.
+    Sent {
+        /// Only messages of this kind.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        kind: Option<Kind>,
+        /// Only messages from this sender.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        from: Option<EndpointName>,
+        /// Only messages to this receiver.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        to: Option<EndpointName>,
+        /// The minimum number; by default 1, or 0 if `at_most` is given.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        at_least: Option<u64>,
+        /// The maximum number; by default unlimited.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        at_most: Option<u64>,
+    },
+    /// No client of `start_load` has ever waited longer than this for a request to succeed:
+    /// `outage_at_most("50ms")`. This includes retries, and a wait that has not ended.
+    OutageAtMost(Span),
 }
 
 impl Condition {
@@ -118,6 +151,8 @@ impl Condition {
             | Self::Refuses(server, _)
             | Self::Commit(server, _)
             | Self::CommitAtLeast(server, _)
+            | Self::Applied(server, _)
+            | Self::AppliedAtLeast(server, _)
             | Self::Log(server, _)
             | Self::DurableLog(server, _)
             | Self::Down(server)
@@ -130,6 +165,7 @@ impl Condition {
             }
             Self::Vote(server, other)
             | Self::LaterTerm(server, other)
+            | Self::Follows(server, other)
             | Self::HoldsLogOf(server, other)
             | Self::CommitsLogOf(server, other) => {
                 vec![EndpointName::Server(*server), EndpointName::Server(*other)]
@@ -139,7 +175,10 @@ impl Condition {
             | Self::Unknown(client)
             | Self::Refused(client) => vec![EndpointName::Client(*client)],
             Self::Not(condition) => condition.endpoints(),
-            Self::NoLeader | Self::Converged | Self::UsualTraffic => Vec::new(),
+            Self::Queued(Messages { from, to, .. }) | Self::Sent { from, to, .. } => {
+                from.iter().chain(to).copied().collect()
+            }
+            Self::NoLeader | Self::Converged | Self::UsualTraffic | Self::OutageAtMost(_) => Vec::new(),
         }
     }
 }

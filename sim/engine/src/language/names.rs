@@ -139,7 +139,7 @@ impl Named for EndpointName {
     }
 }
 
-/// The kinds of messages with names: those of the Raft paper, and a client's request and its reply.
+/// The kinds of messages that need no quotes: those of the Raft paper, of clients and of `raft-core`.
 const KINDS: &[&str] = &[
     MessageKind::RequestPreVote.name(),
     MessageKind::RequestPreVoteReply.name(),
@@ -152,11 +152,7 @@ const KINDS: &[&str] = &[
     MessageKind::TimeoutNow.name(),
     MessageKind::Request.name(),
     MessageKind::Reply.name(),
-];
-
-/// Further kinds of messages of `raft-core`. They are read without quotes too, but written with them, so that
-/// earlier versions can read the file.
-const FURTHER_KINDS: &[&str] = &[
+    MessageKind::InstallSnapshot.name(),
     MessageKind::SnapshotChunk.name(),
     MessageKind::SnapshotChunkReply.name(),
     MessageKind::Propose.name(),
@@ -164,6 +160,9 @@ const FURTHER_KINDS: &[&str] = &[
     MessageKind::ReadIndexReply.name(),
     MessageKind::TransferLeader.name(),
 ];
+
+/// How many of the [`KINDS`] are also written without quotes. Earlier versions need quotes around the others.
+const UNQUOTED_KINDS: usize = 11;
 
 /// The name of a message kind. In a file, kinds that are specific to an implementation are written
 /// in quotes.
@@ -179,7 +178,7 @@ impl<'de> Deserialize<'de> for Kind {
         if written.starts_with('"') {
             return ron::from_str(written).map(Self).map_err(de::Error::custom);
         }
-        match KINDS.iter().chain(FURTHER_KINDS).find(|kind| **kind == written) {
+        match KINDS.iter().find(|kind| **kind == written) {
             Some(kind) => Ok(Self((*kind).to_owned())),
             None => Err(de::Error::unknown_variant(written, KINDS)),
         }
@@ -188,7 +187,7 @@ impl<'de> Deserialize<'de> for Kind {
 
 impl Serialize for Kind {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        match KINDS.iter().find(|kind| **kind == self.0) {
+        match KINDS[..UNQUOTED_KINDS].iter().find(|kind| **kind == self.0) {
             Some(kind) => serializer.serialize_unit_variant("Name", 0, kind),
             None => serializer.serialize_str(&self.0),
         }

@@ -95,12 +95,12 @@ pub enum Step {
     /// `redeliver(kind: AppendEntries, to: n2)`. If several match, the last one sent is used,
     /// unless `nth` or `nth_last` selects a different one.
     Redeliver(Messages),
-    /// Drops every matching message: `drop(kind: Heartbeat, from: n1)`.
+    /// Drops every matching message that is queued now: `drop(kind: Heartbeat, from: n1)`.
     Drop(Messages),
     /// Duplicates every matching message: `duplicate(kind: AppendEntries, to: n2)`. This works only
     /// between servers, because client connections never duplicate messages.
     Duplicate(Messages),
-    /// Holds back every matching message until it is released:
+    /// Holds back every matching message that is queued now, until it is released:
     /// `hold(kind: AppendEntriesReply, from: n2)`.
     Hold(Messages),
     /// Releases every matching message that is held: `release(kind: AppendEntriesReply, from: n2)`.
@@ -346,6 +346,33 @@ pub enum Step {
     /// `expect_rule("catch-up-prompt", converged)`. The implementation's declarations decide
     /// whether the scenario then fails, warns or passes.
     ExpectRule(String, Condition),
+
+    /// Adds a rule that drops all matching messages, both queued and future ones, until `lift`:
+    /// `keep_dropping(kind: Heartbeat, to: n3)`. A rule that never matches is an error.
+    KeepDropping(Messages),
+    /// Like `keep_dropping`, but holds the messages back: `keep_holding(kind: InstallSnapshot)`.
+    KeepHolding(Messages),
+    /// Ends rules, and releases the held messages that match them. `lift()` ends all rules, and
+    /// `lift(to: n3)` those that have `to: n3`.
+    Lift(Messages),
+    /// Restarts the counts of the condition `sent` from zero: `reset_counts`.
+    ResetCounts,
+    /// Adds background clients that keep writing to the key `k1` while time passes: `start_load()`,
+    /// `start_load(clients: 2, pause: "5ms")`. Each finds the leader by itself, and retries after one
+    /// heartbeat interval.
+    StartLoad {
+        /// The number of new clients; by default 1. They are numbered after the cluster's `clients`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        clients: Option<u64>,
+        /// The time before each new request, at least 1 ms; by default one tick.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pause: Option<Span>,
+        /// Whether they read instead of writing; by default `false`.
+        #[serde(default, skip_serializing_if = "is_default")]
+        reads: bool,
+    },
+    /// Stops the background clients once their open requests have ended: `stop_load`.
+    StopLoad,
 }
 
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
@@ -452,6 +479,7 @@ impl Step {
             | Self::RunFor(span)
             | Self::RunUntil { within: span, .. }
             | Self::RunUntilDisk { within: span, .. } => Some(*span),
+            Self::StartLoad { pause, .. } => *pause,
             _ => None,
         }
     }
@@ -560,6 +588,9 @@ impl Step {
             | Self::Duplicate(Messages { from, to, .. })
             | Self::Hold(Messages { from, to, .. })
             | Self::Release(Messages { from, to, .. })
+            | Self::KeepDropping(Messages { from, to, .. })
+            | Self::KeepHolding(Messages { from, to, .. })
+            | Self::Lift(Messages { from, to, .. })
             | Self::Delay { from, to, .. } => {
                 for end in [from, to].into_iter().flatten() {
                     match end {
@@ -584,6 +615,9 @@ impl Step {
             | Self::RunUntil { .. }
             | Self::Settle
             | Self::Recover
+            | Self::ResetCounts
+            | Self::StartLoad { .. }
+            | Self::StopLoad
             | Self::Expect(_)
             | Self::ExpectRule(..) => (),
         }

@@ -150,6 +150,12 @@ table! {
     Recover       "recover"        Order   Other      Longer Any       "recover";
     Expect        "expect"         Routine Other      Longer Any       "expect(leader(n1))";
     ExpectRule    "expect_rule"    Routine Other      Longer Any       r#"expect_rule("catch-up-prompt", converged)"#;
+    KeepDropping  "keep_dropping"  Fault   Other      Moment Automatic "keep_dropping(kind: Heartbeat, to: n3)";
+    KeepHolding   "keep_holding"   Fault   Other      Moment Automatic "keep_holding(kind: InstallSnapshot)";
+    Lift          "lift"           Order   Other      Moment Automatic "lift()";
+    ResetCounts   "reset_counts"   Routine Other      Moment Any       "reset_counts";
+    StartLoad     "start_load"     Routine Other      Moment Automatic r#"start_load(clients: 2, pause: "5ms")"#;
+    StopLoad      "stop_load"      Routine Other      Moment Automatic "stop_load";
 }
 
 impl Step {

@@ -1,8 +1,8 @@
 //! Evaluates conditions against a scene.
 
 use super::{
-    ClientName, Condition,
-    scene::{Evaluation, Instead, Scene},
+    ClientName, Condition, Messages,
+    scene::{Evaluation, Instead, MISSING, MISSING_IN_ASCII, Scene},
 };
 use crate::{
     checking::checks::ObservedServer, cluster::Status, environment::client::Status as Operation,
@@ -22,10 +22,16 @@ impl Condition {
             Self::Term(server, term) => scene.is_in_term(*server, *term),
             Self::Vote(server, candidate) => scene.has_voted(*server, Some(*candidate)),
             Self::NoVote(server) => scene.has_voted(*server, None),
-            Self::Voters(server, voters) => scene.has_members(*server, |of| &of.incoming, voters),
-            Self::Outgoing(server, voters) => scene.has_members(*server, |of| &of.outgoing, voters),
-            Self::Learners(server, learners) => scene.has_members(*server, |of| &of.learners, learners),
-            Self::ToLearn(server, learners) => scene.has_members(*server, |of| &of.learners_next, learners),
+            Self::Voters(server, voters) => scene.has_members(*server, "voters", |of| &of.incoming, voters),
+            Self::Outgoing(server, voters) => {
+                scene.has_members(*server, "outgoing voters", |of| &of.outgoing, voters)
+            }
+            Self::Learners(server, learners) => {
+                scene.has_members(*server, "learners", |of| &of.learners, learners)
+            }
+            Self::ToLearn(server, learners) => {
+                scene.has_members(*server, "future learners", |of| &of.learners_next, learners)
+            }
             Self::Joint(server) => scene.has_configuration(*server, |of| of.is_joint()),
             Self::AutoLeave(server) => {
                 scene.has_configuration(*server, |of| of.is_joint() && of.leaves_by_itself)
@@ -47,12 +53,24 @@ impl Condition {
                 scene.has_status(*server, |status| matches!(status, Status::Halted { .. }))
             }
             Self::Answer(client, words) => scene.came_out(*client, |how| match how {
-                Operation::Done(answer) => scene.cluster.recorder().answer(answer).as_ref() == Ok(words),
+                Operation::Done(answer) => scene.cluster.recorder().answer(answer).is_ok_and(|answer| {
+                    answer == *words || answer == words.replace(MISSING_IN_ASCII, MISSING)
+                }),
                 _ => false,
             }),
             Self::Waiting(client) => scene.came_out(*client, |how| *how == Operation::Open),
             Self::Unknown(client) => scene.came_out(*client, |how| *how == Operation::TimedOut),
             Self::Refused(client) => scene.came_out(*client, |how| matches!(how, Operation::Refused { .. })),
+            Self::Follows(server, leader) => scene.follows(*server, *leader),
+            Self::Applied(server, index) => scene.has_applied(*server, |applied| applied == *index),
+            Self::AppliedAtLeast(server, index) => scene.has_applied(*server, |applied| *index <= applied),
+            Self::Queued(messages) => scene.is_queued(messages),
+            Self::Sent { kind, from, to, at_least, at_most } => {
+                let messages = Messages { kind: kind.clone(), from: *from, to: *to, ..Messages::default() };
+                let least = at_least.unwrap_or(u64::from(at_most.is_none()));
+                scene.were_sent(&messages, least..=at_most.unwrap_or(u64::MAX))
+            }
+            Self::OutageAtMost(limit) => scene.has_outage_at_most(*limit),
             Self::Not(condition) => match condition.evaluate(scene) {
                 Ok(()) => Err(Instead::Otherwise(condition.as_fact(scene)?)),
                 Err(Instead::Otherwise(_)) => Ok(()),
@@ -74,6 +92,8 @@ impl Condition {
             Self::Campaigned(server) => format!("{} has campaigned", id(server)?),
             Self::BeganCampaign(server) => format!("{} began a campaign", id(server)?),
             Self::LostElection(server) => format!("{} lost an election", id(server)?),
+            Self::Queued(_) => "such a message is queued".to_owned(),
+            Self::Sent { at_least: None, at_most: None, .. } => "such a message was sent".to_owned(),
             Self::NoVote(server) => format!("{} has not voted", id(server)?),
             Self::Joint(server) => format!("{} is in a joint configuration", id(server)?),
             Self::HoldsLogOf(server, other) => format!("{} holds the log of {}", id(server)?, id(other)?),

@@ -2,6 +2,7 @@
 
 mod action;
 mod black_box;
+mod lasting;
 mod reached;
 
 use std::{collections::BTreeMap, mem, num::NonZeroUsize};
@@ -23,7 +24,7 @@ use crate::{
     environment::{
         choices::{Choices, Given, Random},
         disk::DiskFault,
-        network::MessageId,
+        network::{MessageId, Treatment},
         time::{Span, Time},
     },
     steering::{Among, Steering},
@@ -146,7 +147,9 @@ impl Player {
             None => Choices::new(Given::new(cluster.by_hand.as_deref().unwrap_or_default())),
         };
         choices.seed_timers(cluster.timer_seed);
-        let started = Cluster::switched_off(options, subject, choices, journal).started(files);
+        let mut switched_off = Cluster::switched_off(options, subject, choices, journal);
+        *switched_off.interceptor_mut() = Some(Box::default());
+        let started = switched_off.started(files);
         let mut player = Self::of(started, cluster.by_hand.is_some());
         player.timer_seed = cluster.timer_seed;
         if player.is_manual {
@@ -195,6 +198,8 @@ impl Player {
     pub fn into_cluster(mut self) -> Cluster {
         // Only `take` reports this limit. A recovery phase would just seem to be stuck.
         self.cluster.scheduler_mut().limit_events_at_once(u64::MAX);
+        // Rules end with the script.
+        *self.cluster.interceptor_mut() = None;
         self.cluster
     }
 
@@ -322,7 +327,8 @@ impl Player {
             Some(fault) => self.cluster.disk_fault_waits(injected.server, fault),
             None => self.cluster.will_be_busy(injected.server),
         };
-        self.injected.iter().find(waits).map(|injected| injected.step)
+        let unused_rule = || self.cluster.network().interceptor.as_ref()?.unused_rule();
+        self.injected.iter().find(waits).map(|injected| injected.step).or_else(unused_rule)
     }
 
     /// Returns the numbers of the `preempt` steps whose preemption points no thread reached. This
@@ -359,6 +365,17 @@ impl Player {
             Step::Duplicate(messages) => self.each(messages, Action::Duplicate),
             Step::Hold(messages) => self.each(messages, Action::Hold),
             Step::Release(messages) => self.release(messages),
+            Step::KeepDropping(messages) => self.add_rule(messages, Treatment::Drop),
+            Step::KeepHolding(messages) => self.add_rule(messages, Treatment::Hold),
+            Step::Lift(messages) => self.lift(messages),
+            Step::ResetCounts => {
+                self.interceptor().reset_counts();
+                Ok(())
+            }
+            Step::StartLoad { clients, pause, reads } => {
+                self.start_load(clients.unwrap_or(1), *pause, *reads)
+            }
+            Step::StopLoad => self.stop_load(),
             Step::Delay { kind, from, to, nth, by } => {
                 let messages =
                     Messages { kind: kind.clone(), from: *from, to: *to, nth: *nth, nth_last: None };

@@ -28,6 +28,8 @@ pub(super) struct PastSteps {
     pub(super) refusal: Option<(usize, String)>,
     /// The traffic of each `run_for` step so far.
     pub(super) traffic: Vec<Traffic>,
+    /// The positions of the clients that `start_load` has added.
+    pub(super) background: Vec<usize>,
     /// The counts of each server before the latest step that is not an expectation.
     campaigns: Vec<CampaignCounts>,
 }
@@ -65,6 +67,10 @@ impl Instead {
     }
 }
 
+/// How answers show a missing value, and a form of it that is easier to type.
+pub(super) const MISSING: &str = "∅";
+pub(super) const MISSING_IN_ASCII: &str = "<none>";
+
 /// `Ok` if a condition holds.
 pub(super) type Evaluation = Result<(), Instead>;
 
@@ -77,8 +83,13 @@ impl<'a> Scene<'a> {
     /// Creates the scene for a cluster on which no step has been taken.
     #[doc(hidden)] // Internal.
     pub fn of(cluster: &'a Cluster) -> Self {
-        static NO_STEPS: PastSteps =
-            PastSteps { last_crashed: None, refusal: None, traffic: Vec::new(), campaigns: Vec::new() };
+        static NO_STEPS: PastSteps = PastSteps {
+            last_crashed: None,
+            refusal: None,
+            traffic: Vec::new(),
+            background: Vec::new(),
+            campaigns: Vec::new(),
+        };
         Self { cluster, past: &NO_STEPS }
     }
 
@@ -98,7 +109,7 @@ impl<'a> Scene<'a> {
         .map_err(|words| Instead::Unjudged(words.to_owned()))
     }
 
-    fn server(&self, server: Server) -> Result<&ObservedServer, Instead> {
+    pub(super) fn server(&self, server: Server) -> Result<&ObservedServer, Instead> {
         self.find(server).map(|position| &self.cluster.servers()[position])
     }
 
@@ -129,6 +140,15 @@ impl Scene<'_> {
     pub(super) fn plays(&self, server: Server, role: RoleName) -> Evaluation {
         let (id, shown) = self.observation(server)?;
         equal(shown.role, role.role(), |role| format!("{id} is a {}", role.name()))
+    }
+
+    pub(super) fn follows(&self, server: Server, leader: Server) -> Evaluation {
+        self.plays(server, RoleName::Follower)?;
+        let (id, shown) = self.observation(server)?;
+        equal(shown.leader, Some(self.server(leader)?.id), |leader| match leader {
+            Some(leader) => format!("{id} follows {leader}"),
+            None => format!("{id} reports no leader"),
+        })
     }
 
     pub(super) fn has_campaigned(&self, server: Server) -> Evaluation {
@@ -188,14 +208,16 @@ impl Scene<'_> {
     pub(super) fn has_members(
         &self,
         server: Server,
+        name: &str,
         part: fn(&Members) -> &Servers,
         expected: &[Server],
     ) -> Evaluation {
         let (id, members) = self.members(server)?;
         let expected = expected.iter().map(|server| self.server(*server).map(|server| server.id));
         let expected = expected.collect::<Result<Servers, _>>()?;
-        equal(part(members), &expected, |_| {
-            format!("for {id} the members are {members}, not {}", listed(&expected))
+        equal(part(members), &expected, |actual| match actual.is_empty() {
+            true => format!("for {id} there are no {name}: the members are {members}"),
+            false => format!("for {id} the {name} are {}", listed(actual)),
         })
     }
 
@@ -235,6 +257,13 @@ impl Scene<'_> {
     pub(super) fn has_committed(&self, server: Server, is_expected: impl Fn(u64) -> bool) -> Evaluation {
         let (id, shown) = self.observation(server)?;
         equal(is_expected(shown.commit.0), true, |_| format!("the commit index of {id} is {}", shown.commit))
+    }
+
+    pub(super) fn has_applied(&self, server: Server, is_expected: impl Fn(u64) -> bool) -> Evaluation {
+        let (id, shown) = self.observation(server)?;
+        equal(is_expected(shown.applied.0), true, |_| {
+            format!("the applied index of {id} is {}", shown.applied)
+        })
     }
 
     /// Whether the entries of a server's log have these terms. `read` gives the log at this `place`.
@@ -288,6 +317,16 @@ impl Scene<'_> {
         }))
     }
 
+    pub(super) fn has_outage_at_most(&self, limit: Span) -> Evaluation {
+        let clients = self.past.background.iter().map(|position| self.cluster.client(*position));
+        let Some(longest) = clients.filter_map(|client| client.longest_outage(self.cluster.now())).max()
+        else {
+            let advice = "no background client has sent a request: use `start_load()`, and let time pass";
+            return Err(Instead::Unjudged(advice.to_owned()));
+        };
+        equal(longest <= limit, true, |_| format!("a client has waited for {longest}"))
+    }
+
     /// Whether a client's last request has the expected outcome.
     pub(super) fn came_out(&self, name: ClientName, expected: impl FnOnce(&Operation) -> bool) -> Evaluation {
         let id = ClientId(name.0);
@@ -301,6 +340,9 @@ impl Scene<'_> {
             None => format!("{id} has not sent a request"),
             Some(Operation::Open) => format!("{id} is still waiting for an answer"),
             Some(Operation::Done(answer)) => match self.cluster.recorder().answer(answer) {
+                Ok(words) if words.contains(MISSING) => {
+                    format!("{id} got the answer {words:?} (you can write {MISSING} as {MISSING_IN_ASCII})")
+                }
                 Ok(words) => format!("{id} got the answer {words:?}"),
                 Err(error) => format!("{id} got an answer that cannot be decoded: {error}"),
             },

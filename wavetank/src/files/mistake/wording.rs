@@ -2,6 +2,23 @@
 //! "variant" and "struct".
 
 use ron::Error;
+use wavetank_sim::script::Step;
+
+/// Steps, and the words that other tools have for them.
+const SYNONYMS: [(&str, &[&str]); 9] = [
+    ("crash", &["kill"]),
+    ("stop", &["shutdown", "shut_down"]),
+    ("restart", &["start", "reboot", "revive"]),
+    ("partition", &["isolate", "disconnect", "split"]),
+    ("heal", &["connect", "reconnect"]),
+    ("run_for", &["tick", "sleep", "wait", "advance"]),
+    ("put", &["write", "propose", "set"]),
+    ("keep_dropping", &["block", "filter", "ignore"]),
+    ("start_load", &["load"]),
+];
+
+/// A longer list of names is too long to read in an error message.
+const MAX_LISTED: usize = 20;
 
 /// What is wrong, and what was expected.
 pub(super) fn words(error: &Error) -> String {
@@ -34,7 +51,7 @@ pub(super) fn words(error: &Error) -> String {
         Error::InvalidValueForType { expected, found } => format!("expected {expected}, not {found}"),
         Error::ExpectedDifferentLength { .. } => "a value is missing".to_owned(),
         Error::NoSuchEnumVariant { expected, found, outer: _ } => {
-            format!("unknown name `{found}`; {}", choice(found, expected))
+            format!("unknown name `{found}`; {}", advice(found, expected))
         }
         Error::NoSuchStructField { expected, found, outer: _ } => {
             format!("unknown field `{found}`; {}", choice(found, expected))
@@ -61,16 +78,35 @@ pub(super) fn is_about_brackets(error: &Error) -> bool {
     )
 }
 
+/// What to write instead of an unknown step, condition or value.
+fn advice(found: &str, expected: &[&str]) -> String {
+    let synonym = SYNONYMS.iter().find(|(step, words)| words.contains(&found) && expected.contains(step));
+    if let Some((step, _)) = synonym {
+        return format!("did you mean `{step}`? Example: `{}`", Step::example(step).unwrap_or(step));
+    }
+    if MAX_LISTED < expected.len() && nearest(found, expected).is_none() {
+        return format!(
+            "expected a name such as {}; the reference page of the documentation lists them all",
+            one_of(&expected[..3])
+        );
+    }
+    choice(found, expected)
+}
+
 /// The name that was probably meant, or a list of all names.
 pub(crate) fn choice(found: &str, expected: &[&str]) -> String {
+    match nearest(found, expected) {
+        Some(name) => format!("did you mean `{name}`?"),
+        None => format!("expected {}", one_of(expected)),
+    }
+}
+
+fn nearest<'n>(found: &str, expected: &[&'n str]) -> Option<&'n str> {
     let distance = |name: &&&str| strsim::osa_distance(found, name);
     // A name is suggested if at most one letter in three differs. Very long texts are not compared
     // at all.
     let near = expected.iter().filter(|name| found.len() <= 2 * name.len()).min_by_key(distance);
-    match near.filter(|name| distance(name) <= name.len() / 3) {
-        Some(name) => format!("did you mean `{name}`?"),
-        None => format!("expected {}", one_of(expected)),
-    }
+    near.filter(|name| distance(name) <= name.len() / 3).copied()
 }
 
 /// A list of names: `a`, `b` or `c`.

@@ -31,10 +31,10 @@ pub struct Given {
     pub term: Option<u64>,
     /// The server it voted for in that term. Defaults to no vote.
     pub vote: Option<Server>,
-    /// The term of each entry in the server's log.
+    /// The term of each entry in the server's log. Defaults to an empty log.
     #[serde(default)]
     pub log: Vec<u64>,
-    /// The server's commit index.
+    /// The server's commit index. Defaults to 0.
     #[serde(default)]
     pub commit: u64,
 }

@@ -12,7 +12,7 @@ use super::{Scenario, parse_script};
 use crate::files::mistake::{Mistake, Place};
 
 /// The name that mistakes show for a script that has no file.
-const NO_FILE: &str = "script";
+pub(super) const NO_FILE: &str = "script";
 
 impl Scenario {
     /// The scenario of a text: that of a whole file, or only steps, for a cluster of three.

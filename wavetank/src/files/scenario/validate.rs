@@ -16,7 +16,7 @@ pub(super) fn validate(scenario: &Scenario) -> Result<(), Mistake> {
     scenario.validate_cluster()?;
     scenario.validate_given()?;
     scenario.validate_breaks()?;
-    for Scripted { step, place, remark: _ } in scenario.script.iter().chain(&scenario.then) {
+    for Scripted { step, place, .. } in scenario.script.iter().chain(&scenario.then) {
         scenario.validate_endpoints(step.endpoints(), *place)?;
         for step in step.all() {
             scenario.validate_operation(step, *place)?;
@@ -24,6 +24,7 @@ pub(super) fn validate(scenario: &Scenario) -> Result<(), Mistake> {
             scenario.validate_group(step, *place)?;
             scenario.validate_span(step, *place)?;
             scenario.validate_messages(step, *place)?;
+            scenario.validate_lasting(step, *place)?;
             if let Step::ExpectRule(rule, _) = step {
                 invariants::find(rule).map_err(|why| scenario.mistake(*place, "unknown rule", why))?;
             }
@@ -52,7 +53,7 @@ impl Scenario {
     }
 
     /// The first occurrence of a word in the file, outside its story and comments.
-    fn place_of(&self, word: &str) -> Place {
+    pub(super) fn place_of(&self, word: &str) -> Place {
         Place::find(&self.source, Place::whole(&self.source), word)
     }
 
@@ -155,6 +156,21 @@ impl Scenario {
         let Some(which) = messages(step) else { return Ok(()) };
         let is_clear = which.nth.is_none() || which.nth_last.is_none();
         self.require(is_clear, place, "ambiguous message", "expected `nth` or `nth_last`, but not both")
+    }
+
+    /// Whether a rule is about all matching messages, and no search follows a rule or background clients.
+    fn validate_lasting(&self, step: &Step, place: Place) -> Result<(), Mistake> {
+        match step {
+            Step::KeepDropping(which) | Step::KeepHolding(which) | Step::Lift(which) => {
+                let is_for_all = which.nth.or(which.nth_last).is_none();
+                let title = "a rule applies to all matching messages";
+                self.require(is_for_all, place, title, "expected only `kind`, `from` and `to`")?;
+            }
+            Step::StartLoad { .. } => (),
+            _ => return Ok(()),
+        }
+        let title = format!("model checking does not support `{}`", step.name());
+        self.require(self.may.is_none(), place, title, "use single steps such as `drop`, `hold` or `put`")
     }
 
     /// Whether a change of members changes something, and names each server once.

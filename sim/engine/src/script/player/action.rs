@@ -1,7 +1,7 @@
 //! Converts steps into actions. Names such as `leader` are resolved during the conversion.
 
 use wavetank_process::{
-    ClientId, Control, MessageKind,
+    ClientId, Control,
     raft_core::{ConfChange, MemberChange, NodeId, Transition},
 };
 
@@ -15,10 +15,10 @@ use crate::{
     environment::{
         client::{KvWorkload, Workload},
         disk::{DiskFault, DiskOptions},
-        network::{Endpoint, InFlight, MessageId},
+        network::InFlight,
         time::Span,
     },
-    script::{Change, ClientName, EndpointName, Messages, Scene, Server, Step, TransitionName},
+    script::{Change, Scene, Server, Step, TransitionName},
 };
 
 impl Scene<'_> {
@@ -137,6 +137,12 @@ impl Scene<'_> {
             | Step::Elect { .. }
             | Step::RunAmong { .. }
             | Step::Recover
+            | Step::KeepDropping(_)
+            | Step::KeepHolding(_)
+            | Step::Lift(_)
+            | Step::ResetCounts
+            | Step::StartLoad { .. }
+            | Step::StopLoad
             | Step::Expect(_)
             | Step::ExpectRule(..) => {
                 unreachable!("{step:?} is not a single action: `Player::step` takes it")
@@ -204,28 +210,6 @@ impl Scene<'_> {
         Ok(cuts)
     }
 
-    /// Those of these messages that a step means, in the same order.
-    pub(super) fn matching<'m>(
-        &self,
-        messages: &Messages,
-        all: impl Iterator<Item = &'m InFlight<Packet>>,
-    ) -> Result<Vec<MessageId>, Failure> {
-        let end = |end: Option<EndpointName>| match end {
-            Some(EndpointName::Server(server)) => self.id(server).map(|id| Some(Endpoint::from(id))),
-            Some(EndpointName::Client(ClientName(number))) => Ok(Some(ClientId(number).into())),
-            None => Ok(None),
-        };
-        let from = end(messages.from)?;
-        let to = end(messages.to)?;
-        let fits = |message: &&InFlight<Packet>| {
-            from.is_none_or(|from| message.from == from)
-                && to.is_none_or(|to| message.to == to)
-                && messages.kind.as_ref().is_none_or(|kind| is_of_kind(message.payload.kind(), &kind.0))
-        };
-        let fitting = all.filter(fits).map(|message| message.id).collect::<Vec<_>>();
-        Ok(messages.among(&fitting).unwrap_or_default().to_vec())
-    }
-
     /// Why an action is impossible. If the servers send each other messages without end, it says
     /// which ones.
     pub(super) fn cannot(&self, impossible: &Impossible) -> Failure {
@@ -252,12 +236,6 @@ impl Scene<'_> {
             waiting => format!("no such message; in the mailboxes: {waiting}"),
         }
     }
-}
-
-/// Whether a message is of the kind that a step names. `InstallSnapshot` is the paper's name, so it also
-/// stands for the chunks in which a replica sends the snapshots of its Raft.
-fn is_of_kind(kind: &str, named: &str) -> bool {
-    kind == named || (named == MessageKind::InstallSnapshot.name() && MessageKind::of(kind).has_snapshot())
 }
 
 /// The name of a message in mistakes.

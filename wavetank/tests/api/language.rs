@@ -1,0 +1,136 @@
+//! Rules, conditions on messages, repetition, spellings, timings and compact traces.
+
+use wavetank::{Harness, harness::Failure, implementation};
+
+fn harness() -> Harness {
+    Harness::implementation(implementation::built_in().remove(0))
+}
+
+fn after_election(steps: &str) -> String {
+    format!("elect(n1), settle, {steps}")
+}
+
+#[test]
+fn a_rule_lasts_until_it_is_lifted() {
+    for rule in ["keep_dropping", "keep_holding"] {
+        let steps = format!(
+            r#"wake(n1), {rule}(kind: Heartbeat), run_for("1s"), expect(not(term(n1, 1))),
+            expect(not(sent(kind: HeartbeatReply))), lift(), run_until(condition: sent(kind: HeartbeatReply), within: "1s")"#
+        );
+        harness().play(after_election(&steps));
+    }
+}
+
+#[test]
+fn lifting_releases_only_what_no_other_rule_holds() {
+    harness().play(after_election(
+        r#"keep_holding(to: n2), put(key: "x", value: "1"), deliver(), keep_holding(from: n1), settle,
+        expect(queued(to: n3)), lift(from: n1), settle, expect(applied(n3, 2)), expect(applied(n2, 1)),
+        lift(), settle, expect(applied(n2, 2)), expect(not(queued()))"#,
+    ));
+}
+
+#[test]
+fn recovery_ends_all_rules() {
+    harness().play(after_election("keep_dropping(), wake(n1), recover"));
+}
+
+#[test]
+fn messages_are_counted_even_on_a_cut_link() {
+    harness().play(after_election(
+        "reset_counts, cut(from: n1, to: n2), repeat(2, [repeat(3, [wake(n1)]), settle]),
+        expect(sent(to: n2, at_least: 6, at_most: 6)), expect(not(sent(to: n2, at_most: 5))),
+        expect(not(sent(to: n2, at_least: 7))), expect(not(sent(from: n2)))",
+    ));
+}
+
+#[test]
+fn other_spellings_work() {
+    harness().play(
+        r#"campaign(server: n1), settle, transfer(n2), settle, expect(follows(n1, n2)),
+        get(key: "x"), settle, expect(answer(c1, "<none>")), crash(server: leader), expect(down(n2))"#,
+    );
+}
+
+#[test]
+fn errors_say_what_to_write() {
+    for (steps, advice) in [
+        ("kill(n1)", "did you mean `crash`?"),
+        ("isolate(n1)", "did you mean `partition`?"),
+        ("tick", "did you mean `run_for`?"),
+        ("drop(kind: Snapshot)", "`InstallSnapshot`"),
+        ("snapshot(n1), compact(n1)", "already compacted"),
+        ("keep_dropping(kind: TimeoutNow), wake(n1)", "no message matched this rule"),
+        ("keep_holding(), lift(), wake(n1)", "no message matched this rule"),
+        ("keep_holding(nth: 1)", "expected only `kind`"),
+        ("keep_holding(from: n1), lift(to: n2)", "no such rule"),
+        ("expect(sent(at_mots: 1))", "did you mean `at_most`?"),
+        ("expect(sent(to: n7))", "n7 does not exist"),
+        (r#"expect(outage_at_most("1s"))"#, "`start_load()`"),
+        ("start_load(clients: 9)", "at most 9 clients"),
+        (r#"start_load(pause: "0s")"#, "at least 1ms"),
+        ("stop_load", "no background client"),
+        ("repeat(0, [settle])", "has 0 steps"),
+        ("repeat(9999, [repeat(9999, [settle])])", "at most 10000"),
+        ("repeat([settle])", "example: `repeat(3,"),
+    ] {
+        let error = harness().try_play(after_election(steps)).expect_err(steps).to_string();
+        assert!(error.contains(advice), "{error}");
+    }
+}
+
+#[test]
+fn model_checking_refuses_rules_and_load() {
+    for step in ["keep_dropping()", "start_load()"] {
+        let scope = format!(r#"Scenario(story: "s", script: [{step}], may: (campaign: 1))"#);
+        let error = wavetank::scenario::parse("scope.ron", &scope).unwrap_err();
+        assert!(error.problem().starts_with("model checking does not support"), "{error}");
+    }
+}
+
+#[test]
+fn a_seed_that_fails_is_named_and_saved() {
+    let write = |within| {
+        after_election(&format!(
+            r#"put(key: "x", value: "1"), run_until(condition: answer(c1, "written"), within: "{within}")"#
+        ))
+    };
+    harness().play_seeds(write("50ms"), 0..10);
+    let failure = harness().try_play_seeds(write("4100us"), 0..10).unwrap_err();
+    assert!(failure.to_string().contains("this happens with seed 1"), "{failure}");
+    let Failure::Scenario(broken) = failure else { panic!("{failure}") };
+    assert!(matches!(harness().try_play(&broken.path), Err(Failure::Scenario(_))));
+}
+
+#[test]
+fn a_compact_trace_accounts_for_every_line() {
+    let run = harness().play("../scenarios/a_rolling_restart_causes_no_further_elections.ron");
+    for (whole, compact) in [(run.trace(), run.compact_trace()), (run.messages(), run.compact_messages())] {
+        assert!(compact.lines().count() < 245, "{compact}");
+        let mut lines = whole.lines();
+        for line in compact.lines() {
+            if !line.contains("idle") {
+                assert_eq!(lines.next(), Some(line));
+                continue;
+            }
+            let folded = line.split(' ').filter_map(|word| word.parse::<usize>().ok()).sum();
+            assert!((0..folded).all(|_| lines.next().unwrap().contains("Heartbeat")), "{line}");
+        }
+        assert_eq!(lines.next(), None);
+    }
+}
+
+#[test]
+fn ticks_are_folded_too() {
+    let trace = harness().play(after_election("run_among()")).compact_trace();
+    assert!(trace.contains("× tick of n1"), "{trace}");
+}
+
+#[test]
+fn repeated_appends_are_not_taken_for_heartbeats() {
+    let run = harness().play("../scenarios/appends_may_come_twice_and_in_any_order.ron");
+    assert_eq!(
+        run.compact_trace().matches("AppendEntries").count(),
+        run.trace().matches("AppendEntries").count()
+    );
+}
