@@ -1,5 +1,7 @@
 //! `wavetank run`: runs scenarios and saved runs.
 
+mod ignored;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     path::{Path, PathBuf},
@@ -19,6 +21,7 @@ use crate::{
 };
 use clap::Args;
 use wavetank_sim::{
+    checking::names,
     cluster::event::{Event, What},
     random::run::{Report, Verdict},
 };
@@ -29,7 +32,7 @@ use super::{
     file_kind::FileKind,
     files::{self, OutputKind},
     implementations,
-    input::{files_and_implementation, implementation_parser, seed},
+    input::{files_and_implementation, implementation_parser, parse_count, parse_seed, seed},
     invocation,
     known::KnownOptions,
     lab, memory,
@@ -53,6 +56,7 @@ use super::{
     "Examples:\n",
     "  wavetank run found                                    Run all scenarios in a folder\n",
     "  wavetank run found/bug.ron --trace                    Run one scenario and print every event\n",
+    "  wavetank run found/bug.ron --seeds 100                Run it with 100 different timings\n",
     "  wavetank run found --html found.html                  Write an HTML report of all scenarios\n",
     "  wavetank run found --implementation ./my-raft         Run them on a different implementation\n",
     "\n",
@@ -68,6 +72,12 @@ pub(super) struct Arguments {
     /// Seed for the timers and the goroutine order in scenarios [default: the one in the file, or 0]
     #[arg(long, value_name = "SEED")]
     timer_seed: Option<u64>,
+    /// Run each scenario with N seeds for its timers and latencies, and report the first that fails
+    #[arg(long, value_name = "N", value_parser = parse_count, conflicts_with_all = ["seed", "timer_seed", "trace"])]
+    seeds: Option<u64>,
+    /// Run each scenario with one of the seeds of --seeds. Seed 0 is the scenario as written
+    #[arg(long, value_name = "SEED", value_parser = parse_seed, conflicts_with = "timer_seed")]
+    seed: Option<u64>,
     /// Print the trace of each run
     #[arg(long)]
     trace: bool,
@@ -114,13 +124,16 @@ pub(super) fn run(arguments: &Arguments, output: &mut Output) -> Result<Exit, Mi
     files::assert_kept(&files, &[&arguments.html])?;
     for path in files {
         let mut printer = TracePrinter::new(arguments.trace, arguments.json);
-        let mut played = PlayedFile::of(&path, implementation, arguments.timer_seed, &mut printer, output);
-        played.pass_through(&gate);
+        let played = play_seeds(arguments, &gate, |seed| {
+            let played =
+                PlayedFile::of(&path, implementation, arguments.timer_seed, seed, &mut printer, output);
+            played.add_warnings(&mut warnings);
+            played
+        });
         played_by.extend(played.target.as_ref().map(Target::implementation));
         exit = exit.max(counts.add(&played));
         memory::note(exit);
         played.print(arguments, &printer, output);
-        played.add_warnings(&mut warnings);
         output.flush();
         all.extend(arguments.html.is_some().then_some(played));
     }
@@ -135,6 +148,32 @@ pub(super) fn run(arguments: &Arguments, output: &mut Output) -> Result<Exit, Mi
     }
     let drawn = arguments.html.as_ref().map(|path| draw(path, &all, &played_by));
     Ok(output.written(exit, drawn))
+}
+
+/// Plays a file with each seed, and returns the run to report: the first one with a new problem, or else
+/// one with a known failure, or else the first.
+fn play_seeds(
+    arguments: &Arguments,
+    gate: &Gate,
+    mut play: impl FnMut(Option<u64>) -> PlayedFile,
+) -> PlayedFile {
+    let mut reported = play(arguments.seeds.map(|_| 0).or(arguments.seed));
+    reported.pass_through(gate);
+    for seed in 1..arguments.seeds.unwrap_or(1) {
+        // A saved run has its own timing.
+        if reported.scenario().is_none() || !(reported.has_passed() || reported.is_known) {
+            break;
+        }
+        let played = play(Some(seed));
+        if !played.has_passed() {
+            reported = played;
+            reported.pass_through(gate);
+        }
+    }
+    if reported.has_passed() {
+        gate.note_clean(Source::Scenario(&reported.name));
+    }
+    reported
 }
 
 /// Refuses a seed that stands in the place of the files.
@@ -204,7 +243,7 @@ impl Counts {
         output.line(format_args!(
             "{scenarios}{played_by}: {passed} passed, {failed} failed, {inconclusive} inconclusive, {mistaken} with errors{known}"
         ));
-        if exit == Exit::Violation && !arguments.trace {
+        if exit == Exit::Violation && !arguments.trace && arguments.seeds.is_none() {
             output.hint("use --trace to see what happened");
         }
     }
@@ -240,6 +279,10 @@ struct PlayedFile {
     warnings: Vec<Warning>,
     /// Whether it ended with a known failure.
     is_known: bool,
+    /// The seed for the timing of a scenario, if the command line asks for one.
+    seed: Option<u64>,
+    /// Warnings about the settings that do not reach the implementation.
+    ignored: Vec<String>,
 }
 
 impl PlayedFile {
@@ -248,6 +291,7 @@ impl PlayedFile {
         path: &Path,
         implementation: Option<&str>,
         timer_seed: Option<u64>,
+        seed: Option<u64>,
         printer: &mut TracePrinter,
         output: &mut Output,
     ) -> Self {
@@ -258,13 +302,25 @@ impl PlayedFile {
             Err(error) => {
                 let outcome =
                     Outcome::refused(crate::files::mistake::Mistake::unreadable(file.clone(), &error));
-                return Self { file, name, target: None, outcome, warnings: Vec::new(), is_known: false };
+                return Self {
+                    file,
+                    name,
+                    target: None,
+                    outcome,
+                    warnings: Vec::new(),
+                    is_known: false,
+                    seed: None,
+                    ignored: Vec::new(),
+                };
             }
         };
         let target = Target::in_text(&file, &source, implementation, FileKind::Scenario);
         let played = target.and_then(|mut target| {
             if let Some(seed) = timer_seed {
                 target.seed_timers(seed);
+            }
+            if let Some((scenario, seed)) = target.scenario_mut().zip(seed) {
+                scenario.vary_timing(seed);
             }
             let (outcome, tally) = match target.scenario() {
                 Some(scenario) => printer.stream(output, play::TRACE, |journal| {
@@ -280,7 +336,7 @@ impl PlayedFile {
             let warnings = target.warnings(tally.warnings);
             Ok((Some(target), outcome, warnings))
         });
-        let (target, outcome, warnings) = played.unwrap_or_else(|mistake| {
+        let (target, mut outcome, warnings) = played.unwrap_or_else(|mistake| {
             let mistake = match mistake {
                 Mistake::Saved(mistake) | Mistake::Scenario(mistake) => mistake,
                 other => crate::files::mistake::Mistake::new(
@@ -293,16 +349,27 @@ impl PlayedFile {
             };
             (None, Outcome::refused(mistake), Vec::new())
         });
-        Self { file, name, target, outcome, warnings, is_known: false }
+        let seed = target.as_ref().and_then(Target::scenario).and(seed);
+        let ignored =
+            target.iter().flat_map(|target| ignored::account_for_settings(target, &mut outcome)).collect();
+        Self { file, name, target, outcome, warnings, is_known: false, seed, ignored }
     }
 
-    /// Reports the result to the gate, and notes whether the gate knows the failure.
+    fn has_passed(&self) -> bool {
+        self.outcome.verdict == Ok(Verdict::Pass)
+    }
+
+    /// The command that prints the trace of this run.
+    fn trace_command(&self, target: &Target) -> String {
+        let flag = implementations::flag(&target.implementation());
+        let seed = self.seed.map(|seed| format!(" --seed {seed}")).unwrap_or_default();
+        format!("{} run {} {flag}{seed} --trace", invocation::command(), quoted(&self.file))
+    }
+
+    /// Reports a failure to the gate, and notes whether the gate knows it.
     fn pass_through(&mut self, gate: &Gate) {
-        let source = Source::Scenario(&self.name);
-        match &self.outcome.verdict {
-            Ok(Verdict::Fail(violation)) => self.is_known = gate.admits(violation, source),
-            Ok(Verdict::Pass) => gate.note_clean(source),
-            Ok(Verdict::Inconclusive(_)) | Err(_) => (),
+        if let Ok(Verdict::Fail(violation)) = &self.outcome.verdict {
+            self.is_known = gate.admits(violation, Source::Scenario(&self.name));
         }
     }
 
@@ -329,12 +396,7 @@ impl PlayedFile {
             members: target.options.tank.founding_members(),
             trace: &self.outcome.trace,
             scenario: self.scenario(),
-            command: format!(
-                "{} run {} {} --trace",
-                invocation::command(),
-                quoted(&self.file),
-                implementations::flag(&target.implementation())
-            ),
+            command: self.trace_command(target),
         })
     }
 
@@ -367,7 +429,7 @@ impl PlayedFile {
             self.print_json(output);
             return;
         }
-        let Ok(verdict) = verdict else { return };
+        let Ok(verdict) = verdict else { return self.print_notes(arguments, output) };
         let (style, word) = if self.is_known { (OPEN, "known") } else { render::word(verdict) };
         let why = match verdict {
             Verdict::Fail(violation) if self.is_known => format!(": {}", violation.check),
@@ -389,6 +451,9 @@ impl PlayedFile {
                     ", skipping steps that had nothing left to do or waited in vain: {}",
                     passed_over.join(", ")
                 )
+            }
+            Verdict::Fail(violation) if violation.check == names::EXPECTATION => {
+                format!(": {}", violation.message)
             }
             Verdict::Fail(violation) => match service_report::headline(violation, trace) {
                 Some(headline) => format!(": {headline}\n{violation}"),
@@ -413,21 +478,33 @@ impl PlayedFile {
             output.report(&crate::report::waits(violation, trace));
             output.line(hint);
         }
+        self.print_notes(arguments, output);
+    }
+
+    /// Prints what follows the verdict or the error.
+    fn print_notes(&self, arguments: &Arguments, output: &mut Output) {
+        if let (Some(seeds), Some(seed), Some(target)) = (arguments.seeds, self.seed, &self.target) {
+            match self.has_passed() {
+                true => output.line(format_args!("  with {}", count(seeds, "seed"))),
+                false => output
+                    .line(format_args!("  with seed {seed}. To reproduce: {}", self.trace_command(target))),
+            }
+        }
         for caveat in self.caveats() {
             output.styled(OPEN, "warning", format_args!(": {caveat}"));
         }
-        if arguments.trace {
+        if arguments.trace && self.outcome.verdict.is_ok() {
             output.line("");
         }
     }
 
-    /// Returns the warnings about a service, unless they are part of a violation's report.
+    /// Returns the warnings about settings, and those about a service that are not part of a violation's report.
     fn caveats(&self) -> Vec<&String> {
-        let has_passed = matches!(self.outcome.verdict, Ok(Verdict::Pass));
         Event::backdrop(&self.outcome.trace)
-            .filter(|_| has_passed)
+            .filter(|_| self.has_passed())
             .iter()
             .flat_map(|it| &it.warnings)
+            .chain(&self.ignored)
             .collect()
     }
 
@@ -449,7 +526,7 @@ impl PlayedFile {
         // What could not be read was not played.
         let (hash, events) = self.target.as_ref().map(|_| (hash.to_string(), events)).unzip();
         let line = line.with_any("hash", hash).with_any("events", events);
-        let line = line.with_any("known", self.is_known.then_some(true));
+        let line = line.with_any("known", self.is_known.then_some(true)).with_any("seed", self.seed);
         let line = line.with_list("coverage_warnings", &self.caveats());
         output.json(&line.with_list("passed_over", passed_over).with_list("warnings", &self.warnings));
     }

@@ -17,6 +17,7 @@ mod pages;
 mod programs;
 mod reports;
 mod sandbox;
+mod scenarios;
 mod screen;
 mod model_checking;
 mod shells;

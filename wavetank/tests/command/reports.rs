@@ -144,7 +144,7 @@ fn a_missing_subcommand_or_option_gets_the_command_that_was_meant() {
 fn an_unknown_option_question_or_path_gets_a_tip() {
     for (words, tip) in [
         (&["exam", "--sedes", "3"][..], "tip: `--seeds` is an option of `explore`; see `exam --help`"),
-        (&["run", "--sedes", "3"], "tip: `--seeds` is an option of `explore`; see `run --help`"),
+        (&["export", "--sedes", "3"], "tip: `--seeds` is an option of `explore`; see `export --help`"),
         (&["explore", "--sedes", "3"], "tip: a similar argument exists: '--seeds'"),
         (&["exam", "--harbour"], "tip: see `exam --help` for the options"),
         (&["exam", "--only", "tides"], "To list all questions: wavetank exam --until 0 --json\n"),

@@ -1,0 +1,92 @@
+//! Finds the settings of a scenario that an implementation ignores.
+//!
+//! An adapter does not declare which settings it reads, so the scenario is played again without each of
+//! them. Only the scenario's own steps and expectations are ever excused, and never a violated check.
+
+use serde::Deserialize;
+use wavetank_sim::{
+    checking::names,
+    cluster::{Subject, event::What, implementation},
+    random::run::Verdict,
+    script::ScenarioCluster,
+};
+
+use crate::{
+    command::target::Target,
+    files::scenario::Scenario,
+    play::{Outcome, RAFT_SETTINGS, play},
+};
+
+/// Returns a warning for each setting that does not reach the implementation. Makes the outcome
+/// inconclusive if an ignored setting explains why the script has stopped.
+pub(super) fn account_for_settings(target: &Target, outcome: &mut Outcome) -> Vec<String> {
+    // A generated scenario has the settings of its run, whether or not they matter.
+    let Some(scenario) = target.scenario().filter(|scenario| scenario.breaks().is_none()) else {
+        return Vec::new();
+    };
+    let program = target.implementation();
+    let untold = target.programs[0].declared().untold_settings;
+    let core = [implementation::built_in().remove(0)];
+    let on_core = |scenario: &Scenario| play(scenario, Subject { programs: &core, ..target.subject() });
+    let stop = failed_step(outcome);
+    let mut warnings = Vec::new();
+    for Setting { group, name, without } in settings(scenario) {
+        let is_needed = stop.is_some()
+            && failed_step(&on_core(&without)) == stop
+            && on_core(scenario).verdict == Ok(Verdict::Pass);
+        if !is_needed && !untold.contains(&group) {
+            continue;
+        }
+        let again = play(&without, target.subject());
+        if again.events != outcome.events || failed_step(&again) != stop {
+            continue;
+        }
+        if is_needed {
+            let reason =
+                format!("not supported: the scenario needs `{name}`, which has no effect on {program}");
+            outcome.verdict = Ok(Verdict::Inconclusive(reason));
+        } else {
+            warnings.push(format!("the scenario sets `{name}`, which is not passed to {program}"));
+        }
+    }
+    warnings
+}
+
+/// The number of the step that was impossible, or whose expectation failed.
+fn failed_step(outcome: &Outcome) -> Option<usize> {
+    let has_stopped = match &outcome.verdict {
+        Ok(verdict) => verdict.violation().is_some_and(|violation| violation.check == names::EXPECTATION),
+        Err(_) => true,
+    };
+    has_stopped.then(|| outcome.trace.iter().filter(|event| matches!(event.what, What::Step { .. })).count())
+}
+
+/// A Raft setting that differs from its default.
+struct Setting {
+    /// The field of `cluster` that is this setting, or contains it.
+    group: &'static str,
+    name: String,
+    /// The scenario with the default instead.
+    without: Scenario,
+}
+
+fn settings(scenario: &Scenario) -> Vec<Setting> {
+    let own = scenario.cluster().as_value();
+    let usual = ScenarioCluster::default().as_value();
+    let setting = |group, name: &str, pointer: String| {
+        let mut reset = own.clone();
+        *reset.pointer_mut(&pointer)? = usual.pointer(&pointer).cloned().unwrap_or_default();
+        let cluster = ScenarioCluster::deserialize(&reset).ok().filter(|_| reset != own)?;
+        cluster.cluster_options().validate().ok()?;
+        let mut without = scenario.clone();
+        *without.cluster_mut() = cluster;
+        Some(Setting { group, name: name.to_owned(), without })
+    };
+    let of_group = |(group, _): (&'static str, _)| match own[group].as_object() {
+        Some(fields) => {
+            fields.keys().filter_map(|name| setting(group, name, format!("/{group}/{name}"))).collect()
+        }
+        None => Vec::from_iter(setting(group, group, format!("/{group}"))),
+    };
+    RAFT_SETTINGS.into_iter().flat_map(of_group).collect()
+}

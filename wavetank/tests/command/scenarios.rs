@@ -1,0 +1,57 @@
+//! What the subcommands do with timings, rules, background clients and ignored settings.
+
+use super::*;
+
+fn scenario(name: &str, cluster: &str, steps: &str) -> String {
+    file(name, &format!(r#"Scenario(story: "s", cluster: ({cluster}), script: [{steps}])"#))
+}
+
+#[test]
+fn run_names_a_seed_that_fails() {
+    let any = scenario("any_leader.ron", "", r#"run_for("1s"), expect(not(no_leader))"#);
+    wavetank(&["run", &any, "--seeds", "5"]).exited(0).says("with 5 seeds");
+    let first = scenario("first_leader.ron", "", r#"run_for("1s"), expect(leader(n1))"#);
+    wavetank(&["run", &first]).exited(0);
+    let failed = wavetank(&["run", &first, "--seeds", "20", "--json"]).exited(1).json();
+    let seed = failed[0]["seed"].to_string();
+    wavetank(&["run", &first, "--seeds", "20"])
+        .exited(1)
+        .says("first_leader: expectation failed")
+        .says(&format!("--seed {seed} --trace"));
+    let again = wavetank(&["run", &first, "--seed", &seed, "--json"]).exited(1).json();
+    assert_eq!(again[0]["hash"], failed[0]["hash"]);
+}
+
+#[test]
+fn a_scenario_with_rules_and_load_shrinks() {
+    let steps = r#"elect(n1), settle, keep_dropping(to: n3), start_load(), repeat(5, [run_for("10ms")]), stop_load,
+        crash(n1), crash(n2), mistake(n2, empty_disk), restart(n2), lift(), elect(n3), settle, recover"#;
+    let lost = scenario("lost_write.ron", "pre_vote: false, check_quorum: false", steps);
+    let short = path("lost_write_shrunk.ron");
+    let shrunk =
+        wavetank(&["shrink", &lost, "--runs", "300", "--json", "--save", &short]).exited(1).last_json();
+    assert!(shrunk["steps"].as_u64().unwrap() < 12, "{shrunk}");
+    wavetank(&["run", &short]).exited(1);
+}
+
+#[test]
+fn export_states_waits_and_rules() {
+    let steps = r#"elect(n1), settle, keep_dropping(to: n3), run_for("70ms"), expect(leader(n1))"#;
+    let waits = scenario("waits.ron", "", steps);
+    wavetank(&["export", &waits]).exited(0).says("Time passes for 70ms").says("`keep_dropping(to: n3)`");
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn an_ignored_setting_excuses_only_the_step_that_needs_it() {
+    let run = |last_step: &str| {
+        let steps =
+            format!(r#"elect(n1), settle, put(to: n2, key: "x", value: "1"), run_for("100ms"), {last_step}"#);
+        let forwards = scenario("forwards.ron", "tuning: (forward_requests: true)", &steps);
+        wavetank(&["run", &forwards, "--implementation", "python3 ../examples/python-raft/raft.py"])
+    };
+    run(r#"expect(answer(c1, "written"))"#)
+        .exited(3)
+        .says("not supported: the scenario needs `forward_requests`");
+    run("expect(leader(n2))").exited(1).says("`forward_requests`, which is not passed");
+}
