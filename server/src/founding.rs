@@ -142,7 +142,7 @@ impl<'a> Newcomer<'a> {
                 return Err(format!("{from} expects a different folder for {id}. {}", how_to_replace(id)));
             }
             Ok(GatewayMessage::Answer { answer: Answer::Later(reason), .. }) => {
-                _ = self.later.insert(from, reason)
+                _ = self.later.insert(from, reason);
             }
             _ => (),
         }

@@ -396,7 +396,7 @@ impl Gateway {
                 self.put_here(RequestId { client: ClientId(client), sequence }, request);
             }
             Ok(GatewayMessage::Done { client, sequence, reply }) => {
-                done(client, sequence, Outcome::Done(reply))
+                done(client, sequence, Outcome::Done(reply));
             }
             Ok(GatewayMessage::Refused { client, sequence, leader }) => {
                 done(client, sequence, Outcome::Refused { leader });

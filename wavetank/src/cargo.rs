@@ -76,7 +76,7 @@ mod tests {
     fn the_command_repeats_the_build_or_is_missing() {
         let folder = tempfile::tempdir().unwrap();
         let profile = folder.path().join("triple/release");
-        let command = || super::command(&profile.join("deps/my_test-1f"), "my-raft");
+        let command = || command(&profile.join("deps/my_test-1f"), "my-raft");
         assert_eq!(command(), None);
         let file = profile.join(".fingerprint/my-raft-1f/test-integration-test-my-test.json");
         fs::create_dir_all(file.parent().unwrap()).unwrap();

@@ -12,7 +12,7 @@ use wavetank_process::{
 use super::SimulatedServer;
 use crate::{
     checking::{
-        audit::{Advance, Auditor, Images},
+        audit::{Advance, Images},
         checks::{About, Fact},
         names,
     },
