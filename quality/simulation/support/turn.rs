@@ -29,6 +29,7 @@ pub(crate) struct Turn {
 
 impl Turn {
     /// Waits for the earlier tests, and fails without a report if one of them has failed.
+    #[expect(clippy::disallowed_methods, reason = "this orders tests, and affects no run")]
     pub(crate) fn take() -> Self {
         let turn = Self { test: thread::current().name().unwrap_or_default().to_owned() };
         STARTED.lock().unwrap().insert(turn.test.clone());
