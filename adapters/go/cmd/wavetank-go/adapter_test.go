@@ -135,6 +135,10 @@ func TestRefusesWhatItCannotBuildAlike(t *testing.T) {
 		env, want string
 	}{
 		{withCgo, "CGO_ENABLED=1", "compiles package example.test/lib with cgo"},
+		{nil, "GOFLAGS=-coverpkg=all", "-coverpkg=all includes"},
+		{nil, "GOFLAGS=-coverpkg=./...,os/...", "-coverpkg=os/... includes"},
+		{files{"app/o.json": "{}"}, "GOFLAGS=-cover -overlay=o.json", "the original files"},
+		{files{"app/o.json": "{}"}, "GOFLAGS=-covermode=set -overlay=o.json", "the original files"},
 		{nil, "GOFLAGS=-race", "-race does not work"},
 		{files{"app/go.mod": goMod("go " + laterGo[2:])}, "", "go.mod needs " + laterGo},
 		{files{"app/go.mod": goMod("go 1.25\ntoolchain " + laterGo)}, "", "would use " + laterGo},

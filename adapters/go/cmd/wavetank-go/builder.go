@@ -65,6 +65,9 @@ func (b *builder) withOverlay(gopath, verb string, args ...string) (*exec.Cmd, e
 	}
 	tags, args := b.takeFlag(args, "tags")
 	usersOverlay, args := b.takeFlag(args, "overlay")
+	if err := b.checkCoverage(args, usersOverlay); err != nil {
+		return nil, err
+	}
 	list, err := b.Write(b.cache, usersOverlay)
 	if err != nil {
 		return nil, err

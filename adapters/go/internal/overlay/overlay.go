@@ -81,6 +81,13 @@ func (t Toolchain) patched() (map[string]string, error) {
 	return texts, nil
 }
 
+// Patches reports whether the overlay changes this package of the standard library.
+func (t Toolchain) Patches(importPath string) bool {
+	texts, _ := t.patched() // Write reports the error.
+	folder := filepath.Join(t.GOROOT, "src", importPath)
+	return slices.ContainsFunc(slices.Collect(maps.Keys(texts)), func(file string) bool { return filepath.Dir(file) == folder })
+}
+
 // Write writes the overlay into the cache folder and returns the argument for -overlay. A given
 // toolchain always gets the same files, so Go compiles its standard library only once.
 //
