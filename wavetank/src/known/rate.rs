@@ -18,6 +18,9 @@ const LEAST_FACTOR: f64 = 2.0;
 /// The hashes of a few runs. They change whenever wavetank changes what seeds do.
 const GOLDEN_HASHES: &str = include_str!("../../embedded/hashes.txt");
 
+/// Recorded fingerprints include this text. It does not follow the version, since a release may keep all seeds.
+const SALT: &str = "0.1.0";
+
 /// The fingerprint represents a search's settings by the configurations of this many seeds.
 const SAMPLED_SEEDS: u64 = 32;
 
@@ -41,7 +44,7 @@ pub(crate) fn fingerprint(
 ) -> String {
     let mut hasher = StateHasher::default();
     let declared = program.declared();
-    hasher.add(&(env!("CARGO_PKG_VERSION"), name, declared.setup.recovery_factor));
+    hasher.add(&(SALT, name, declared.setup.recovery_factor));
     GOLDEN_HASHES.lines().for_each(|line| _ = hasher.add(&line));
     for seed in 0..SAMPLED_SEEDS {
         let RunOptions { tank, faults, programs: _ } = options(seed);
