@@ -29,7 +29,7 @@ part_lints() {
     step "C" gcc -Wall -Wextra -Werror -pthread -o /dev/null quality/binaries/probe/*.c
 
     local scripts
-    mapfile -t scripts < <(grep -rl '^#!/usr/bin/env bash' .ci benches docs quality/compat quality/mutants)
+    mapfile -t scripts < <(grep -rl '^#!/usr/bin/env bash' .ci benches docs quality/{compat,logs,mutants})
     scripts+=(examples/*/install examples/restate/reproduce quality/binaries/runtimes/{build,test})
     step "scripts" shellcheck --external-sources --check-sourced "${scripts[@]}"
     step "the CI script" .ci/test_run

@@ -22,7 +22,7 @@ def receive(connection: Connection) -> dict:
     while True:
         received += connection.read_some()
         try:
-            return loads(received.decode())
+            return loads(received.decode(errors="backslashreplace"))
         except ValueError:
             continue
 

@@ -16,6 +16,8 @@ pub enum Counter {
     AssertionHeld(String),
     /// A warning or an error in a server's log, without the parts that vary.
     LoggedProblem(String),
+    /// An operation and the error that has left its outcome unknown, without the parts that vary.
+    ClientError(String),
     /// The hash of a place at which a file is changed. The count is that of the crashes there.
     CrashPlace(u64),
     /// This server was down during a successful write.
@@ -48,6 +50,7 @@ impl Counter {
             Self::AssertionWanted(name) => format!("assertion_wanted: {name}"),
             Self::AssertionHeld(name) => format!("assertion_held: {name}"),
             Self::LoggedProblem(line) => format!("logged_problem: {line}"),
+            Self::ClientError(error) => format!("client_error: {error}"),
             Self::CrashPlace(hash) => format!("crash_place: {hash:x}"),
             Self::ServedWithout { server, founders } => format!("served_without: n{server} of {founders}"),
             Self::Setting { name, value } => format!("setting: {name}={value}"),
@@ -66,6 +69,7 @@ impl Counter {
             "assertion_wanted" => Self::AssertionWanted(data.into()),
             "assertion_held" => Self::AssertionHeld(data.into()),
             "logged_problem" => Self::LoggedProblem(data.into()),
+            "client_error" => Self::ClientError(data.into()),
             "crash_place" => Self::CrashPlace(u64::from_str_radix(data, 16).ok()?),
             "served_without" => {
                 let (server, founders) = data.strip_prefix('n')?.split_once(" of ")?;
@@ -119,6 +123,7 @@ mod tests {
             (Counter::AssertionWanted("a".into()), "assertion_wanted: a"),
             (Counter::AssertionHeld("a".into()), "assertion_held: a"),
             (Counter::LoggedProblem("a".into()), "logged_problem: a"),
+            (Counter::ClientError("Get: a".into()), "client_error: Get: a"),
             (Counter::CrashPlace(255), "crash_place: ff"),
             (Counter::ServedWithout { server: 2, founders: 3 }, "served_without: n2 of 3"),
             (Counter::Setting { name: "a".into(), value: "b=c".into() }, "setting: a=b=c"),

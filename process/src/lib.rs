@@ -20,6 +20,8 @@
 
 pub mod logging;
 #[doc(hidden)] // Internal.
+pub mod log_line;
+#[doc(hidden)] // Internal.
 pub mod waiting;
 #[doc(hidden)] // Internal.
 pub mod preemption;

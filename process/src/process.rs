@@ -354,6 +354,9 @@ pub struct CrashInfo {
     /// Whether the client of a binary has failed, and not its server.
     #[doc(hidden)] // Internal.
     pub is_of_client: bool,
+    /// The templates of the other lines that tell this crash from similar ones, if its output was read.
+    #[doc(hidden)] // Internal.
+    pub context: Option<Vec<String>>,
     /// How earlier releases described this crash, if that may differ.
     #[doc(hidden)] // Internal.
     pub former: Option<Box<Self>>,

@@ -2,7 +2,6 @@
 
 mod calls;
 mod declaration;
-mod log_level;
 mod threads;
 
 use std::net::SocketAddrV4;
@@ -11,12 +10,15 @@ use raft_core::{LogIndex, MemberChange, NodeId};
 
 pub use calls::*;
 pub use declaration::*;
-pub use log_level::level_of;
 pub use threads::*;
 
 /// The targets of the log lines that a server, and the client of a binary, have printed.
 pub const SERVER_LOG: &str = "log";
 pub const CLIENT_LOG: &str = "client";
+
+/// The warning for a service that forbids some lines, and has logged none at all.
+pub const SILENT_LOG: &str = "no server logged a line, so nothing was compared with `ForbiddenLogs`. If the log is \
+    buffered, turn that off. If it goes to a file, add that to `LogFiles`";
 
 /// What a server of a service has last reported about itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -56,6 +58,7 @@ pub enum Notice {
     Began(u64, Arguments),
     /// The text is JSON.
     Recorded(u64, String),
+    Found(u64, Finding),
     Finished(u64, Ending),
     /// Adds to a counter. It does not appear in the trace.
     Counted(&'static str),
@@ -63,6 +66,8 @@ pub enum Notice {
     Incremented(crate::counter::Counter),
     /// Something that does not fail the run, but that the user has to know. An example may follow a colon.
     Warning(String),
+    /// The server has logged its first line.
+    FirstLine,
     /// The process has logged this much more.
     Printed {
         lines: u64,

@@ -41,6 +41,9 @@ pub const OPERATION_SUCCEEDED: &str = "operation_succeeded";
 pub const WRITES_SUCCEEDED: [&str; 4] =
     [PUT_SUCCEEDED, DELETE_SUCCEEDED, APPEND_SUCCEEDED, OPERATION_SUCCEEDED];
 pub const VALUE_RECORDED: &str = "value_recorded";
+/// An operation has stated a value on which all must agree. The second counts those that another server had stated.
+pub const VALUE_STATED: &str = "value_stated";
+pub const VALUE_AGREED: &str = "value_agreed";
 /// The user's check has accepted a history.
 pub const HISTORY_ACCEPTED: &str = "history_accepted";
 /// A disk was damaged in this way.
@@ -62,6 +65,10 @@ pub const ASSERTIONS_OPENED: &str = "assertions_opened";
 /// The first part of a TCP segment has arrived before the rest.
 pub const SHORT_READ: &str = "short_read";
 
+/// A process has logged a line.
+pub const HAS_LOGGED: &str = "has_logged";
+/// A line matches `ForbiddenLogs`, but has followed a disk error or damage.
+pub const FORBIDDEN_LINE_EXCUSED: &str = "forbidden_line_excused";
 /// A process has written to one of its `LogFiles`.
 pub const LOG_FILE_WRITTEN: &str = "log_file_written";
 /// All members were restarted before the final reads.

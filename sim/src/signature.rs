@@ -7,21 +7,27 @@
 //! Neither proves that two violations have the same cause. Two bugs can break the same invariant in the
 //! same way.
 
-mod error_words;
+mod legacy;
+
+use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 use wavetank_engine::checking::{
     checks::{About, Panicked, Violation},
     names,
 };
+use wavetank_process::log_line::{first_words, template_of};
 
 /// In an entry of a file, this value of a narrowing field matches any value.
 const ANY: &str = "*";
 
-const OUT_OF_MEMORY: &str = "out-of-memory";
+const HUNG: &str = "hung";
 
 /// Only the first words of a message count. Later ones are often a dump of the state.
 const MESSAGE_WORDS: usize = 12;
+
+/// The same for the error of a library. That of a program counts in full, since it may end with its cause.
+const ERROR_WORDS: usize = 24;
 
 /// Identifies a violation independently of the servers, terms and indexes involved.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -34,9 +40,11 @@ impl Signature {
     /// Returns the signature of a violation.
     pub fn of(violation: &Violation) -> Self {
         // A shorter run may reach the same bug in other circumstances, or from another caller.
-        let stable = StableSignature::of(violation).broadened();
+        let stable = StableSignature { context: None, ..StableSignature::present(violation).broadened() };
         // Within one build, the line identifies a crash better than its message does.
         let base = match &violation.about.panic {
+            // The place of a hang comes from samples, so it may differ in a repetition of the same run.
+            Some(_) if stable.kind.as_deref() == Some(HUNG) => StableSignature { at: None, ..stable },
             Some(panic) => StableSignature { at: Some(panic.place.clone()), message: None, ..stable },
             // The kind of a failed expectation is its step, which shrinking rewrites.
             None if violation.check == names::EXPECTATION => StableSignature { kind: None, ..stable },
@@ -83,71 +91,84 @@ pub struct StableSignature {
     /// The circumstances, for a check or a kind that covers many bugs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub symptom: Option<String>,
-    /// The words of the implementation's error. Unlike `message`, they include file names and the text of a
-    /// log line in JSON.
+    /// The words of the implementation's error. Unlike `message`, they are not cut short.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
-    /// The signature that earlier releases gave the same violation.
+    /// What else tells this failure from similar ones, such as the lines before a crash. In an entry, the item `"*"`
+    /// stands for any further items. An entry without this field is matched by the rules of earlier releases.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub context: Option<Vec<String>>,
+    /// The signatures that earlier releases gave the same violation, the latest first.
     #[serde(skip)]
-    former: Option<Box<Self>>,
+    earlier: Vec<Self>,
+}
+
+/// Returns the implementation's own words for a violation, and its whole error.
+fn own_words<'v>(violation: &'v Violation, about: &'v About) -> (Option<&'v str>, Option<&'v str>) {
+    let words = match (&about.panic, &about.clause) {
+        (Some(panic), _) => Some(&*panic.error),
+        (None, Some(invariant)) if about.is_self_reported => Some(&**invariant),
+        (None, _) if about.reason.is_some() => about.reason.as_deref(),
+        // A program may break the protocol, or fail without naming its invariant.
+        (None, _) if about.is_self_reported || violation.check == names::PANIC => {
+            violation.message.lines().next()
+        }
+        (None, _) => None,
+    };
+    let whole_error = about.panic.as_ref().map(|panic| &*panic.whole_error).filter(|error| !error.is_empty());
+    (words, whole_error.or(about.error.as_deref()).or(words))
 }
 
 impl StableSignature {
     /// Returns the stable signature of a violation.
     pub fn of(violation: &Violation) -> Self {
-        let present = Self::from_parts(violation, &violation.about);
-        // Some limits of the simulation used to be reported as crashes.
-        let check = if violation.check == names::UNSUPPORTED { names::PANIC } else { &violation.check };
-        let former = violation
-            .about
-            .former
-            .as_ref()
-            .map(|former| Self { check: check.to_owned(), ..Self::from_parts(violation, former) });
-        Self { former: former.filter(|former| *former != present).map(Box::new), ..present }
+        Self { earlier: legacy::signatures(violation), ..Self::present(violation) }
     }
 
-    fn from_parts(Violation { check, message, .. }: &Violation, about: &About) -> Self {
-        let own_words = match (&about.panic, &about.clause) {
-            (Some(panic), _) => Some(&*panic.error),
-            (None, Some(invariant)) if about.is_self_reported => Some(&**invariant),
-            (None, _) if about.reason.is_some() => about.reason.as_deref(),
-            // A program may break the protocol, or fail without naming its invariant.
-            (None, _) if about.is_self_reported || check == names::PANIC => message.lines().next(),
-            (None, _) => None,
-        };
-        let whole_error =
-            about.panic.as_ref().map(|panic| &*panic.whole_error).filter(|error| !error.is_empty());
-        // An entry for the other violations of this check must not cover those that have a symptom.
-        // Nor must a new entry cover the former signature of another violation.
-        let no_symptom = (check == names::LINEARIZABILITY || about.former.is_some()).then_some("");
-        let error = whole_error.or(about.error.as_deref()).or(own_words);
-        // An anomaly has never had an `error`, so old entries with an empty one must not begin to cover it.
-        let is_anomaly = check == names::LINEARIZABILITY && about.former.is_some();
-        let no_error = (about.symptom.is_some() && !is_anomaly).then(String::new);
+    fn present(violation: &Violation) -> Self {
+        let about = &violation.about;
+        let (words, error) = own_words(violation, about);
+        if error.is_none() && about.context.is_none() {
+            // There is no text to reduce, so the signature is the same as in earlier releases.
+            return legacy::signature(violation, about);
+        }
+        // Where a line is cut depends on the lengths of its values.
+        let words = if words.is_some_and(|words| words.ends_with('…')) { error } else { words };
+        let error_words = if about.context.is_some() { usize::MAX } else { ERROR_WORDS };
         Self {
-            former: None,
-            check: check.clone(),
+            message: words.map(|it| first_words(&template_of(it), MESSAGE_WORDS)).filter(|it| !it.is_empty()),
+            // Without a value, an entry would cover any error.
+            error: Some(first_words(&template_of(error.unwrap_or_default()), error_words)),
+            context: Some(about.context.as_deref().unwrap_or_default().to_vec()),
+            ..Self::without_words(violation, about)
+        }
+    }
+
+    fn without_words(violation: &Violation, about: &About) -> Self {
+        Self {
+            check: violation.check.clone(),
             rule: about.rule.clone(),
             kind: about.kind.as_deref().map(str::to_owned),
             at: about.panic.as_ref().map(|panic| without_registers(&file_and_function(panic))),
-            message: own_words.map(constant_words).filter(|words| !words.is_empty()),
             caller: about.panic.as_ref().and_then(|panic| panic.caller.clone()),
-            symptom: about.symptom.as_deref().or(no_symptom).map(str::to_owned),
-            // Without a value, an entry for this symptom would cover the same symptom with any error.
-            error: error.map(error_words::of).or(no_error),
+            symptom: about.symptom.as_deref().map(str::to_owned),
+            message: None,
+            error: None,
+            context: None,
+            earlier: Vec::new(),
         }
     }
 
     /// Returns `true` if an entry with this signature applies to a violation with the signature `seen`.
     pub fn covers(&self, seen: &Self) -> bool {
-        self.covers_present(seen) || seen.former.as_ref().is_some_and(|former| self.covers_present(former))
+        let Some(context) = &self.context else { return legacy::covers(self, seen) };
+        let mut wanted = BTreeSet::from_iter(context.iter().map(String::as_str));
+        let found = BTreeSet::from_iter(seen.context.iter().flatten().map(String::as_str));
+        let has_context = if wanted.remove(ANY) { wanted.is_subset(&found) } else { wanted == found };
+        has_context && self.covers_fields(seen)
     }
 
-    fn covers_present(&self, seen: &Self) -> bool {
-        // In files of version 1, exceeding the memory limit is a crash at the allocation that happened to fail.
-        if seen.kind.as_deref() == Some(OUT_OF_MEMORY) && self.is_old_crash_without_memory() {
-            return true;
-        }
+    fn covers_fields(&self, seen: &Self) -> bool {
         let is_covered =
             |(own, seen): (Option<&str>, Option<&str>)| own.is_none_or(|own| own == ANY || Some(own) == seen);
         (&self.check, &self.rule, &self.kind) == (&seen.check, &seen.rule, &seen.kind)
@@ -159,21 +180,25 @@ impl StableSignature {
     /// Returns this signature without the fields that narrow it.
     #[must_use]
     pub fn broadened(&self) -> Self {
-        Self { caller: None, symptom: None, error: None, former: None, ..self.clone() }
+        let context = self.context.as_ref().map(|_| vec![ANY.to_owned()]);
+        Self { caller: None, symptom: None, error: None, context, ..self.as_entry() }
     }
 
-    fn is_old_crash_without_memory(&self) -> bool {
-        let says_so = |message: &String| {
-            message.contains("out of memory") || message.contains("cannot allocate memory")
-        };
-        self.check == names::PANIC && self.error.is_none() && self.message.as_ref().is_some_and(says_so)
+    /// Returns the part of this signature that a file stores.
+    #[doc(hidden)] // Internal.
+    #[must_use]
+    pub fn as_entry(&self) -> Self {
+        Self { earlier: Vec::new(), ..self.clone() }
     }
 
-    /// Returns `true` if this signature lacks a field that would narrow it to `seen`. Files of
-    /// version 1 have such entries.
+    /// Returns `true` if this signature lacks something that would narrow it to `seen`. Entries of earlier
+    /// releases often do. A `"*"` is deliberate, and does not count.
     pub fn omits_fields_of(&self, seen: &Self) -> bool {
-        let is_outdated = self.covers(seen) && !self.covers_present(seen);
-        is_outdated || self.narrowing_fields(seen).any(|(own, seen)| own.is_none() && seen.is_some())
+        if self.context.is_some() { self.lacks_field_of(seen) } else { legacy::is_broader(self, seen) }
+    }
+
+    fn lacks_field_of(&self, seen: &Self) -> bool {
+        self.narrowing_fields(seen).any(|(own, seen)| own.is_none() && seen.is_some())
     }
 
     fn narrowing_fields<'s>(
@@ -187,7 +212,7 @@ impl StableSignature {
 
 impl std::fmt::Display for StableSignature {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let Self { check, rule, kind, at, message, caller, symptom, error, former: _ } = self;
+        let Self { check, rule, kind, at, message, caller, symptom, error, context, earlier: _ } = self;
         f.write_str(check)?;
         rule.iter()
             .chain(kind)
@@ -196,22 +221,13 @@ impl std::fmt::Display for StableSignature {
             .try_for_each(|name| write!(f, "/{name}"))?;
         at.iter().try_for_each(|at| write!(f, " in {at}"))?;
         caller.iter().try_for_each(|caller| write!(f, " from {caller}"))?;
-        // The message reads better, since it has its punctuation.
-        let in_message = message.as_deref().map(error_words::of).unwrap_or_default();
-        let longer = error.as_ref().filter(|error| ![&in_message, "", ANY].contains(&error.as_str()));
-        longer.or(message.as_ref()).iter().try_for_each(|words| write!(f, " \"{words}\""))
+        let error = error.as_ref().filter(|error| !["", ANY].contains(&error.as_str()));
+        // An earlier entry's message reads better than its error, since it has its punctuation.
+        let longer =
+            error.filter(|error| message.as_ref().is_none_or(|it| **error != legacy::error_words(it)));
+        longer.or(message.as_ref()).iter().try_for_each(|words| write!(f, " \"{words}\""))?;
+        context.iter().filter(|it| !it.is_empty()).try_for_each(|items| write!(f, " [{}]", items.join("; ")))
     }
-}
-
-fn has_digit(word: &str) -> bool {
-    word.contains(|letter: char| letter.is_ascii_digit())
-}
-
-/// Returns the first words of a message that cannot be a server, a term, an index or a path.
-fn constant_words(message: &str) -> String {
-    let is_constant =
-        |word: &&str| word.contains(char::is_alphabetic) && !has_digit(word) && !word.contains('/');
-    message.split_whitespace().filter(is_constant).take(MESSAGE_WORDS).collect::<Vec<_>>().join(" ")
 }
 
 /// Removes the addresses that Go adds to each frame after a fatal error. Files of version 1 may contain them.
@@ -314,7 +330,7 @@ mod tests {
         let other_caller = of("open data/wal: no such file", "compact");
         assert!(entry.covers(&entry) && !entry.covers(&other_file) && !entry.covers(&other_caller));
 
-        let of_version_1 = StableSignature { caller: None, error: None, ..entry.clone() };
+        let of_version_1 = StableSignature { caller: None, error: None, ..entry.earlier[0].clone() };
         assert_eq!(of_version_1.message.as_deref(), Some("open no such file"));
         assert!(of_version_1.covers(&other_file) && of_version_1.covers(&other_caller));
         assert!(of_version_1.omits_fields_of(&other_file));
@@ -325,11 +341,27 @@ mod tests {
     }
 
     #[test]
+    fn a_context_must_be_equal_unless_the_entry_has_a_wildcard() {
+        let of = |context: &[&str]| {
+            StableSignature::of(&violation(names::PANIC, "", json!({"reason": "bye", "context": context})))
+        };
+        let seen = of(&["no metrics", "no port"]);
+        assert!(of(&["no port", "no metrics"]).covers(&seen) && of(&["no port", ANY]).covers(&seen));
+        assert!(!of(&["no port"]).covers(&seen) && !of(&["bad log", ANY]).covers(&seen));
+
+        let earlier = &seen.earlier[0];
+        assert!(earlier.covers(&seen) && earlier.omits_fields_of(&seen));
+        assert!(earlier.covers(&of(&[])) && !earlier.omits_fields_of(&of(&[])));
+    }
+
+    #[test]
     fn an_old_entry_for_the_memory_limit_still_matches() {
         let seen =
-            StableSignature::of(&violation(names::PANIC, "", json!({"kind": OUT_OF_MEMORY, "reason": ""})));
-        let old =
-            |error| StableSignature { error: None, ..StableSignature::of(&crash(error, "/my/main.go:3")) };
+            StableSignature::of(&violation(names::PANIC, "", json!({"kind": "out-of-memory", "reason": ""})));
+        let old = |error| StableSignature {
+            error: None,
+            ..legacy::signatures(&crash(error, "/my/main.go:3")).remove(0)
+        };
         assert!(old("fatal error: runtime: out of memory").covers(&seen));
         assert!(!old("fatal error: concurrent map writes").covers(&seen));
     }

@@ -45,6 +45,12 @@ pub(crate) fn headline(violation: &Violation, trace: &[Event]) -> Option<String>
         }
         (names::STATE_MACHINE_SAFETY, _) => format!("the state diverges on {servers}"),
         (names::HISTORY, _) => format!("your check rejects the history: {}", about.reason.as_deref()?),
+        (names::ASSERTION, Some("operation-failed")) => {
+            format!("an operation on {servers} fails the run: {}", about.reason.as_deref()?)
+        }
+        (names::ASSERTION, Some("values-differ")) => {
+            format!("operations on {servers} disagree on {}", about.reason.as_deref()?)
+        }
         (names::ASSERTION, Some(_)) => format!("{servers} logs a forbidden line"),
         (names::ASSERTION, None) => format!("an assertion fails on {servers}"),
         (names::UNSUPPORTED, _) => "wavetank cannot continue this run".to_owned(),

@@ -141,6 +141,7 @@ func (d *driver) run() {
 	s := registered
 	members = told.Members
 	sendRecord = func(call uint64, value []byte) { k.Tell(kernel.Recorded, call, 0, value) }
+	sendFinding = func(call uint64, finding any) { k.Tell(kernel.Finding, call, 0, encode(finding)) }
 	// The path of the executable would make runs differ between computers.
 	os.Args = []string{"service"}
 	os.Args = append(os.Args, s.Args(Server{

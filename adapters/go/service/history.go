@@ -51,15 +51,21 @@ var sendRecord func(call uint64, value []byte)
 // Record adds a value, as JSON, to the call with this context and to the trace. The value survives
 // a crash. So record the arguments before a request, and the result after it.
 func Record(ctx context.Context, value any) {
-	r, ok := ctx.Value(requestKey{}).(request)
-	if !ok {
-		panic("service.Record needs the context of a request, or one that is derived from it")
-	}
+	call := callOf(ctx, "Record")
 	text, err := json.Marshal(value)
 	if err != nil {
 		panic(fmt.Errorf("service.Record cannot encode its value: %w", err))
 	}
-	sendRecord(r.Call, text)
+	sendRecord(call, text)
+}
+
+// callOf returns the number of the call with this context, on behalf of an exported function.
+func callOf(ctx context.Context, function string) uint64 {
+	r, ok := ctx.Value(requestKey{}).(request)
+	if !ok {
+		panic("service." + function + " needs the context of a request, or one that is derived from it")
+	}
+	return r.Call
 }
 
 // Values decodes all records of a call. It panics if one does not fit the type.

@@ -8,6 +8,11 @@ pub const MAX_LINE_BYTES: usize = 1 << 26;
 pub struct Lines(Vec<u8>);
 
 impl Lines {
+    /// Returns the bytes after the last complete line.
+    pub fn unfinished(&self) -> &[u8] {
+        &self.0
+    }
+
     /// Returns the lines that these bytes complete.
     pub fn complete(&mut self, bytes: &[u8]) -> String {
         let unfinished = bytes.iter().rev().position(|byte| *byte == b'\n');

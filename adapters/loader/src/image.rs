@@ -32,6 +32,7 @@ pub struct Image {
     pub layout: Layout,
     /// The file name, if this is a system library. The names of other files may differ between hosts.
     library: Option<String>,
+    is_runtime_file: bool,
     /// Both lists are sorted. The entries of `functions` point into `unwinding`, and those of
     /// `symbols` into `names`.
     functions: Vec<Span>,
@@ -54,7 +55,8 @@ impl Image {
     pub fn read(path: &str, file: &[u8]) -> Result<Self, &'static str> {
         let (layout, sections) = elf::read(file)?;
         let library = path.rsplit('/').next().filter(|_| is_system_library(path)).map(str::to_owned);
-        let mut image = Self { layout, library, ..Self::default() };
+        let mut image =
+            Self { layout, library, is_runtime_file: names::is_runtime_file(path), ..Self::default() };
 
         if let Some((_, frames)) = sections.section_by_name(LE, b".eh_frame") {
             let bases = gimli::BaseAddresses::default().set_eh_frame(frames.sh_addr(LE));
@@ -137,11 +139,9 @@ impl Image {
             Some(function) => self.unwinding.rule(function, address),
             None => Some(Rule::FRAME_POINTER),
         };
-        Frame {
-            offset,
-            function: names::function(&symbol, self.library.as_deref().unwrap_or_default()),
-            rule,
-        }
+        let mut function = names::function(&symbol, self.library.as_deref().unwrap_or_default());
+        function.is_in_runtime_file = self.is_runtime_file;
+        Frame { offset, function, rule }
     }
 }
 

@@ -230,6 +230,9 @@ pub struct Function {
     pub name: String,
     /// `false` if it belongs to the standard library or the runtime of a language.
     pub is_own: bool,
+    /// Whether its file is named like the C library. In an image, such a function still [is own](Self::is_own), since
+    /// scenarios name it.
+    pub is_in_runtime_file: bool,
     /// Its name in scenarios and known failures of earlier releases, if those counted it as the program's own.
     pub former_name: Option<String>,
 }

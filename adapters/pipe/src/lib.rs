@@ -16,6 +16,8 @@ mod message;
 mod rendering;
 
 // The process of a program.
+#[doc(hidden)] // Internal.
+pub mod crash;
 mod program;
 mod wrong;
 mod trial;
@@ -39,8 +41,8 @@ pub use piped::Piped;
 // For the simulator and its command.
 #[doc(hidden)] // Internal.
 pub use program::{
-    ANSWER_SECONDS, Subprocess, command_line, crash_in, end_programs, hangs, is_any_running, plain_words,
-    set_debugged, start_as, stop_waiting_when,
+    ANSWER_SECONDS, Subprocess, command_line, end_programs, hangs, is_any_running, plain_words, set_debugged,
+    start_as, stop_waiting_when,
 };
 pub use trial::cannot_start;
 #[doc(hidden)] // Internal.

@@ -4,7 +4,7 @@
 mod words;
 mod aliases;
 mod group;
-mod go_stack;
+mod usage;
 mod blame;
 mod errors;
 mod logs;
@@ -28,8 +28,8 @@ use group::ProcessGroup;
 pub use group::is_any_running;
 use logs::Printed;
 use pipes::{Broken, MAX_LINE_MIB, Pipes, Wait};
-pub use subprocess::{ANSWER_SECONDS, Subprocess, crash_in, hangs, set_debugged, stop_waiting_when};
-use subprocess::{RAISE_TIME, count_hang, crash_of, last_status, wait_for_run};
+pub use subprocess::{ANSWER_SECONDS, Subprocess, hangs, set_debugged, stop_waiting_when};
+use subprocess::{RAISE_TIME, count_hang, crash_of, hang_of, last_status, wait_for_run};
 pub use words::plain_words;
 
 /// How long a program may take to end when its input has ended, for example to write a profile.
@@ -300,7 +300,7 @@ impl Program {
 
     fn report_silence(&mut self) -> String {
         self.was_silent = true;
-        self.crash = Some(CrashInfo { has_hung: true, ..CrashInfo::default() });
+        self.crash = Some(hang_of(&self.group, &mut self.pipes));
         count_hang();
         let seconds = *ANSWER_SECONDS;
         let unit = if seconds == 1 { "second" } else { "seconds" };

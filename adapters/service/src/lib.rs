@@ -20,7 +20,6 @@ mod messages;
 mod system;
 mod linux;
 mod running;
-mod log_problems;
 mod log;
 mod standalone;
 mod process;

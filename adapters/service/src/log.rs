@@ -1,34 +1,35 @@
-//! Judges and explains the end of a service by what it has printed last.
+//! Joins what a service prints into lines, and judges and explains its end by the last ones.
 
 use std::{
-    collections::{BTreeSet, VecDeque},
+    collections::{BTreeMap, BTreeSet, VecDeque},
     mem,
     time::Duration,
 };
 
-use wavetank_process::{CrashCause, CrashInfo, counter::Counter, service::Notice};
+use wavetank_linux::Lines;
+use wavetank_pipe::crash::{Cause, Death, LAST_MOMENT, PrintedLine, legacy::ServiceEnd, thread_panic};
+use wavetank_process::{
+    CrashCause, Service,
+    counter::Counter,
+    log_line::{first_words, level_of, template_of, without_colours},
+    logging::Level,
+    service::Notice,
+};
 
 use crate::{
-    log_problems::problem_in,
     messages::Source,
+    parts::lossy,
     running::{End, Exit, Manner, QUOTED_CHARACTERS},
 };
 
-/// Enough for the stack that a panic prints.
-const KEPT_LINES: usize = 400;
+/// Enough for the stacks that a panic prints.
+const KEPT_LINES: usize = 2_000;
 
 /// An exit must have been announced within this many messages. A report quotes as many lines.
 const LAST_MESSAGES: usize = 5;
 
-/// The program has survived an older panic or error.
-const LAST_MOMENT: Duration = Duration::from_millis(100);
-const ERROR_LEVELS: [&str; 2] = ["ERROR", "FATAL"];
-
-/// In lower case. With one of these groups of words, a line says why a program aborts.
-const ASSERTION_WORDS: [&[&str]; 3] = [&["assert", "fail"], &["check failed"], &["what():"]];
-
-/// Rust, Java and Python, and Go's HTTP server print these words when one thread panics.
-const PANIC_WORDS: [&str; 3] = ["panicked at ", "Exception in thread ", "http: panic serving"];
+/// Warnings and errors with the same first words are of one kind.
+const PROBLEM_WORDS: usize = 17;
 
 /// A warning quotes this much of a line.
 const EXAMPLE_CHARACTERS: usize = 120;
@@ -42,6 +43,12 @@ const REPORTED_BYTES: u64 = 1 << 16;
 #[derive(Default)]
 pub(crate) struct Log {
     expected_exits: &'static [String],
+    is_of_binary: bool,
+    unfinished: BTreeMap<Source, Lines>,
+    /// The last thing that the server has printed during the present input.
+    pub(crate) last_write: String,
+    /// The number of lines that the server has printed since SIGTERM, if it has got that.
+    pub(crate) lines_of_shutdown: Option<usize>,
     /// It leaves out syncs, holds, forced rests, and the time for which a pause has kept a timer from firing.
     pub(crate) uptime: Duration,
     of_server: VecDeque<Line>,
@@ -56,17 +63,13 @@ pub(crate) struct Log {
     unreported_bytes: u64,
 }
 
-/// A command may print its whole usage after such a line.
-fn is_error(line: &str) -> bool {
-    has_error_level(line) || ["Error:", "error:", "fatal:"].iter().any(|start| line.starts_with(start))
-}
-
-fn has_error_level(line: &str) -> bool {
-    ERROR_LEVELS.iter().any(|level| line.contains(level))
-}
-
 fn example(text: &str) -> String {
     text.chars().take(EXAMPLE_CHARACTERS).collect()
+}
+
+/// Names a kind of warning or error for the summary.
+pub(crate) fn kind_of_problem(label: &str, text: &str) -> String {
+    example(&format!("{label}: {}", first_words(&template_of(text), PROBLEM_WORDS)))
 }
 
 #[derive(Clone)]
@@ -86,14 +89,52 @@ pub(crate) fn time_to_exit(exit: Exit) -> Duration {
 }
 
 impl Log {
-    pub(crate) fn new(expected_exits: &'static [String]) -> Self {
-        Self { expected_exits, ..Self::default() }
+    pub(crate) fn new(declared: &'static Service) -> Self {
+        Self {
+            expected_exits: &declared.expected_exits,
+            is_of_binary: declared.uses_snake_case,
+            ..Self::default()
+        }
+    }
+
+    /// Returns the lines that a write completes, without colours.
+    pub(crate) fn join(&mut self, source: Source, bytes: &[u8]) -> String {
+        let lines = without_colours(&self.unfinished.entry(source).or_default().complete(bytes));
+        match source {
+            Source::Server if !self.is_of_binary => self.last_write = lossy(bytes),
+            Source::Server if !lines.is_empty() => self.last_write.clone_from(&lines),
+            _ => (),
+        }
+        lines
+    }
+
+    /// Returns the end of the line that a source has begun.
+    pub(crate) fn unfinished_line(&self, source: Source) -> String {
+        let bytes = self.unfinished.get(&source).map(Lines::unfinished).unwrap_or_default();
+        without_colours(&lossy(&bytes[bytes.len().saturating_sub(QUOTED_CHARACTERS)..]))
+    }
+
+    /// Takes the unfinished lines of a program that has ended.
+    pub(crate) fn flush(&mut self) -> Vec<(Source, String)> {
+        let text = |lines: Lines| without_colours(&lossy(lines.unfinished()));
+        if self.is_of_binary {
+            self.last_write = self.unfinished_line(Source::Server);
+        }
+        mem::take(&mut self.unfinished).into_iter().map(|(source, lines)| (source, text(lines))).collect()
     }
 
     /// While a sync or a hold may delay the exit, other messages do not expire its announcement.
-    pub(crate) fn add(&mut self, source: Source, message: &str, is_delayed: bool) {
+    pub(crate) fn add(&mut self, source: Source, text: &str, is_delayed: bool) {
+        // A write of a binary may be a whole buffer of the C library, so each of its lines counts as a message.
+        let is_of_binary = self.is_of_binary;
+        for message in text.split_inclusive(|letter| is_of_binary && letter == '\n') {
+            self.add_message(source, message, is_delayed);
+        }
+    }
+
+    fn add_message(&mut self, source: Source, message: &str, is_delayed: bool) {
         let recent = match source {
-            Source::Server => &mut self.of_server,
+            Source::Server | Source::Println => &mut self.of_server,
             Source::Client => &mut self.of_client,
             _ => return,
         };
@@ -107,10 +148,11 @@ impl Log {
                 self.announcement = Some(line.clone());
                 self.later_messages = 0;
             }
-            if let Some(start) =
-                PANIC_WORDS.iter().find_map(|words| line.text.find(words)).filter(|_| is_of_server)
-            {
-                self.panic.get_or_insert(Line { text: example(&line.text[start..]), ..line });
+            if let Some(panic) = thread_panic(&line.text).filter(|_| is_of_server) {
+                self.panic.get_or_insert(Line { text: example(panic), ..line });
+            }
+            if let Some(lines) = &mut self.lines_of_shutdown {
+                *lines += usize::from(is_of_server);
             }
             recent.push_back(line);
             self.unreported_lines += 1;
@@ -124,7 +166,12 @@ impl Log {
         if MAX_PROBLEMS <= self.problems.len() {
             return None;
         }
-        let problem = example(&problem_in(line)?);
+        let level = match level_of(line)? {
+            Level::Error => "error",
+            Level::Warn => "warning",
+            _ => return None,
+        };
+        let problem = kind_of_problem(level, line);
         self.problems.insert(problem.clone()).then_some(Notice::Incremented(Counter::LoggedProblem(problem)))
     }
 
@@ -172,23 +219,22 @@ impl Log {
     /// Completes the report and the signature of an end. An exit may turn out to be a panic.
     pub(crate) fn explain(&self, end: &mut End) {
         let recent = if end.crash.is_of_client { &self.of_client } else { &self.of_server };
-        let last_moment = recent.iter().filter(|line| self.uptime - line.uptime < LAST_MOMENT);
-        let last_moment = Vec::from_iter(last_moment.map(|line| line.text.as_str()));
+        let log = Vec::from_iter(
+            recent.iter().map(|it| PrintedLine { text: &it.text, age: self.uptime - it.uptime }),
+        );
+        let unexplained = ServiceEnd {
+            crash: &end.crash.clone(),
+            has_exited: end.exit.is_some(),
+            may_be_panic: end.may_be_panic,
+            log: &log,
+            last_write: &self.last_write,
+        };
+        end.crash.context.get_or_insert_default();
+        if let Some(death) = end.death.take() {
+            self.identify(&death, &log, end);
+        }
         let crash = &mut end.crash;
-
-        let panic = wavetank_pipe::crash_in(&(last_moment.join("\n") + "\n"), &crash.report);
-        if let Some(panic) = panic.filter(|panic| end.may_be_panic && panic.place.is_some()) {
-            *crash = CrashInfo { is_of_client: crash.is_of_client, ..panic };
-            end.exit = None;
-        } else if end.exit.is_some() && crash.error.is_empty() {
-            let last = recent.back().map_or(&crash.report, |line| &line.text).clone();
-            explain_exit(crash, &last_moment, &last);
-        } else if end.may_be_panic {
-            explain_abort(crash, &last_moment);
-        }
-        if crash.is_of_client && crash.former.is_none() {
-            crash.former = Some(Box::new(crash.clone()));
-        }
+        crash.former = unexplained.describe(crash.cause);
 
         if let Some(suspect) = &end.suspect {
             crash
@@ -202,44 +248,40 @@ impl Log {
             crash.report.extend(last.flat_map(|line| ["\n    ", &line.text]));
         }
     }
-}
 
-/// No single line tells all causes apart. An error may be harmless, and the last line or the last error may be the
-/// same for every cause.
-fn explain_exit(crash: &mut CrashInfo, last_moment: &[&str], last: &str) {
-    let errors = Vec::from_iter(last_moment.iter().copied().filter(|line| is_error(line)));
-    let former = CrashInfo {
-        error: (*errors.iter().find(|line| has_error_level(line)).unwrap_or(&last)).to_owned(),
-        ..CrashInfo::default()
-    };
-    crash.former = Some(Box::new(former));
+    fn identify(&self, death: &Death, log: &[PrintedLine<'_>], end: &mut End) {
+        if let Some(last_errors) = end.last_errors.as_deref().map(without_colours) {
+            // Unlike that of an interpreter, the stack of a Go service shows where it hangs.
+            let lines = if end.functions.is_empty() {
+                [log, &PrintedLine::all_in(&last_errors)].concat()
+            } else {
+                Vec::new()
+            };
+            return Cause::read(&lines).identify(death, &end.functions, &mut end.crash);
+        }
+        // After a signal or a hang, the stack says more than what the program has survived.
+        let has_stack = end.exit.is_none() && !end.functions.is_empty();
+        let survived = log.iter().take_while(|line| has_stack && LAST_MOMENT <= line.age).count();
+        let cause = Cause::read(&log[survived..]);
+        if cause.has_place() && *death != Death::Limit {
+            end.crash.report += &cause.describe();
+        } else if let Some(error) = cause.line.as_ref().filter(|_| cause.is_error && end.exit.is_some()) {
+            end.crash.report += &format!(" after: {error}");
+        }
 
-    // A signature has only the first words of each field, so each of the three lines comes early in one.
-    let (latest, earlier) = errors.split_last().unwrap_or((&last, &[]));
-    crash.error = (*latest).to_owned();
-    // The cause may be a plain line after the last error.
-    let mut after_errors = last_moment.iter().rev().take_while(|line| !is_error(line) && !errors.is_empty());
-    let context = after_errors.nth(1).or(earlier.last());
-    let others = [last].into_iter().chain(context.copied()).filter(|line| line != latest);
-    crash.whole_error = Vec::from_iter(others.chain([*latest])).join(" ");
-    crash.report.extend(errors.last().map(|cause| format!(" after: {cause}")));
-    // The dynamic linker has ended the program before any of its code has run.
-    if last.contains("error while loading shared libraries") {
-        crash.cause = CrashCause::Unsupported;
-        crash.report += "\n  a shared library is missing: mount its folder, and set LD_LIBRARY_PATH in `env`";
-    }
-}
-
-/// Many programs abort in one helper function, so only their message tells the causes apart.
-fn explain_abort(crash: &mut CrashInfo, last_moment: &[&str]) {
-    let is_assertion = |line: &str| {
-        ASSERTION_WORDS.iter().any(|words| words.iter().all(|word| line.to_lowercase().contains(word)))
-    };
-    if let Some(assertion) = last_moment.iter().rfind(|line| is_assertion(line)) {
-        crash.whole_error = (*assertion).to_owned();
-        // Unlike an address, this text is the same in the next build.
-        crash.function = None;
-    } else if let Some(error) = last_moment.iter().rfind(|line| is_error(line)) {
-        crash.whole_error = (*error).to_owned();
+        let shutdown = &log[log.len().saturating_sub(self.lines_of_shutdown.unwrap_or(0))..];
+        let fails_in_shutdown = *death != Death::Exit(0) && Cause::read(shutdown).is_uncaught;
+        if fails_in_shutdown || end.may_be_panic && cause.is_uncaught {
+            end.exit = None;
+        }
+        // The dynamic linker has ended the program before any of its code has run.
+        if end.exit.is_some()
+            && log.last().is_some_and(|it| it.text.contains("error while loading shared libraries"))
+        {
+            end.crash.cause = CrashCause::Unsupported;
+            end.crash.report +=
+                "\n  a shared library is missing: mount its folder, and set LD_LIBRARY_PATH in `env`";
+        }
+        cause.identify(death, &end.functions, &mut end.crash);
     }
 }

@@ -6,7 +6,7 @@ use wavetank_process::{
     Outcome, RequestId,
     preemption::{Hold, Preempted},
     raft_core::NodeId,
-    service::{Arguments, Ending, Objection},
+    service::{Arguments, Ending, Finding, Objection},
 };
 use xxhash_rust::xxh3::xxh3_128;
 
@@ -59,6 +59,7 @@ pub(crate) enum ServiceEvent {
     NextProgram,
     /// The call with this number has recorded this JSON.
     Recorded(u64, String),
+    Found(u64, Finding),
     Finished(u64, Ending),
     /// Replaces `Finished` in protocol 2, whose calls have no numbers.
     Replied(RequestId, Outcome),
@@ -69,8 +70,10 @@ pub(crate) enum ServiceEvent {
         places: Vec<String>,
         preempted: Vec<Preempted>,
     },
-    /// The messages of one write. A message may have several lines, and one that is indented continues the last.
-    Log(Source, Vec<String>),
+    /// The bytes of one write to a log. They may begin or end within a line.
+    Printed(Source, Vec<u8>),
+    /// A whole message, which may have several lines.
+    Log(Source, String),
     /// See [`Notice::Stack`](wavetank_process::service::Notice::Stack).
     Stack(u64),
     /// Lines of JSON from the Antithesis SDK.
@@ -93,9 +96,11 @@ pub(crate) enum ServiceEvent {
 }
 
 /// Where a log message comes from.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Source {
     Server,
+    /// The real standard error of a Go service, to which `println` writes. It is read at the end of each input.
+    Println,
     /// A binary's client.
     Client,
     /// The trace of a binary's system calls.
@@ -137,10 +142,6 @@ impl State {
 }
 
 impl ServiceEvent {
-    pub(crate) fn log(source: Source, message: String) -> Self {
-        Self::Log(source, vec![message])
-    }
-
     /// The user's check has returned this error, which is empty if it accepts the history.
     pub(crate) fn verdict(error: String) -> Self {
         Self::Verdict((!error.is_empty()).then_some(Objection::Violated(error)))

@@ -9,12 +9,12 @@ use wavetank_process::{
     Boot, Context, Control, CrashCause, CrashInfo, Input, Label, LastError, LocalTime, Observation, Output,
     Process, Service, Unsupported,
     counter::Counter,
+    log_line::level_of,
     logging::{self, Level, Line},
     preemption::{Hold, Preemption, PreemptionOrder},
     raft_core::{LogIndex, MemberChange, NodeId},
     service::{
         CLIENT_LOG, Clue, Instruction, Notice, Pending, Remains, SERVER_LOG, Settings, Status, Thread,
-        level_of,
     },
     service_branches,
 };
@@ -52,9 +52,8 @@ pub(crate) struct Supervisor<S> {
     system: Option<S>,
     /// The last one that the child has sent.
     status: Option<Sample>,
-    /// The last thing that the child has printed during the present input.
-    last_log: String,
     log: Log,
+    has_logged: bool,
     /// The time up to which the uptime in the log has been counted.
     now: u64,
     holds_thread: bool,
@@ -97,8 +96,8 @@ impl<S: System> Supervisor<S> {
             child: None,
             timer: None,
             status: None,
-            last_log: String::new(),
             log: Log::default(),
+            has_logged: false,
             now: 0,
             holds_thread: false,
             is_midway: false,
@@ -149,7 +148,7 @@ impl<S: System> Supervisor<S> {
                 history: None,
             },
         };
-        self.log = Log::new(&self.declared.expected_exits);
+        self.log = Log::new(self.declared);
         self.holds_thread = false;
         match (self.launcher)(&start) {
             Ok(child) => self.child = Some(child),
@@ -161,7 +160,7 @@ impl<S: System> Supervisor<S> {
     /// Gives the child an input, if there is a child.
     fn deliver(&mut self, input: ServiceInput<'_>, context: &mut Context<'_>) {
         let Some(mut child) = self.child.take() else { return };
-        self.last_log.clear();
+        self.log.last_write.clear();
         // No code of the service runs during its first input.
         if let Some(event) = self.breakpoint.take_if(|_| !matches!(input, ServiceInput::Start(_))) {
             child.await_debugger(format!("{} at event {event}", self.boot.id));
@@ -193,6 +192,8 @@ impl<S: System> Supervisor<S> {
             let is_last = matches!(event, ServiceEvent::Idle { .. });
             self.handle_event(event, context);
             if is_last {
+                self.print(Source::Println, &child.take_println(), context);
+                self.inspect_unfinished_lines(context);
                 return Ok(());
             }
         }
@@ -204,8 +205,12 @@ impl<S: System> Supervisor<S> {
                 self.timer = timer;
                 self.is_midway = is_midway;
             }
-            ServiceEvent::NextProgram => self.log = Log::new(&self.declared.expected_exits),
+            ServiceEvent::NextProgram => {
+                self.flush_log(context);
+                self.log = Log::new(self.declared);
+            }
             ServiceEvent::Recorded(call, value) => self.record_value(call, value, context),
+            ServiceEvent::Found(call, finding) => self.pass_finding(call, finding, context),
             ServiceEvent::Finished(call, ending) => self.finish_call(call, ending, context),
             ServiceEvent::Replied(id, outcome) => {
                 self.last_error = None;
@@ -229,11 +234,8 @@ impl<S: System> Supervisor<S> {
                 self.preemption.new_places.extend(places);
                 self.preemption.preempted.extend(preempted);
             }
-            ServiceEvent::Log(source, messages) => {
-                let is_delayed = self.is_delayed();
-                messages.iter().for_each(|message| self.log.add(source, message, is_delayed));
-                self.log(source, messages.concat(), context);
-            }
+            ServiceEvent::Printed(source, bytes) => self.print(source, &bytes, context),
+            ServiceEvent::Log(source, message) => self.log(source, message, context),
             ServiceEvent::Assertions(lines) => {
                 for notice in lines.lines().flat_map(assertions::notices) {
                     self.notices.push(context.pending(notice));
@@ -267,6 +269,9 @@ impl<S: System> Supervisor<S> {
     }
 
     fn inspect_line(&mut self, line: &str, context: &mut Context<'_>) {
+        if !mem::replace(&mut self.has_logged, true) {
+            self.notices.push(context.pending(Notice::FirstLine));
+        }
         let found = |parts: &'static [String]| parts.iter().find(|part| line.contains(*part));
         for (branch, parts) in [
             (service_branches::SNAPSHOT_TAKEN, &self.declared.snapshot_logs),
@@ -276,10 +281,22 @@ impl<S: System> Supervisor<S> {
                 context.emit(Output::Reached { branch });
             }
         }
-        let forbidden = found(&self.declared.forbidden_logs)
-            .map(|part| Notice::ForbiddenLine { part, line: quoted(line).unwrap_or_default() });
-        for notice in forbidden.into_iter().chain(self.log.new_problem(line)) {
+        for notice in self.forbidden_in(line).into_iter().chain(self.log.new_problem(line)) {
             self.notices.push(context.pending(notice));
+        }
+    }
+
+    fn forbidden_in(&self, line: &str) -> Option<Notice> {
+        let part = self.declared.forbidden_logs.iter().find(|part| line.contains(*part))?;
+        Some(Notice::ForbiddenLine { part, line: quoted(line).unwrap_or_default() })
+    }
+
+    /// The server may be killed before it ends its line.
+    fn inspect_unfinished_lines(&mut self, context: &mut Context<'_>) {
+        for source in [Source::Server, Source::Println] {
+            let line = self.log.unfinished_line(source);
+            let notice = line.lines().find_map(|line| self.forbidden_in(line));
+            self.notices.extend(notice.map(|notice| context.pending(notice)));
         }
     }
 
@@ -288,16 +305,28 @@ impl<S: System> Supervisor<S> {
         if logging::is_collecting() {
             let message = message.to_string();
             let found = if target == SERVER_LOG { level_of(&message) } else { None };
-            let level = found.map_or(Level::Info, |(level, _)| level);
+            let level = found.unwrap_or(Level::Info);
             let line = Line { level, target: target.to_owned(), message };
             self.logged.push(context.pending(line));
         }
     }
 
+    fn print(&mut self, source: Source, bytes: &[u8], context: &mut Context<'_>) {
+        if !bytes.is_empty() {
+            let lines = self.log.join(source, bytes);
+            self.log(source, lines, context);
+        }
+    }
+
+    fn flush_log(&mut self, context: &mut Context<'_>) {
+        self.log.flush().into_iter().for_each(|(source, line)| self.log(source, line, context));
+    }
+
     fn log(&mut self, source: Source, text: String, context: &mut Context<'_>) {
+        self.log.add(source, &text, self.is_delayed());
         if logging::is_collecting() {
             let target = match source {
-                Source::Server => SERVER_LOG,
+                Source::Server | Source::Println => SERVER_LOG,
                 Source::Client => CLIENT_LOG,
                 Source::Loader | Source::Request | Source::Status | Source::Shutdown => "wavetank",
             };
@@ -311,9 +340,8 @@ impl<S: System> Supervisor<S> {
         // After an exit, requests fail because the service is starting again.
         let has_exited = matches!(self.last_error, Some(LastError::Exit(_)));
         let matters = source == Source::Request || (source == Source::Status && self.status.is_none());
-        if source == Source::Server {
+        if matches!(source, Source::Server | Source::Println) {
             text.lines().for_each(|line| self.inspect_line(line, context));
-            self.last_log = text;
         } else if matters && !has_exited {
             self.last_error = quoted(&text).map(LastError::Call);
         }
@@ -330,6 +358,7 @@ impl<S: System> Supervisor<S> {
             ));
             end.notes.extend(text.lines().rev().find_map(quoted).map(|line| format!("  {line}")));
         }
+        self.flush_log(context);
         self.log.explain(&mut end);
         let exit = end.exit.filter(|_| !end.crash.is_of_client);
         let is_excused = exit.is_some_and(|exit| self.log.excuses(exit)) && !self.is_terminating;
@@ -374,17 +403,9 @@ impl<S: System> Supervisor<S> {
         self.timer = Some(context.now().0 + self.declared.election_timeout);
     }
 
-    fn fail(&self, mut crash: CrashInfo, exit: Option<Exit>) -> ! {
+    fn fail(&self, crash: CrashInfo, exit: Option<Exit>) -> ! {
         let mut report = format!("{}: {}", self.boot.program, crash.report);
         if let Some(exit) = exit.filter(|_| crash.cause == CrashCause::Implementation) {
-            // If `main` returns, there is no stack, and only the last log line tells one cause from another.
-            if let Some(line) = quoted(&self.last_log).filter(|_| crash.place.is_none()) {
-                // A binary has a better error by now, but old files of known failures have this one.
-                match &mut crash.former {
-                    Some(former) => former.whole_error = line,
-                    None => crash.whole_error = line,
-                }
-            }
             let field = self.declared.spell("`ExpectedExits`");
             if let Some(line) = self.log.announcement() {
                 report +=
@@ -406,6 +427,7 @@ impl<S: System> Supervisor<S> {
 
     fn terminate(&mut self, context: &mut Context<'_>) {
         self.is_terminating = true;
+        self.log.lines_of_shutdown.get_or_insert(0);
         if self.child.is_some() {
             self.count_shutdown(service_branches::TERMINATED, context);
             self.deliver(ServiceInput::Terminate, context);

@@ -1,6 +1,6 @@
 //! One start of a service, as [its supervisor](crate::process) sees it: a Go service, or a binary with its client.
 
-use wavetank_pipe::Subprocess;
+use wavetank_pipe::{Subprocess, crash::Death};
 use wavetank_process::{Context, CrashCause, CrashInfo, service::Thread};
 
 use crate::{
@@ -18,6 +18,12 @@ pub(crate) struct End {
     pub(crate) crash: CrashInfo,
     /// `None` after a crash.
     pub(crate) exit: Option<Exit>,
+    /// `None` if the log has nothing to add to `crash`.
+    pub(crate) death: Option<Death>,
+    /// The program's own functions on its stack, innermost first.
+    pub(crate) functions: Vec<String>,
+    /// What a Go service has last written to its real standard error. The report quotes that already.
+    pub(crate) last_errors: Option<String>,
     /// Whether a runtime may have printed a panic before it ended the process in this way.
     pub(crate) may_be_panic: bool,
     /// What the simulation has denied just before. It becomes the second line of the report.
@@ -67,6 +73,11 @@ pub(crate) trait Running<S = Linux> {
 
     /// Serves system calls until there is another event.
     fn next(&mut self, system: &mut S, context: &mut Context<'_>) -> Result<ServiceEvent, Ended>;
+
+    /// Takes what the service has printed without a system call that the simulator sees.
+    fn take_println(&mut self) -> Vec<u8> {
+        Vec::new()
+    }
 
     /// Whether something may have happened in the kernel that wakes a thread.
     fn needs_input(&self, system: &S) -> bool;

@@ -62,12 +62,17 @@ pub(crate) fn run<Answer>(
                     service.give(ServiceInput::Wake, now, linux)?;
                 }
                 ServiceEvent::Idle { .. } => return Ok(None),
-                ServiceEvent::Log(source, messages) => log.add(source, &messages.concat(), false),
+                ServiceEvent::Log(source, message) => log.add(source, &message, false),
+                ServiceEvent::Printed(source, bytes) => {
+                    let lines = log.join(source, &bytes);
+                    log.add(source, &lines, false);
+                }
                 _ => (),
             }
         }
     });
     answered.map_err(|mut end: Ended| {
+        log.flush().iter().for_each(|(source, line)| log.add(*source, line, false));
         log.explain(&mut end);
         Box::new(end.crash)
     })

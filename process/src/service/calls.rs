@@ -3,8 +3,8 @@
 use std::fmt;
 
 use bytes::Bytes;
-use serde::Serialize;
-use serde_json::value::RawValue;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, value::RawValue};
 
 use crate::{ClientId, RequestId};
 
@@ -117,6 +117,27 @@ pub enum Ending {
     Unknown(String),
 }
 
+/// What one of the user's functions states about the service.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(rename_all = "snake_case", deny_unknown_fields)]
+pub enum Finding {
+    /// The run fails. The kind identifies the failure.
+    Fail {
+        kind: String,
+        #[serde(default)]
+        details: Value,
+    },
+    /// All calls must state the same value of this subject at this index.
+    Agree { subject: String, index: Value, value: Value },
+}
+
+/// Returns a string without its quotes, and any other value as JSON with sorted keys.
+pub fn plain_text(value: &Value) -> String {
+    let mut sorted = value.clone();
+    sorted.sort_all_objects();
+    value.as_str().map_or_else(|| sorted.to_string(), str::to_owned)
+}
+
 /// An entry of a history. Its times are virtual nanoseconds.
 #[derive(Clone, Debug, Default, Serialize)]
 #[serde(rename_all = "PascalCase")]
@@ -130,6 +151,15 @@ pub struct Call {
     pub error: Option<String>,
     pub is_refused: bool,
     pub records: Vec<Recorded>,
+}
+
+impl Call {
+    /// The error of a call that is in progress, or whose server has crashed.
+    pub const NOT_RETURNED: &str = "the call has not returned";
+
+    pub fn has_returned(&self) -> bool {
+        self.error.as_deref() != Some(Self::NOT_RETURNED)
+    }
 }
 
 #[derive(Clone, Debug, Serialize)]

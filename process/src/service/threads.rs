@@ -14,6 +14,11 @@ pub struct Thread {
     pub frames: Vec<StackFrame>,
 }
 
+impl Thread {
+    /// The state of a thread that repeats a loop in which nothing changes.
+    pub const SPINNING: &str = "spinning";
+}
+
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct StackFrame {
     pub function: String,

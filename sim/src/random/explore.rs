@@ -137,6 +137,17 @@ pub struct Summary {
     #[doc(hidden)] // Internal.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub logged_problems: BTreeMap<String, Warned>,
+    /// The passing runs in which an operation of a service has ended with each kind of error.
+    #[doc(hidden)] // Internal.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub client_errors: BTreeMap<String, Warned>,
+    /// The parts of a service's `branches` and `checks` that come from passing runs.
+    #[doc(hidden)] // Internal.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub passed_branches: BTreeMap<String, u64>,
+    #[doc(hidden)] // Internal.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub passed_checks: BTreeMap<String, CheckCounters>,
     /// Activity counters for each run.
     pub richness: Vec<Richness>,
 }
@@ -219,12 +230,16 @@ impl Summary {
     /// Returns what these runs have tested, if the implementation brings its own checks.
     #[doc(hidden)] // Internal.
     pub fn evidence(&self, program: &dyn Implementation) -> Option<Evidence> {
-        program.evidence(Counts {
-            runs: self.runs(),
-            passed: self.passed,
-            checks: &self.checks,
-            branches: &self.branches,
-        })
+        let of = |checks, branches| {
+            program.evidence(Counts { runs: self.runs(), passed: self.passed, checks, branches })
+        };
+        let of_all = of(&self.checks, &self.branches)?;
+        if self.passed_branches.is_empty() {
+            return Some(of_all);
+        }
+        // A failed run can show that something is set up correctly, but not that it works.
+        let Evidence { checked, unchecked, .. } = of(&self.passed_checks, &self.passed_branches)?;
+        Some(Evidence { checked, unchecked, ..of_all })
     }
 
     /// Returns the faults that were planned but never took effect, and therefore tested nothing.
@@ -339,6 +354,9 @@ impl Summary {
         self.events += later.events;
         self.virtual_nanoseconds += later.virtual_nanoseconds;
         self.changes += later.changes;
+        merge(&mut self.client_errors, later.client_errors, Warned::append);
+        merge(&mut self.passed_branches, later.passed_branches, |sum, count| *sum += count);
+        merge(&mut self.passed_checks, later.passed_checks, CheckCounters::add);
         merge(&mut self.faults, later.faults, FaultCounters::add);
         merge(&mut self.checks, later.checks, CheckCounters::add);
         merge(&mut self.allowed, later.allowed, |sum, count| *sum += count);
@@ -391,8 +409,16 @@ impl Summary {
                 Some(Counter::LoggedProblem(line)) => {
                     summary.logged_problems.extend((verdict == Verdict::Pass).then(|| warning(&line)));
                 }
+                Some(Counter::ClientError(error)) => {
+                    summary.client_errors.extend((verdict == Verdict::Pass).then(|| warning(&error)));
+                }
                 _ => _ = summary.branches.insert(branch.to_owned(), count),
             }
+        }
+        // Every report of a service has this counter.
+        if verdict == Verdict::Pass && summary.branches.contains_key(service_branches::PUT_SUCCEEDED) {
+            summary.passed_branches = summary.branches.clone();
+            summary.passed_checks = summary.checks.clone();
         }
         let outcome = Outcome { seed, verdict, hash, events };
         match &outcome.verdict {

@@ -135,7 +135,7 @@ fn new_entry(signature: &StableSignature, example: &str, entries: &[Entry]) -> E
     Entry {
         reason: broader.map(|entry| entry.reason.clone()).unwrap_or_default(),
         example: report::shortened(example),
-        ..Entry::new(signature.clone())
+        ..Entry::new(signature)
     }
 }
 

@@ -1,5 +1,7 @@
 //! Compares what was seen with the file of known failures, and describes the result.
 
+use std::collections::BTreeSet;
+
 use serde::Serialize;
 use wavetank_sim::signature::StableSignature;
 
@@ -7,7 +9,7 @@ use super::{
     accept::Change,
     file::{Entry, KnownFile},
     is_enabled, needs,
-    seen::{Occurrences, Seen},
+    seen::{Absorbed, Occurrences, Seen},
 };
 use crate::report::{self, Line, Tone};
 
@@ -15,6 +17,9 @@ const ACCEPT: &str = "`--accept`, or WAVETANK_ACCEPT=1 in a test,";
 
 /// The environment variable that turns the warning about a missing rate into an [`Objection`].
 const REQUIRE_RATES: &str = "WAVETANK_REQUIRE_RATES";
+
+/// The most distinct failures that are printed for one entry.
+const SHOWN_ABSORBED: usize = 8;
 
 /// Why runs do not pass although all their failures are known. Each has the text for the user.
 #[derive(Clone, Debug)]
@@ -86,6 +91,9 @@ pub(crate) struct EntryStatus {
     occurrences: Occurrences,
     /// Whether the entry's questions and scenarios no longer fail, and no seed has failed this way.
     is_fixed: bool,
+    /// Whether the signature of a failure that it has absorbed says more than its own.
+    is_broad: bool,
+    absorbed: Vec<Absorbed>,
 }
 
 /// The summary of the known failures of one command or test.
@@ -112,7 +120,6 @@ impl Conclusion {
 
         let mut remarks = Vec::from_iter(ended_early(seen));
         remarks.extend(file.entries.iter().filter_map(|entry| how_to_avoid(entry, seen)));
-        remarks.extend(broad_entries(file, seen));
         remarks.extend(near_misses(file, seen));
         if let Some(change) = change {
             remarks.push(format!("{path}: {change}"));
@@ -125,17 +132,20 @@ impl Conclusion {
                  question: accept again to update it"
             ));
         }
-        let warnings = if accepts { Vec::new() } else { unguarded_rates(file, seen) };
+        let mut warnings = Vec::from_iter(file.entries.iter().filter_map(|entry| breadth(entry, file, seen)));
+        warnings.extend(if accepts { Vec::new() } else { unguarded_rates(file, seen) });
         Self { entries, remarks, warnings, objection: Objection::of(file, seen, accepts) }
     }
 
-    /// Returns one line for each known failure, and remarks about the file.
+    /// Returns each entry with what it has absorbed, and remarks about the file.
     pub(crate) fn lines(&self) -> Vec<Line> {
         let mut lines = Vec::new();
         if !self.entries.is_empty() {
             lines.push(Line::strong("known failures:"));
         }
-        lines.extend(self.entries.iter().flat_map(|entry| report::fitting(&entry.line())));
+        for entry in &self.entries {
+            lines.extend([entry.line()].iter().chain(&entry.absorbed_lines()).flat_map(report::fitting));
+        }
         lines.extend(self.remarks.iter().flat_map(|remark| report::paragraph(remark)));
         lines.extend(self.warnings.iter().flat_map(|warning| report::warning(warning)));
         lines
@@ -148,12 +158,15 @@ fn statuses(file: &KnownFile, seen: &Seen, accepts: bool) -> Vec<EntryStatus> {
         if accepts { entry.fits(signature) } else { entry.signature.covers(signature) }
     };
     let unlisted = seen.failures.keys().filter(|new| !file.entries.iter().any(|entry| has(entry, new)));
-    let unlisted = unlisted.cloned().map(Entry::new).collect::<Vec<_>>();
+    let unlisted = BTreeSet::from_iter(unlisted.map(StableSignature::as_entry));
+    let unlisted = Vec::from_iter(unlisted.iter().map(Entry::new));
     let status = |entry: &Entry| EntryStatus {
         signature: entry.signature.clone(),
         reason: entry.reason.clone(),
         occurrences: seen.occurrences(&entry.signature),
         is_fixed: seen.shows_fix(entry),
+        is_broad: is_broad(entry, seen),
+        absorbed: seen.absorbed_by(&entry.signature),
     };
     file.entries.iter().chain(&unlisted).map(status).collect()
 }
@@ -177,23 +190,22 @@ fn how_to_avoid(entry: &Entry, seen: &Seen) -> Option<String> {
     })
 }
 
-/// Points out the entries that cover more than was seen, and how to narrow them.
-fn broad_entries(file: &KnownFile, seen: &Seen) -> Option<String> {
-    let is_broad = |entry: &&Entry| {
-        seen.covered_by(&entry.signature).iter().any(|(signature, _)| !entry.fits(signature))
-    };
-    let broad =
-        file.entries.iter().filter(is_broad).map(|entry| entry.signature.to_string()).collect::<Vec<_>>();
-    let has_narrower =
-        seen.failures.keys().all(|signature| file.entries.iter().any(|entry| entry.fits(signature)));
-    let advice = match has_narrower {
-        true => "The file also has narrower entries, so you can delete these".to_owned(),
-        false => format!("{ACCEPT} adds narrower entries"),
-    };
-    (!broad.is_empty()).then(|| {
+fn is_broad(entry: &Entry, seen: &Seen) -> bool {
+    seen.covered_by(&entry.signature).iter().any(|(signature, _)| !entry.fits(signature))
+}
+
+/// Warns of an entry that covers more than was seen, and says how to narrow it.
+fn breadth(entry: &Entry, file: &KnownFile, seen: &Seen) -> Option<String> {
+    let has_entry = |signature| file.entries.iter().any(|other| other.fits(signature));
+    let advice =
+        match seen.covered_by(&entry.signature).into_iter().all(|(signature, _)| has_entry(signature)) {
+            true => "The file also has narrower entries, so you can delete this one".to_owned(),
+            false => format!("{ACCEPT} adds narrower entries"),
+        };
+    is_broad(entry, seen).then(|| {
         format!(
-            "entries without a `caller`, `symptom` or `error` also match other bugs: {}. {advice}",
-            broad.join("; ")
+            "the entry {} is broader than the signatures of its failures, and may also match other bugs. {advice}",
+            entry.signature
         )
     })
 }
@@ -204,8 +216,8 @@ fn near_misses(file: &KnownFile, seen: &Seen) -> Vec<String> {
         |new: &&StableSignature| file.entries.iter().any(|entry| entry.signature.broadened().covers(new));
     let remark = |new| {
         format!(
-            "the new failure {new} differs from a known one only in its `caller`, `symptom` or `error`. If it is \
-             the same bug, accept it, or set that field to \"*\""
+            "the new failure {new} differs from a known one only in its `caller`, `symptom`, `error` or `context`. \
+             If it is the same bug, accept it, or replace what differs with \"*\""
         )
     };
     seen.new_failures.iter().filter(is_near).map(remark).collect()
@@ -245,6 +257,21 @@ fn unguarded_rates(file: &KnownFile, seen: &Seen) -> Vec<String> {
 }
 
 impl EntryStatus {
+    /// Lists signatures, which show how failures differ. If the entry itself says as much, an example adds more.
+    fn absorbed_lines(&self) -> Vec<Line> {
+        let line = |text: String| Line::new(Tone::Plain, format!("{:<17}", "    absorbed"), text);
+        let describe = |Absorbed { signature, example, seeds }: &Absorbed| {
+            let seeds = if 0 < *seeds { report::counted(*seeds, "seed") + ": " } else { String::new() };
+            let is_described = self.absorbed.len() == 1 && !self.is_broad;
+            line(seeds + &if is_described { report::shortened(example) } else { signature.to_string() })
+        };
+        let mut lines = Vec::from_iter(self.absorbed.iter().take(SHOWN_ABSORBED).map(describe));
+        if let more @ 1.. = self.absorbed.len() - lines.len() {
+            lines.push(line(format!("{more} more, which `--json` lists")));
+        }
+        lines
+    }
+
     fn line(&self) -> Line {
         let Occurrences { questions, scenarios, seeds, first_seed, .. } = &self.occurrences;
         let count = |number: u64, thing: &str| (0 < number).then(|| report::counted(number, thing));

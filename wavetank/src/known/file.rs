@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! KnownFailures(
-//!     version: 2,
+//!     version: 3,
 //!     exam: "5be1a9c07d3f4e21",
 //!     failures: [
 //!         (
@@ -39,8 +39,8 @@ use crate::files::{
     mistake::{self, Mistake, Place},
 };
 
-/// Version 1 has no rates, needs or narrowing fields, and is read in the same way.
-const VERSION: u64 = 2;
+/// Version 1 has no rates, needs or narrowing fields, and version 2 no contexts. All are read in the same way.
+const VERSION: u64 = 3;
 
 /// A file for a Raft that fails every question has a hundredth of this size.
 const MAX_BYTES: u64 = 1 << 22;
@@ -153,7 +153,7 @@ impl KnownFile {
         let Versioned { version } = language().from_str(source).map_err(|error| syntax(whole, error))?;
         if !(1..=VERSION).contains(&version) {
             let advice = if VERSION < version { "update wavetank" } else { "move it away, and accept again" };
-            let label = format!("this wavetank reads versions 1 and {VERSION}, not {version}: {advice}");
+            let label = format!("this wavetank reads versions 1 to {VERSION}, not {version}: {advice}");
             return Err(Mistake::new(name, source, Place::find(source, whole, "version"), TITLE, label));
         }
         let Fields { exam, failures, .. } =
@@ -248,9 +248,9 @@ pub fn rewrite_known_failures(source: &str) -> Result<String, String> {
 }
 
 impl Entry {
-    pub(super) fn new(signature: StableSignature) -> Self {
+    pub(super) fn new(signature: &StableSignature) -> Self {
         Self {
-            signature,
+            signature: signature.as_entry(),
             reason: String::new(),
             questions: BTreeSet::new(),
             scenarios: BTreeSet::new(),
@@ -267,7 +267,8 @@ impl Entry {
     }
 
     fn to_text(&self) -> String {
-        let StableSignature { check, rule, kind, at, message, caller, symptom, error, .. } = &self.signature;
+        let StableSignature { check, rule, kind, at, message, caller, symptom, error, context, .. } =
+            &self.signature;
         let optional = [
             ("rule", rule),
             ("kind", kind),
@@ -279,6 +280,7 @@ impl Entry {
         ];
         let optional =
             optional.iter().filter_map(|(name, value)| Some(format!(", {name}: {:?}", value.as_ref()?)));
+        let optional = optional.chain(context.iter().map(|items| format!(", context: {items:?}")));
         let mut fields = vec![
             format!("signature: (check: {check:?}{}),", optional.collect::<String>()),
             format!("reason: {:?},", self.reason),

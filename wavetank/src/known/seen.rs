@@ -48,6 +48,14 @@ pub(super) struct Occurrences {
     pub(super) example: String,
 }
 
+/// One of the failures that an entry has matched.
+#[derive(Clone, Debug, Serialize)]
+pub(super) struct Absorbed {
+    pub(super) signature: StableSignature,
+    pub(super) example: String,
+    pub(super) seeds: u64,
+}
+
 impl Seen {
     /// Returns the failures that an entry with this signature applies to.
     pub(super) fn covered_by(&self, signature: &StableSignature) -> Vec<(&StableSignature, &Occurrences)> {
@@ -64,6 +72,16 @@ impl Seen {
             sum.first_seed = sum.first_seed.into_iter().chain(part.first_seed).min();
         }
         sum
+    }
+
+    /// Returns the distinct failures that an entry has absorbed, each with the message of one occurrence.
+    pub(super) fn absorbed_by(&self, entry: &StableSignature) -> Vec<Absorbed> {
+        let mut distinct = BTreeMap::new();
+        for (signature, Occurrences { example, seeds, .. }) in self.covered_by(entry) {
+            let new = Absorbed { signature: signature.as_entry(), example: example.clone(), seeds: 0 };
+            distinct.entry(signature.as_entry()).or_insert(new).seeds += seeds;
+        }
+        distinct.into_values().collect()
     }
 
     pub(super) fn rate(&self, signature: &StableSignature) -> Rate {

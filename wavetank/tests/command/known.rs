@@ -93,7 +93,7 @@ fn a_known_crash_ends_its_run_but_not_the_search_and_survives_moved_lines() {
     let explore = |more: &[&str]| with_known(&sandbox, &[&["explore", &program, "--seeds", "4"], more]);
     explore(&["--accept", "--output", "night"])
         .exited(0)
-        .says("Panic in raft.py write from answer_append \"KeyError:\"");
+        .says("Panic in raft.py write from answer_append \"KeyError: *\"");
 
     sandbox.raft("raft.py", &[CRASHES, ("import json\n", "\n\n\nimport json\n")]);
     let summary = explore(&["--json"]).exited(0).last_json();
@@ -131,10 +131,10 @@ fn a_broken_outdated_or_empty_file_is_refused_and_kept() {
     for (text, complaint) in [
         ("KnownFailures(version: 1, failures: [".to_owned(), "is never closed"),
         (
-            "KnownFailures(version: 3, entries: [])".to_owned(),
-            "reads versions 1 and 2, not 3: update wavetank",
+            "KnownFailures(version: 4, entries: [])".to_owned(),
+            "reads versions 1 to 3, not 4: update wavetank",
         ),
-        ("KnownFailures(version: 0, failures: [])".to_owned(), "reads versions 1 and 2, not 0"),
+        ("KnownFailures(version: 0, failures: [])".to_owned(), "reads versions 1 to 3, not 0"),
         ("# My notes".to_owned(), "invalid file of known failures"),
         (with_entries(r#"(signature: (check: "Panic"), reasn: "x")"#), "reasn"),
         (with_entries(r#"(signature: (check: "Votes", rule: "gone"))"#), "there is no such rule"),

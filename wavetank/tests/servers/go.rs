@@ -4,6 +4,7 @@ mod store;
 mod queue;
 mod others;
 mod reach;
+mod failures;
 
 use std::{collections::BTreeSet, path::Path, process::Command, sync::Mutex};
 

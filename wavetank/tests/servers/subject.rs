@@ -154,6 +154,12 @@ impl Subject {
         self.wavetank(&["run", "--trace", scenario.to_str().unwrap()])
     }
 
+    /// Returns the signature with which the first seed fails.
+    pub(crate) fn signature(&self) -> serde_json::Value {
+        self.explore_with(1, &["--known=known.ron", "--accept"]).field("known_failures")[0]["signature"]
+            .clone()
+    }
+
     pub(crate) fn start(&self) -> Report {
         self.play(&[WAIT])
     }

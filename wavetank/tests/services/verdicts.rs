@@ -198,7 +198,7 @@ mod command {
         expect("explore --seeds 10", false, "inconclusive: 10 seeds");
         expect("explore --seeds 1", true, "nothing verified: 1 seed");
         expect("explore --seeds 1", true, "adds narrower entries");
-        expect("explore --seeds 1 --accept", true, "so you can delete these");
+        expect("explore --seeds 1 --accept", true, "so you can delete this one");
         let file = gate.file();
         assert!(file.contains("never-served") && !file.contains("rates"), "{file}");
         assert_eq!(file.matches("bug 7").count(), 2, "{file}");

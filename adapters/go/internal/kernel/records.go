@@ -14,7 +14,7 @@ import (
 )
 
 // Version identifies the kinds and their contents.
-const Version = 5
+const Version = 6
 
 // A Kind is the first byte of a record.
 type Kind byte
@@ -94,6 +94,9 @@ const (
 	goroutines
 	processID
 )
+
+// Finding is what a call has passed to service.Fail or service.Agree.
+const Finding Kind = 34
 
 // A Record has two numbers and some bytes, whose meaning depends on its kind.
 type Record struct {

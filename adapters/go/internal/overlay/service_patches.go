@@ -77,6 +77,11 @@ var servicePatches = []patch{
 		"func WavetankProtect(address, length uintptr, access int32) {" +
 			" if _, errno := mprotect(unsafe.Pointer(address), length, access); errno != 0 { WavetankOutOfMemory() } }; $0"},
 
+	// The simulator sends SIGSTKFLT to a program that hangs.
+	{"runtime/signal_unix.go", 1, "func sighandler(sig uint32, info *siginfo, ctxt unsafe.Pointer, gp *g) {",
+		`$0 if c := (&sigctxt{info, ctxt}); GOOS == "linux" && sig == 16 && gp != nil {` +
+			" wavetankSampleStack(sig, c.sigpc(), c.sigsp(), c.siglr(), gp); return };"},
+
 	// What the service has done so far must reach the simulator before the process ends.
 	{"os/proc.go", 1, "if code != 0 { runtime.WavetankPrintExit() };",
 		"if runtime.WavetankIsService() { runtime.WavetankOnExit(code); runtime.WavetankPrintExit() } else $0"},

@@ -110,7 +110,10 @@ impl Guest {
         if 0 < self.gaps.calls_left && matches!(ending, Ending::Exited(1..) | Ending::Killed(..)) {
             self.link.send(&Report::Suspect(self.gaps.suspect.clone()));
         }
-        let stack = self.stack(usize::MAX).iter().map(|frame| frame.function.clone()).collect();
+        let stack = match self.turn.lasting_stack.take() {
+            Some(lasting) if matches!(ending, Ending::Hung) => lasting,
+            _ => self.stack(usize::MAX).iter().map(|frame| frame.function.clone()).collect(),
+        };
         self.ask(&Report::Ended(ending, stack));
         unreachable!("the simulator kills a loader that has ended")
     }

@@ -33,7 +33,7 @@ fn state_of(wait: Option<Wait>) -> String {
         Some(Wait::Futex { .. }) => "futex",
         Some(Wait::Sync) => "sync",
         Some(Wait::Signal { .. } | Wait::SignalDescriptor(_)) => "signal",
-        Some(Wait::Spin) => "spinning",
+        Some(Wait::Spin) => Thread::SPINNING,
         Some(Wait::Held) => "preempted",
         Some(Wait::Ended) => "ended",
     }
@@ -57,7 +57,7 @@ impl Guest {
         let frames = Vec::from_iter(self.stack(usize::MAX).iter().map(|frame| StackFrame {
             function: frame.function.name.clone(),
             location: format!("{:#x}", frame.offset),
-            is_own: frame.function.is_own,
+            is_own: frame.function.is_own && !frame.function.is_in_runtime_file,
         }));
         let is_lock = |frame: &StackFrame| LOCK_FUNCTIONS.iter().any(|name| frame.function.contains(name));
         let now = self.now;

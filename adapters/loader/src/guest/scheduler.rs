@@ -19,7 +19,7 @@ use super::{
     traps::{TICK, TICK_MILLISECONDS, Trap},
     vdso,
 };
-use crate::protocol::{Ending, Order, Report};
+use crate::protocol::{Ending, Function, Order, Report};
 
 /// The virtual time charged for reading the clock, for a trap, and for yielding to other threads.
 const READING_TIME: u64 = 25;
@@ -40,6 +40,9 @@ const MAX_WRITTEN_BYTES: u64 = 64 << 20;
 /// A client may do this many times as much work as a server. Only a busy loop should reach that
 /// limit, since reaching it changes the run.
 const SPEED_OF_CLIENT: u64 = 32;
+
+/// How often the stack of a guest is sampled before it counts as hung.
+const STACK_SAMPLES: u64 = 50;
 
 /// A guest that stays busy is suspended after each turn. The suspension grows by one timer slack
 /// every `TURNS_PER_STEP` turns, up to `MAX_REST` times the slack.
@@ -73,6 +76,8 @@ pub(super) struct Turn {
     /// How many turns in a row have used up their time.
     busy_turns: u64,
     gives_way: bool,
+    /// The functions that were on the stack at each of the last ticks before the limit on computing.
+    pub(super) lasting_stack: Option<Vec<Function>>,
 }
 
 impl Guest {
@@ -291,6 +296,9 @@ impl Guest {
     fn count_tick(&mut self) {
         self.enforce_memory_limit();
         self.turn.ticks += 1;
+        if self.launch.max_computation < (self.turn.ticks + STACK_SAMPLES) * TICK_MILLISECONDS {
+            self.sample_stack();
+        }
         if self.launch.max_computation < self.turn.ticks * TICK_MILLISECONDS {
             let could_run = |it: &&Thread| {
                 it.deadline.is_some() || matches!(it.wait, None | Some(Wait::Held | Wait::Sync))
@@ -300,6 +308,13 @@ impl Guest {
         }
         self.link.send(&Report::Computing);
         self.link.flush();
+    }
+
+    /// A tick may come in any function that an endless loop calls. Only the loop's own is on the stack each time.
+    fn sample_stack(&mut self) {
+        let sample = Vec::from_iter(self.stack(usize::MAX).iter().map(|frame| frame.function.clone()));
+        let lasting = self.turn.lasting_stack.get_or_insert_with(|| sample.clone());
+        lasting.retain(|function| sample.iter().any(|other| other.name == function.name));
     }
 
     fn stop_spinning(&mut self) {

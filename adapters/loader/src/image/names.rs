@@ -90,7 +90,12 @@ pub(super) fn function(symbol: &str, library: &str) -> Function {
     };
     let is_own = !is_of_runtime(&name) && !RUNTIME_FUNCTIONS.contains(&&*name);
     let was_own = !is_of_runtime(&former) && !begins(&former, &RUNTIME_FUNCTIONS);
-    Function { name, is_own, former_name: was_own.then_some(former) }
+    Function { name, is_own, former_name: was_own.then_some(former), ..Function::default() }
+}
+
+pub(super) fn is_runtime_file(path: &str) -> bool {
+    let name = path.rsplit('/').next().unwrap_or_default();
+    RUNTIME_LIBRARIES.iter().any(|start| name.starts_with(start))
 }
 
 #[cfg(test)]

@@ -24,8 +24,8 @@ use super::words::{plain_words, script};
 /// The shell. It is not looked up, since `PATH` may lack it.
 const SHELL: &str = "/bin/sh";
 
-/// What the guard does. Both commands are built into every shell.
-const GUARD: &str = "read -r line; kill -s KILL 0";
+/// What the guard does. These commands are built into every shell. Signal 16 asks for a Go stack.
+const GUARD: &str = "trap '' 16; read -r line; kill -s KILL 0";
 
 /// How many groups there are.
 static GROUPS: AtomicUsize = AtomicUsize::new(0);
@@ -81,9 +81,9 @@ impl ProcessGroup {
         None
     }
 
-    /// Makes a Go program print its stacks and end, even behind a wrapper script. Unlike SIGQUIT, this signal
-    /// cannot be caught in Go, and leaves no core files of the other processes.
-    pub(super) fn request_go_stacks(&self) {
+    /// Makes a Go program print its stack, even behind a wrapper script. Unlike SIGQUIT, this signal cannot be
+    /// caught in Go, and leaves no core files of the other processes. Only the patched runtime survives it.
+    pub(super) fn request_go_stack(&self) {
         #[cfg(target_os = "linux")]
         if let Some(guard) = &self.guard {
             _ = kill_process_group(Pid::from_child(guard), Signal::STKFLT);

@@ -1,8 +1,7 @@
 //! Turns a program's standard error into log lines in the trace.
 //!
 //! A program prints its logs before it answers, so the lines are attributed to the server and event
-//! of that answer. They are collected only while a trace is being recorded, and are not used
-//! anywhere else.
+//! of that answer. They are collected only while a trace is being recorded.
 
 use std::mem;
 
@@ -26,6 +25,10 @@ impl Printed {
         let room = MAX_BYTES - self.bytes.len();
         self.bytes.extend(&bytes[..bytes.len().min(room)]);
         self.is_cut |= room < bytes.len();
+    }
+
+    pub(super) fn take(&mut self) -> Vec<u8> {
+        mem::take(self).bytes
     }
 
     /// Moves the lines to the log of the current event.

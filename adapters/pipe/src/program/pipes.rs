@@ -3,13 +3,14 @@
 
 use std::{
     io::{self, BufRead as _, ErrorKind, Read as _, Write as _},
+    mem,
     process::{Child, ChildStderr, ChildStdin, ChildStdout},
     time::{Duration, Instant},
 };
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
-use super::{errors::StandardError, logs::Printed};
+use super::{errors::StandardError, logs::Printed, usage::Usage};
 
 /// The maximum length of a line, in MiB.
 pub(super) const MAX_LINE_MIB: usize = 64;
@@ -34,24 +35,35 @@ pub(super) enum Broken {
     Other(io::Error),
 }
 
-/// How long to wait for a program.
+/// How long to wait for a program. Only the time in which it computes or sleeps counts, and not the time in which it
+/// waits for a processor.
 #[derive(Debug)]
 pub(super) struct Wait {
     pub(super) left: Duration,
     pub(super) is_abandoned: fn() -> bool,
     /// The first round is not timed. Most answers need no other, and the clock is slow to read.
     pub(super) is_timed: bool,
+    /// The time since the program's usage was last sampled, and its processor time then.
+    pub(super) uncounted: Duration,
+    pub(super) processor_time: Option<Duration>,
 }
 
 impl Wait {
     pub(super) fn at_most(left: Duration) -> Self {
-        Self { left, is_abandoned: || false, is_timed: false }
+        Self {
+            left,
+            is_abandoned: || false,
+            is_timed: false,
+            uncounted: Duration::ZERO,
+            processor_time: None,
+        }
     }
 }
 
 /// Our ends of the standard streams of a program.
 #[derive(Debug)]
 pub(super) struct Pipes {
+    process: u32,
     input: Option<ChildStdin>,
     output: ChildStdout,
     /// `None` once the program has closed it.
@@ -71,6 +83,7 @@ impl Pipes {
         // A program that does not read must not block us.
         rustix::io::ioctl_fionbio(&input, true)?;
         Ok(Self {
+            process: child.id(),
             input: Some(input),
             output: child.stdout.take().expect("it was asked for"),
             error: child.stderr.take(),
@@ -138,6 +151,16 @@ impl Pipes {
         }
     }
 
+    /// Reads standard error until it has this text. Returns `false` if that does not come.
+    pub(super) fn read_errors_until(&mut self, text: &str, wait: &mut Wait) -> bool {
+        while !self.errors.kept().contains(text) {
+            if self.error.is_none() || self.timed_round(PollFlags::empty(), wait).is_err() {
+                return false;
+            }
+        }
+        true
+    }
+
     /// Reads what standard error holds now.
     pub(super) fn read_waiting_errors(&mut self) {
         _ = self.round(PollFlags::empty(), Duration::ZERO);
@@ -145,24 +168,37 @@ impl Pipes {
 
     /// Waits until standard output can be read (`IN`), or standard input be written (`OUT`).
     fn wait_for(&mut self, wanted: PollFlags, wait: &mut Wait) -> Result<(), Broken> {
-        loop {
-            if wait.left.is_zero() {
-                return Err(Broken::Silent);
-            }
-            let began = wait.is_timed.then(Instant::now);
-            wait.is_timed = true;
-            let is_ready = self.round(wanted, ROUND).map_err(Broken::Other)?;
-            if let Some(began) = began {
-                // The time for which this process was stopped, as in a debugger, does not count.
-                wait.left = wait.left.saturating_sub(began.elapsed().min(2 * ROUND));
-            }
-            if is_ready {
-                return Ok(());
-            }
+        while !self.timed_round(wanted, wait)? {
             if (wait.is_abandoned)() {
                 return Err(Broken::Abandoned);
             }
         }
+        Ok(())
+    }
+
+    fn timed_round(&mut self, wanted: PollFlags, wait: &mut Wait) -> Result<bool, Broken> {
+        if ROUND <= wait.uncounted {
+            self.count_time(wanted, wait).map_err(Broken::Other)?;
+        }
+        if wait.left.is_zero() {
+            return Err(Broken::Silent);
+        }
+        let began = mem::replace(&mut wait.is_timed, true).then(Instant::now);
+        let is_ready = self.round(wanted, ROUND).map_err(Broken::Other)?;
+        // The time for which this process was stopped, as in a debugger, does not count.
+        wait.uncounted += began.map_or(Duration::ZERO, |began| began.elapsed().min(2 * ROUND));
+        Ok(is_ready)
+    }
+
+    fn count_time(&mut self, wanted: PollFlags, wait: &mut Wait) -> io::Result<()> {
+        let Usage { processor_time, is_runnable } = Usage::of(self.process);
+        let before = wait.processor_time.replace(processor_time).unwrap_or(processor_time);
+        let elapsed = mem::take(&mut wait.uncounted);
+        // A program that has answered already is waiting for us.
+        let is_working = is_runnable || self.round(wanted, Duration::ZERO)?;
+        let used = if is_working { processor_time.saturating_sub(before).min(elapsed) } else { elapsed };
+        wait.left = wait.left.saturating_sub(used);
+        Ok(())
     }
 
     /// Waits for one round, and returns whether the wanted pipe is ready. Standard error is read

@@ -4,26 +4,24 @@
 
 use std::{
     cell::Cell,
-    env, io,
+    env, io, mem,
+    os::unix::process::ExitStatusExt as _,
     sync::{LazyLock, OnceLock},
+    thread,
     time::Duration,
 };
 
-use wavetank_process::CrashInfo;
+use wavetank_process::{CrashCause, CrashInfo, log_line::without_colours};
 
 use super::{
     blame::{cause_of, host_problem, is_killed_from_outside},
-    errors::{LastWords, StandardError},
-    go_stack::without_registers,
     group::ProcessGroup,
+    logs::Printed,
     pipes::{Broken, Pipes, Wait},
 };
-use crate::text::shortened;
+use crate::crash::{Cause, Death, PrintedLine, legacy, running_functions};
 
-/// The maximum number of characters in [`CrashInfo::error`]. Files of known failures depend on this number.
-const SHORT_ERROR: usize = 200;
-
-/// How many seconds a program may take to answer.
+/// How many seconds a program may compute or sleep before it answers.
 pub static ANSWER_SECONDS: LazyLock<u64> = LazyLock::new(|| {
     let set = env::var("WAVETANK_ANSWER_SECONDS").ok().and_then(|seconds| seconds.parse().ok());
     set.filter(|seconds| 0 < *seconds).unwrap_or(10)
@@ -37,6 +35,13 @@ const LAST_WORDS: Duration = Duration::from_millis(50);
 
 /// How long a hanging program may take to print its stacks.
 const TIME_FOR_STACKS: Duration = Duration::from_secs(1);
+
+/// How often the stack of a hanging Go program is sampled, and the pause between two samples.
+const STACK_SAMPLES: usize = 50;
+const SAMPLE_PAUSE: Duration = Duration::from_millis(2);
+
+/// The patched Go runtime prints this after each sample. The other side is `adapters/go/internal/overlay`.
+const END_OF_SAMPLE: &str = "wavetank: end of stack";
 
 /// Returns whether the run on this thread has been cancelled.
 static IS_ABANDONED: OnceLock<fn() -> bool> = OnceLock::new();
@@ -88,45 +93,58 @@ pub(super) fn last_status(group: &mut ProcessGroup, pipes: &mut Pipes) -> String
 /// Describes the crash of a program that has closed its pipes, and ends it. The report begins with `what`.
 pub(super) fn crash_of(group: &mut ProcessGroup, pipes: &mut Pipes, what: &str) -> CrashInfo {
     // Check this before we kill the process, or the signal could be our own.
-    let is_killed = group.own_status().is_some_and(is_killed_from_outside);
+    let own_status = group.own_status();
     let status = last_status(group, pipes);
-    if is_killed {
+    if own_status.is_some_and(is_killed_from_outside) {
         return host_problem(format!("the process was killed from outside{status}"));
     }
-    let what = format!("{what}{status}");
-    described(&pipes.errors, &what).unwrap_or(CrashInfo {
-        report: what,
-        error: status,
-        ..CrashInfo::default()
-    })
-}
-
-/// Describes a crash by what a program has printed last. The report begins with `what`.
-pub fn crash_in(printed: &str, what: &str) -> Option<CrashInfo> {
-    let mut errors = StandardError::default();
-    errors.add(printed.as_bytes());
-    described(&errors, what)
-}
-
-fn described(errors: &StandardError, what: &str) -> Option<CrashInfo> {
-    let LastWords { error: whole_error, place, function, caller, callers } = errors.crash()?;
-    let mut what = format!("{what}: {whole_error}");
-    if let Some(place) = &place {
-        what += &format!("\n  crashed at: {}", without_registers(place));
-        what.extend(callers.iter().map(|caller| format!("\n  called from: {}", without_registers(caller))));
+    let death = match own_status.and_then(|status| status.signal()) {
+        Some(number) => Death::Signal(format!("signal {number}")),
+        None => Death::Exit(own_status.and_then(|status| status.code()).unwrap_or_default().into()),
+    };
+    let printed = pipes.errors.kept();
+    let cause = Cause::read(&PrintedLine::all_in(&without_colours(&printed)));
+    let mut crash =
+        CrashInfo { report: format!("{what}{status}{}", cause.describe()), ..CrashInfo::default() };
+    cause.identify(&death, &[], &mut crash);
+    crash.cause = cause_of(&crash.whole_error);
+    if crash.cause == CrashCause::Implementation {
+        crash.former = Some(Box::new(legacy::of_standard_error(&printed, &status)));
     }
-    let error = shortened(&whole_error, SHORT_ERROR);
-    let cause = cause_of(&error);
-    Some(CrashInfo {
-        report: what,
-        cause,
-        place,
-        function,
-        caller,
-        error,
-        whole_error,
-        ..CrashInfo::default()
-    })
+    crash
+}
+
+/// Describes a program that has not answered, by the place of its loop or else by its last lines.
+pub(super) fn hang_of(group: &ProcessGroup, pipes: &mut Pipes) -> CrashInfo {
+    let mut crash = CrashInfo { has_hung: true, ..CrashInfo::default() };
+    crash.former = Some(Box::new(crash.clone()));
+    let functions = Vec::from_iter(looping_go_functions(group, pipes).into_iter().map(|(name, _)| name));
+    let printed = if functions.is_empty() { without_colours(&pipes.errors.kept()) } else { String::new() };
+    Cause::read(&PrintedLine::all_in(&printed)).identify(&Death::Limit, &functions, &mut crash);
+    crash
+}
+
+/// Returns the functions that stay on the stack of a Go program, each with its place. The first one has the loop,
+/// whereas a single sample may begin in any function that the loop calls. Other programs end at the first sample.
+fn looping_go_functions(group: &ProcessGroup, pipes: &mut Pipes) -> Vec<(String, String)> {
+    let earlier = (mem::take(&mut pipes.errors), pipes.printed.take());
+    let mut lasting = None::<Vec<(String, String)>>;
+    for _ in 0..STACK_SAMPLES {
+        pipes.errors.begin_anew();
+        group.request_go_stack();
+        let continues = pipes.read_errors_until(END_OF_SAMPLE, &mut Wait::at_most(TIME_FOR_STACKS));
+        // The runtime may be between two goroutines.
+        if let sample @ [_, ..] = &*running_functions(&pipes.errors.kept()) {
+            let lasting = lasting.get_or_insert_with(|| sample.to_vec());
+            lasting.retain(|(name, _)| sample.iter().any(|(other, _)| name == other));
+        }
+        if !continues {
+            break;
+        }
+        thread::sleep(SAMPLE_PAUSE);
+    }
+    (pipes.errors, pipes.printed) = earlier;
+    lasting.unwrap_or_default()
 }
 
 /// A subprocess that exchanges bytes with the simulator. It is killed when this is dropped.
@@ -142,7 +160,8 @@ impl Subprocess {
     /// Starts a command line with only these environment variables.
     pub fn start(line: &str, environment: &[(&str, &str)]) -> io::Result<Self> {
         let mut group = ProcessGroup::start(line, Some(environment))?;
-        let pipes = Pipes::of(&mut group.program)?;
+        let mut pipes = Pipes::of(&mut group.program)?;
+        pipes.printed = Some(Printed::default());
         Ok(Self { group, pipes, wait: wait_for_run() })
     }
 
@@ -168,12 +187,15 @@ impl Subprocess {
         Ok(())
     }
 
-    /// Ends a Go program that hangs, and returns the stack of its running goroutine, innermost first.
-    pub fn end_with_go_stack(&mut self) -> Vec<String> {
-        self.pipes.errors.begin_anew();
-        self.group.request_go_stacks();
-        self.pipes.read_last_errors(TIME_FOR_STACKS);
-        self.pipes.errors.running_frames()
+    /// Takes what the subprocess has written to its standard error since the last call.
+    pub fn take_errors(&mut self) -> Vec<u8> {
+        self.pipes.read_waiting_errors();
+        self.pipes.printed.as_mut().map(Printed::take).unwrap_or_default()
+    }
+
+    /// Returns the functions in which a Go program hangs, innermost first, each with its place. This may end it.
+    pub fn looping_go_functions(&mut self) -> Vec<(String, String)> {
+        looping_go_functions(&self.group, &mut self.pipes)
     }
 
     fn end(&mut self, broken: &Broken) -> Box<CrashInfo> {

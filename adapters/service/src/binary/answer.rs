@@ -1,7 +1,8 @@
 //! Reads one line of a user's client. Any spelling is accepted that leaves no doubt about its meaning.
 
-use serde_json::Value;
+use serde_json::{Map, Value};
 use wavetank_linux::MAX_LINE_BYTES;
+use wavetank_process::service::{Finding, plain_text};
 
 /// These fields have a meaning, or repeat the request. A client may send others too.
 const KNOWN_FIELDS: [&str; 10] =
@@ -16,11 +17,17 @@ pub(super) fn parse(line: &str) -> Result<Value, &'static str> {
 
 /// Some libraries turn every number into a float or a string.
 pub(super) fn id_of(answer: &Value) -> Option<usize> {
-    text_of(&answer["id"]).trim_end_matches(".0").parse().ok()
+    plain_text(&answer["id"]).trim_end_matches(".0").parse().ok()
 }
 
-pub(super) fn text_of(value: &Value) -> String {
-    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
+/// Returns what a line states with the field `fail` or `agree`.
+pub(super) fn finding_in(answer: &Value) -> Result<Option<Finding>, &'static str> {
+    const SHAPE: &str = r#"it needs either "fail" with a "kind" and "details", or "agree" with a "subject", an "index" and a "value""#;
+    let fields = ["fail", "agree"].into_iter().filter(|name| !answer[name].is_null());
+    let fields = Map::from_iter(fields.map(|name| (name.to_owned(), answer[name].clone())));
+    (!fields.is_empty())
+        .then(|| serde_json::from_str(&Value::Object(fields).to_string()).or(Err(SHAPE)))
+        .transpose()
 }
 
 /// Go, for one, capitalises the names of fields.

@@ -6,10 +6,10 @@ use serde_json::{Value, json};
 use wavetank_process::{
     Service,
     raft_core::NodeId,
-    service::{Arguments, Call, Ending, Function, Objection, Settings},
+    service::{Arguments, Call, Ending, Function, Objection, Settings, plain_text},
 };
 
-use super::answer::{self, misplaced_value, text_of};
+use super::answer::{self, misplaced_value};
 use crate::{
     declaration::RESERVED_NAMES,
     messages::{Change, Sample, ServiceEvent, Source, State},
@@ -182,6 +182,15 @@ impl Client {
         let request = self.requests.get_mut(id).ok_or("it needs the \"id\" of a request")?;
         // A client may use one struct for all its lines, and leave the unused fields null.
         let has_result = !answer["result"].is_null();
+        match (answer::finding_in(&answer), &request.purpose) {
+            (Ok(None), _) => (),
+            // An answer may have further fields of any name.
+            (Err(_), _) if has_result => (),
+            (finding, Purpose::Call(number, _)) if !has_result && answer["record"].is_null() => {
+                return Ok(finding?.map(|finding| ServiceEvent::Found(*number, finding)));
+            }
+            _ => return Err("a \"fail\" or \"agree\" needs a line of its own, with the id of an operation"),
+        }
         if let Some(value) = answer.get("record").filter(|record| !(record.is_null() && has_result)) {
             let (Purpose::Call(number, _), false) = (&request.purpose, has_result) else {
                 return Err("a \"record\" needs a line of its own, with the id of an operation");
@@ -206,7 +215,7 @@ impl Client {
                 ServiceEvent::Finished(number, Ending::Refused)
             }
             _ if result != "ok" => {
-                return Ok(self.failure(id, &text_of(answer.get("error").unwrap_or(&answer["result"]))));
+                return Ok(self.failure(id, &plain_text(answer.get("error").unwrap_or(&answer["result"]))));
             }
             Purpose::Call(number, is_read) => {
                 self.warnings.extend(misplaced_value(&answer, "get").filter(|_| is_read));
@@ -227,14 +236,14 @@ impl Client {
     fn failure(&mut self, id: usize, error: &str) -> Option<ServiceEvent> {
         Some(match self.requests[id].purpose {
             Purpose::Call(number, _) => ServiceEvent::Finished(number, Ending::Unknown(error.to_owned())),
-            Purpose::Change(_, member) => ServiceEvent::log(
+            Purpose::Change(_, member) => ServiceEvent::Log(
                 Source::Request,
                 format!("the membership change of {member} failed: {error}"),
             ),
             Purpose::Status if mem::replace(&mut self.last_error_of_status, error.to_owned()) == error => {
                 return None;
             }
-            Purpose::Status => ServiceEvent::log(Source::Status, format!("a status is discarded: {error}")),
+            Purpose::Status => ServiceEvent::Log(Source::Status, format!("a status is discarded: {error}")),
             Purpose::Check => ServiceEvent::Verdict(Some(Objection::Broken(error.to_owned()))),
         })
     }
@@ -254,7 +263,7 @@ impl Client {
             let mut sorted = value["state"].clone();
             sorted.sort_all_objects();
             for (name, content) in sorted.as_object().ok_or(SHAPE)? {
-                state.push(name, &text_of(content));
+                state.push(name, &plain_text(content));
             }
         }
         Ok(sample)

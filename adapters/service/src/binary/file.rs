@@ -7,12 +7,12 @@ use serde::{
     de::{self, MapAccess, Visitor},
 };
 use wavetank_loader::protocol::Fork;
-use wavetank_process::{Service, named_fields, service::snake_case};
-
-use super::{
-    answer::text_of,
-    template::{BUILT_IN, List},
+use wavetank_process::{
+    Service, named_fields,
+    service::{plain_text, snake_case},
 };
+
+use super::template::{BUILT_IN, List};
 use crate::declaration::{self, FUNCTIONS, Problem, ensure};
 
 /// The most entries of one map.
@@ -143,7 +143,7 @@ impl ServiceFile {
             let are_plain =
                 values.iter().all(|value| value.is_string() || value.is_i64() || value.is_boolean());
             ensure(are_plain, name, "expected strings, integers or booleans: put other values in quotes")?;
-            service.settings.insert(name.clone(), values.iter().map(text_of).collect());
+            service.settings.insert(name.clone(), values.iter().map(plain_text).collect());
         }
         let service = declaration::complete(service, election_timeout)?;
         // The client could not tell such an operation from the request.

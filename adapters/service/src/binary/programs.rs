@@ -20,7 +20,7 @@ use wavetank_process::{
 use super::{
     client::Client,
     disk,
-    output::{TERMINATED, describe, without_colours},
+    output::{TERMINATED, describe},
     program::{Program, unsupported},
     recipe::{Plan, Recipe},
     template::Values,
@@ -47,13 +47,11 @@ pub(super) struct Programs {
     /// The server or a set-up command, with its name for reports.
     server: Option<Program>,
     name: String,
-    server_log: Lines,
     client: Client,
     /// The client starts with its first request.
     client_launch: Option<Launch>,
     client_program: Option<Program>,
     client_output: Lines,
-    client_log: Lines,
 
     now: u64,
     running: Option<Side>,
@@ -113,12 +111,10 @@ impl Programs {
             needs_marker: true,
             server: None,
             name: String::new(),
-            server_log: Lines::default(),
             client,
             client_launch: Some(recipe.client(values, start.seed).expect(CHECKED)),
             client_program: None,
             client_output: Lines::default(),
-            client_log: Lines::default(),
             now: start.now,
 
             running: None,
@@ -274,16 +270,10 @@ impl Programs {
         Ok(())
     }
 
-    fn print(&mut self, side: Side, bytes: &[u8]) {
-        let (log, source) = match side {
-            Side::Server => (&mut self.server_log, Source::Server),
-            Side::Client => (&mut self.client_log, Source::Client),
-        };
-        let lines = without_colours(&log.complete(bytes));
-        if !lines.is_empty() {
-            // A write may be a whole buffer of the C library, so each line counts as a message.
-            let messages = lines.split_inclusive('\n').map(str::to_owned).collect();
-            self.events.push_back(ServiceEvent::Log(source, messages));
+    fn print(&mut self, side: Side, bytes: Vec<u8>) {
+        let source = if side == Side::Server { Source::Server } else { Source::Client };
+        if !bytes.is_empty() {
+            self.events.push_back(ServiceEvent::Printed(source, bytes));
         }
     }
 
@@ -298,7 +288,7 @@ impl Programs {
             }
             end
         })?;
-        self.print(side, &linux.kernel.take_printed());
+        self.print(side, linux.kernel.take_printed());
         let assertions = linux.kernel.take_assertions();
         if !assertions.is_empty() {
             self.events.push_back(ServiceEvent::Assertions(lossy(&assertions)));
@@ -330,7 +320,7 @@ impl Programs {
             }
             Some(loader::Report::Traced(line)) => {
                 let line = if side == Side::Client { format!("client {line}") } else { line };
-                self.events.push_back(ServiceEvent::log(Source::Loader, line));
+                self.events.push_back(ServiceEvent::Log(Source::Loader, line));
             }
             Some(loader::Report::Place(place)) => {
                 self.events.push_back(ServiceEvent::Holds { places: vec![place], preempted: Vec::new() });
@@ -341,7 +331,6 @@ impl Programs {
             }
             Some(loader::Report::Ended(ending, stack)) => {
                 self.running = None;
-                self.print(side, b"\n");
                 if matches!((side, &ending), (Side::Server, Ending::Exited(CODE_OF_LINKER))) {
                     self.suspect = self.recipe.missing_library_folder().or(self.suspect.take());
                 }

@@ -120,7 +120,7 @@ fn call(linux: &mut Linux, record: &Record<Report>, pipe: &mut Pipe) -> Result<O
         return Ok(None);
     }
     pipe.count_effect();
-    Ok(Some(ServiceEvent::log(Source::Server, lossy(&printed))))
+    Ok(Some(ServiceEvent::Printed(Source::Server, printed)))
 }
 
 impl GoChild {
@@ -170,6 +170,10 @@ impl Running for GoChild {
                 return Ok(event);
             }
         }
+    }
+
+    fn take_println(&mut self) -> Vec<u8> {
+        self.pipe.take_errors()
     }
 
     fn needs_input(&self, linux: &Linux) -> bool {

@@ -4,12 +4,13 @@
 
 use std::{mem, sync::Arc};
 
-use wavetank_pipe::Subprocess;
+use wavetank_pipe::{Subprocess, crash::Death};
 use wavetank_process::{CrashCause, CrashInfo};
 
 use super::record::{NoRecord, Order, Record, Report, manner, push_record};
 use crate::{
     coverage::{self, Build},
+    parts::lossy,
     running::{End, Ended, Exit, Manner, ended, start_process},
     start::MAX_MEMORY,
 };
@@ -176,13 +177,20 @@ impl Pipe {
 
     fn end(&mut self, crash: CrashInfo) -> Ended {
         let mut end = end_of(crash, self.exit);
+        let last_errors = lossy(&self.take_errors());
+        end.last_errors = Some(last_errors).filter(|_| end.crash.cause != CrashCause::OutOfMemory);
         // A busy process cannot answer the question for its goroutines.
-        let frames = if end.crash.has_hung { self.subprocess.end_with_go_stack() } else { Vec::new() };
+        let frames = if end.crash.has_hung { self.subprocess.looping_go_functions() } else { Vec::new() };
         if !frames.is_empty() {
             end.notes.push("the running goroutine, innermost first:".to_owned());
-            end.notes.extend(frames.iter().map(|frame| format!("  {frame}")));
+            end.notes.extend(frames.iter().map(|(function, place)| format!("  {function} at {place}")));
+            end.functions.extend(frames.into_iter().map(|(function, _)| function));
         }
         end
+    }
+
+    pub(super) fn take_errors(&mut self) -> Vec<u8> {
+        self.subprocess.take_errors()
     }
 
     /// Counts a call that has printed, or changed a file.
@@ -203,6 +211,7 @@ impl Pipe {
         );
         let mut end = ended(CrashCause::EndlessOutput, report);
         end.crash.has_hung = true;
+        end.death = Some(Death::Limit);
         Err(end)
     }
 }
@@ -222,7 +231,9 @@ fn end_of(crash: CrashInfo, exit: Option<Exit>) -> Ended {
     let is_of_runtime = crash.error.starts_with("fatal error: ");
     let lacks_memory = ["out of memory", "cannot allocate memory"].iter().any(|it| crash.error.contains(it));
     if !(is_of_runtime && lacks_memory) {
-        return Box::new(End { crash, exit, ..End::default() });
+        // Go exits with the code 2 after a panic.
+        let death = if crash.has_hung { Death::Limit } else { Death::Exit(exit.map_or(2, |exit| exit.code)) };
+        return Box::new(End { crash, exit, death: Some(death), ..End::default() });
     }
     let report = format!(
         "{}\n  a process may use {} MiB, including garbage, which is only collected between inputs. Set \
@@ -230,5 +241,5 @@ fn end_of(crash: CrashInfo, exit: Option<Exit>) -> Ended {
         crash.report,
         *MAX_MEMORY >> 20
     );
-    ended(CrashCause::OutOfMemory, report)
+    Box::new(End { death: Some(Death::Limit), ..*ended(CrashCause::OutOfMemory, report) })
 }

@@ -6,7 +6,7 @@
 use crate::parts::{lossy, push_part, take_number, take_part};
 
 /// A version identifies the kinds and their contents. These are served.
-pub(super) const VERSIONS: [u64; 3] = [VERSION_WITH_OWN_KERNEL, 4, VERSION_WITH_QUESTIONS];
+pub(super) const VERSIONS: [u64; 4] = [VERSION_WITH_OWN_KERNEL, 4, VERSION_WITH_QUESTIONS, 6];
 pub(super) const VERSION_WITH_QUESTIONS: u64 = 5;
 
 /// In this version, the process sends frames and file operations instead of system calls.
@@ -187,6 +187,8 @@ reports! {
     Goroutines,
     /// The first number is the id of the real process, which a wrapper may have started.
     ProcessId,
+    /// Since version 6. The first number is a call, and the data is the JSON of a finding.
+    Finding,
 }
 
 impl Report {

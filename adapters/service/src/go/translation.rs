@@ -77,6 +77,7 @@ pub(super) fn event_of(record: Record<Report>) -> Option<ServiceEvent> {
     Some(match kind {
         Report::Idle => ServiceEvent::Idle { timer: (second != 0).then_some(first), is_midway: false },
         Report::Recorded => ServiceEvent::Recorded(first, record.text()),
+        Report::Finding => ServiceEvent::Found(first, serde_json::from_slice(&record.data).ok()?),
         Report::Finished => {
             let ending = match second {
                 outcome::SUCCEEDED => Ending::Succeeded(record.text()),
@@ -99,12 +100,12 @@ pub(super) fn event_of(record: Record<Report>) -> Option<ServiceEvent> {
         }
         Report::Log => {
             let source = match first {
-                source::SERVICE => Source::Server,
+                source::SERVICE => return Some(ServiceEvent::Printed(Source::Server, record.data)),
                 source::REQUEST => Source::Request,
                 source::SHUTDOWN => Source::Shutdown,
                 _ => Source::Status,
             };
-            ServiceEvent::log(source, record.text())
+            ServiceEvent::Log(source, record.text())
         }
         Report::Stack => ServiceEvent::Stack(first),
         Report::Unsupported => ServiceEvent::Unsupported(record.text()),

@@ -4,12 +4,18 @@ use std::{collections::BTreeSet, mem};
 
 use wavetank_process::{
     Context, Outcome, Output, RequestId,
-    service::{Arguments, Ending, Function, Notice, OperationKind, OwnRequest, SETUP, encode_own},
+    counter::Counter,
+    log_line::{names_assertion, template_of},
+    service::{
+        Arguments, Ending, Finding, Function, Notice, OperationKind, OwnRequest, SETUP, encode_own,
+        plain_text,
+    },
 };
 use wavetank_store::{self as kv, Command, Reply};
 
 use super::Supervisor;
 use crate::{
+    log::kind_of_problem,
     messages::{ServiceInput, Source},
     system::System,
 };
@@ -47,6 +53,18 @@ fn reply(kind: OperationKind, name: &str, ending: &Ending) -> Option<Outcome> {
 
 fn label(Arguments { name, key, .. }: &Arguments) -> String {
     format!("{name} {key}").trim_end().to_owned()
+}
+
+/// Returns a warning if an error, which only makes an outcome unknown, looks like a wrong answer.
+fn doubt(name: &str, error: &str) -> Option<String> {
+    let (what, advice) = if error.starts_with("AssertionError") || names_assertion(error) {
+        ("an assertion has failed", "To fail the run, call `request.fail`, or `service.Fail` in Go")
+    } else if error.starts_with("UnicodeDecodeError") {
+        ("an answer was not UTF-8", "To have it checked, decode it with errors=\"backslashreplace\"")
+    } else {
+        return None;
+    };
+    Some(format!("{what} in {name}, which only made its outcome unknown: {}. {advice}", template_of(error)))
 }
 
 /// Returns `None` for a command that no service has.
@@ -110,6 +128,20 @@ impl<S: System> Supervisor<S> {
         self.notices.push(context.pending(Notice::Recorded(call, value)));
     }
 
+    pub(super) fn pass_finding(&mut self, call: u64, finding: Finding, context: &mut Context<'_>) {
+        let Some(arguments) = self.calls.all.get(call as usize) else { return };
+        if let Finding::Agree { subject, index, value } = &finding {
+            let statement = format!(
+                "{} sees {subject} at {}: {}",
+                label(arguments),
+                plain_text(index),
+                plain_text(value)
+            );
+            self.trace(&arguments.record_target(), statement, context);
+        }
+        self.notices.push(context.pending(Notice::Found(call, finding)));
+    }
+
     pub(super) fn finish_call(&mut self, call: u64, mut ending: Ending, context: &mut Context<'_>) {
         let Some(call) = self.calls.open.take(&call) else { return };
         let arguments = self.calls.all[call as usize].clone();
@@ -120,6 +152,12 @@ impl<S: System> Supervisor<S> {
         }
         self.calls.has_served |= matches!(ending, Ending::Succeeded(_)) && !self.is_terminating;
         let label = format!("{}: {}", arguments.caller(), label(&arguments));
+        if let Ending::Unknown(error) = &ending {
+            self.notices.push(
+                context.pending(Notice::Incremented(Counter::ClientError(kind_of_problem(name, error)))),
+            );
+            self.notices.extend(doubt(name, error).map(|warning| context.pending(Notice::Warning(warning))));
+        }
         // Only the error of a request can explain why clients are not served.
         let is_request = self.declared.kind_of(name) == OperationKind::Request;
         match &ending {

@@ -431,6 +431,10 @@ impl Recorder for Clients {
         self.has_read_garbage.then_some("value-never-written")
     }
 
+    fn missed_write(&self) -> Option<anomaly::MissedWrite> {
+        self.history.missed_write()
+    }
+
     fn anomaly(&self) -> Option<&'static str> {
         // The history omits stale reads, which fail only for a value that no accepted write has.
         self.history.anomaly().or(Some(anomaly::UNKNOWN_VALUE))

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use wavetank_process::{
     Service, branches,
     counter::Counter,
-    service::{Function, OperationKind},
+    service::{Function, OperationKind, SILENT_LOG},
     service_branches as seen,
 };
 
@@ -59,9 +59,7 @@ pub(super) fn of(service: &'static Service, members_change: bool, counts: Counts
             &[restarts],
         );
     }
-    if !service.forbidden_logs.is_empty() {
-        audit.property("no log line matches `ForbiddenLogs`", "`ForbiddenLogs`", &[]);
-    }
+    audit.forbidden_lines();
     audit.expect(
         !service.log_files.is_empty(),
         seen::LOG_FILE_WRITTEN,
@@ -223,8 +221,29 @@ impl Audit<'_> {
             ];
             self.property(&claim, "the results of your operations", &requirements);
         }
+        if self.has(seen::VALUE_STATED) {
+            let claim = format!(
+                "servers agree on the values of your operations ({} compared)",
+                self.count(seen::VALUE_AGREED)
+            );
+            let is_compared =
+                (self.has(seen::VALUE_AGREED), "no two servers stated a value at the same index");
+            self.property(&claim, "agreement on values", &[is_compared]);
+        }
         let needs_values = has_check && !self.service.has(Function::Get);
         self.expect(needs_values, seen::VALUE_RECORDED, "no operation recorded a value for `Check`");
+    }
+
+    fn forbidden_lines(&mut self) {
+        if self.service.forbidden_logs.is_empty() {
+            return;
+        }
+        let mut claim = "no log line matches `ForbiddenLogs`".to_owned();
+        if let count @ 1.. = self.count(seen::FORBIDDEN_LINE_EXCUSED) {
+            claim += &format!(", apart from {count} after disk faults");
+        }
+        self.property(&claim, "`ForbiddenLogs`", &[(self.has(seen::HAS_LOGGED), "the log was silent")]);
+        self.expect(true, seen::HAS_LOGGED, SILENT_LOG);
     }
 
     fn assertions(&mut self) {

@@ -324,6 +324,10 @@ pub struct About {
     #[doc(hidden)] // Internal.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub former: Option<Box<Self>>,
+    /// What else tells this violation from similar ones, such as the templates of the lines before a crash.
+    #[doc(hidden)] // Internal.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub context: Option<Box<[String]>>,
     /// The calls that the check of a service has named.
     #[doc(hidden)] // Internal.
     #[serde(skip)]

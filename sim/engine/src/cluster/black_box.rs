@@ -5,6 +5,7 @@ mod past;
 mod state;
 mod budget;
 mod history;
+mod findings;
 mod setup;
 mod statuses;
 mod inspection;
@@ -12,6 +13,7 @@ mod observe;
 mod files;
 mod queries;
 mod recovery;
+mod aftermath;
 
 use std::collections::BTreeMap;
 

@@ -75,6 +75,11 @@ impl Checker {
         self.violation.as_ref()
     }
 
+    /// Lets the cluster continue after a violation of such a check. Returns `true` if there was one.
+    pub(super) fn forgive(&mut self, is_meant: impl Fn(&str) -> bool) -> bool {
+        self.violation.take_if(|violation| is_meant(&violation.check)).is_some()
+    }
+
     /// Adds the message whose sending has caused the violation, if there is one.
     pub(super) fn blame_message(&mut self, describe: impl FnOnce() -> String) {
         if let Some(violation) = &mut self.violation {

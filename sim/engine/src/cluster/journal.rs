@@ -86,6 +86,11 @@ impl Journal {
         Self { live_trace: None, dump: None, ..self.clone() }
     }
 
+    /// Keeps all further events out of traces and dumps.
+    pub(super) fn close(&mut self) {
+        *self = Self { events: self.events, shown_events: self.shown_events, ..Self::default() };
+    }
+
     pub(super) fn events(&self) -> u64 {
         self.events
     }

@@ -96,7 +96,7 @@ impl Panic {
                 let former = present.former.take().map(|former| Box::new(Self::Crashed(former).about()));
                 let about = Self::Crashed(present).about();
                 let kind = if crash.is_of_client { Some(names::CLIENT.into()) } else { about.kind };
-                About { former, kind, ..about }
+                About { former, kind, context: crash.context.clone().map(Box::from), ..about }
             }
             Self::Crashed(crash) if crash.place.is_none() => About {
                 kind: Some(exceeded_limit(crash).unwrap_or("exited").into()),
@@ -105,6 +105,10 @@ impl Panic {
                 reason: Some(crash.error.as_str().into()),
                 ..About::default()
             },
+            Self::Crashed(crash) if crash.has_hung => {
+                let kind = exceeded_limit(crash).map(Box::from);
+                About { kind, panic: self.details().map(Box::new), ..About::default() }
+            }
             _ => About { panic: self.details().map(Box::new), ..About::default() },
         }
     }

@@ -233,8 +233,8 @@ pub struct Concluded {
 }
 
 /// Ends a run with the given verdict, skipping the recovery phase, and returns its report.
-pub fn end(mut cluster: Cluster, verdict: Verdict) -> Report {
-    report(verdict, false, &mut cluster, BTreeMap::new())
+pub fn end(cluster: Cluster, verdict: Verdict) -> Report {
+    report(verdict, false, cluster, BTreeMap::new())
 }
 
 /// Returns the configuration for a run that is driven by a scenario. The simulated operator only
@@ -484,7 +484,7 @@ impl Run {
     }
 
     /// Returns the report for the run so far.
-    pub fn report(mut self) -> Report {
+    pub fn report(self) -> Report {
         let limit = self.event_limit();
         let verdict = match (self.cluster.violation(), self.excuse()) {
             (Some(violation), _) => Verdict::Fail(violation.clone()),
@@ -505,7 +505,7 @@ impl Run {
         };
         let mut faults = self.injector.counters(&self.cluster);
         faults.extend(self.lasting.iter().filter_map(|lasting| lasting.counter(&self.cluster)));
-        report(verdict, is_checked, &mut self.cluster, faults)
+        report(verdict, is_checked, self.cluster, faults)
     }
 }
 
@@ -560,7 +560,7 @@ fn is_over_budget(verdict: &Verdict, cluster: &Cluster) -> bool {
 fn report(
     verdict: Verdict,
     is_checked_for_liveness: bool,
-    cluster: &mut Cluster,
+    mut cluster: Cluster,
     faults: BTreeMap<String, FaultCounters>,
 ) -> Report {
     let verdict = match verdict {
@@ -581,13 +581,13 @@ fn report(
     let (evaluations, non_trivial) = cluster.recorder().judged();
     let linearizability = CheckCounters { evaluations, non_trivial };
     checks.insert(names::LINEARIZABILITY.to_owned(), linearizability);
-    let tally = Tally { has_served, is_over_budget: is_over_budget(&verdict, cluster), ..cluster.tally() };
+    let tally = Tally { has_served, is_over_budget: is_over_budget(&verdict, &cluster), ..cluster.tally() };
     let mut branches = cluster.branches().clone();
     branches.extend(cluster.recorder().counters());
     branches.extend(cluster.as_service().crashes_by_place());
     let trace = cluster.take_trace();
     let history = if trace.is_empty() { None } else { cluster.recorder().write() };
-    Report {
+    let mut report = Report {
         verdict,
         hash: cluster.fingerprint(),
         events: cluster.journal().shown_events(),
@@ -601,5 +601,9 @@ fn report(
         trace,
         history,
         recording: cluster.take_recording(),
+    };
+    if let Verdict::Fail(violation) = &mut report.verdict {
+        cluster.examine(violation);
     }
+    report
 }

@@ -1,6 +1,9 @@
 //! Reports how much of a service the runs have reached, and what it has complained about in those that passed.
 
+use std::collections::BTreeMap;
+
 use serde::Serialize;
+use wavetank_sim::random::explore::Warned;
 
 use super::{
     Exploration,
@@ -33,10 +36,11 @@ struct Places {
 }
 
 /// The rarest come first, and errors come before warnings.
-fn logged_problems<'s>(found: &Exploration<'s>) -> Vec<LoggedProblem<'s>> {
-    let all = found.summary.logged_problems.iter();
+fn rarest_first(problems: &BTreeMap<String, Warned>) -> Vec<LoggedProblem<'_>> {
     let mut all = Vec::from_iter(
-        all.filter_map(|(line, it)| Some(LoggedProblem { line, runs: it.runs, seed: *it.seeds.first()? })),
+        problems
+            .iter()
+            .filter_map(|(line, it)| Some(LoggedProblem { line, runs: it.runs, seed: *it.seeds.first()? })),
     );
     all.sort_by_key(|problem| problem.runs);
     all
@@ -55,20 +59,22 @@ fn code<'s>(found: &Exploration<'s>) -> Vec<CodeReport<'s>> {
 pub(super) fn add_to(line: Object, found: &Exploration<'_>) -> Object {
     line.with_list("code_coverage", &code(found))
         .with_any("crash_places", places(found))
-        .with_list("logged_problems", &logged_problems(found))
+        .with_list("logged_problems", &rarest_first(&found.summary.logged_problems))
+        .with_list("client_errors", &rarest_first(&found.summary.client_errors))
 }
 
 pub(super) fn print(found: &Exploration<'_>, is_service: bool, output: &mut Output) {
     let rows = if found.is_verbose { VERBOSE_ROWS } else { ROWS };
-    let problems = logged_problems(found);
-    if !problems.is_empty() {
-        output.line(format_args!(
-            "warnings and errors in the logs of passing runs, the rarest of {}:",
-            count(problems.len() as u64, "kind")
-        ));
-    }
-    for LoggedProblem { line, runs, seed } in problems.iter().take(rows) {
-        output.line(report::shortened(&format!("  seed {seed} ({}): {line}", count(*runs, "run"))));
+    for (title, problems) in [
+        ("warnings and errors in the logs of passing runs", &found.summary.logged_problems),
+        ("errors of clients in passing runs", &found.summary.client_errors),
+    ] {
+        if !problems.is_empty() {
+            output.line(format_args!("{title}, the rarest of {}:", count(problems.len() as u64, "kind")));
+        }
+        for LoggedProblem { line, runs, seed } in rarest_first(problems).iter().take(rows) {
+            output.line(report::shortened(&format!("  seed {seed} ({}): {line}", count(*runs, "run"))));
+        }
     }
     code(found).iter().for_each(|report| report.print(found.summary.runs(), rows, output));
     if binaries::is_binary(found.implementation) {

@@ -1,7 +1,12 @@
 //! Accepting one crash does not excuse another.
 
-use super::program_with;
-use crate::subject::Subject;
+use std::{fs, process::Command};
+
+use super::{program, program_with};
+use crate::{
+    report::assert_contains,
+    subject::{Subject, WAIT, output_of},
+};
 
 const KNOWN: &str = "--known=known.ron";
 
@@ -15,9 +20,14 @@ fn with_causes(flags: &[&str], definitions: &str, [first, second]: [&str; 2]) ->
 
 #[track_caller]
 fn assert_separate(subject: Subject) {
+    assert_separate_as("Panic", subject);
+}
+
+#[track_caller]
+fn assert_separate_as(check: &str, subject: Subject) {
     subject.explore_with(1, &[KNOWN, "--accept"]);
     subject.explore_with(1, &[KNOWN]).exits(0);
-    subject.with(r#"env: {"SECOND": "1"}"#).explore_with(1, &[KNOWN]).violates("Panic", &[]);
+    subject.with(r#"env: {"SECOND": "1"}"#).explore_with(1, &[KNOWN]).violates(check, &[]);
 }
 
 #[test]
@@ -61,5 +71,85 @@ fn an_entry_of_an_earlier_release_matches_what_it_matched() {
     for subject in [template(), exits()] {
         subject.write("known.ron", include_str!("earlier_known.ron"));
         subject.explore_with(1, &[KNOWN]).exits(0);
+    }
+}
+
+/// Both causes are followed by the same last line, which was all that files of version 2 stored.
+fn shuts_down() -> Subject {
+    let fail = r#"void fail(char *why) { printf("level=error msg=\"%s\"\nshutting down\n", why); exit(1); }"#;
+    with_causes(&[], fail, [r#"fail("address in use")"#, r#"fail("log is corrupt")"#])
+}
+
+#[test]
+fn before_the_same_last_line() {
+    assert_separate(shuts_down());
+}
+
+#[test]
+fn a_broad_entry_matches_as_before_and_is_pointed_out() {
+    let entry =
+        r#"(check: "Panic", kind: "exited", symptom: "", message: "shutting down", error: "shutting down")"#;
+    let subject = shuts_down();
+    subject.write("known.ron", format!(r#"KnownFailures(version: 2, failures: [(signature: {entry})])"#));
+    let screen = subject.screen(&["explore", "--seeds=1", KNOWN]);
+    assert_contains(&screen, &["absorbed", "address in use", "warning: the entry", "is broader"]);
+
+    let accepted = subject.explore_with(1, &[KNOWN, "--accept"]);
+    assert_contains(&accepted.exits(0).field("known_warnings").to_string(), &["you can delete this one"]);
+    assert_contains(&subject.read("known.ron"), &[entry, r#"message: "address in use""#]);
+    let report = subject.with(r#"env: {"SECOND": "1"}"#).explore_with(1, &[KNOWN]);
+    let entries = report.exits(0).field("known_failures");
+    assert_eq!(entries[0]["absorbed"][0]["signature"]["message"], "log is corrupt");
+    assert_eq!([&entries[0]["is_broad"], &entries[1]["is_broad"]], [true, false]);
+}
+
+#[test]
+fn in_endless_loops_that_call_the_same_functions() {
+    let loops = "long z; void up(void) { for (int i = 0; i < 99; i++) z++; }
+        void jump(void) { for (int i = 0; i < 99; i++) z += 2; }
+        void compact(void) { for (;;) up(), jump(); } void vote(void) { for (;;) jump(), up(); }";
+    assert_separate(with_causes(&[], loops, ["compact()", "vote()"]).prefixed("WAVETANK_ANSWER_SECONDS=1"));
+}
+
+#[test]
+fn with_the_c_library_of_an_image() {
+    let functions = "void load(void) { abort(); } void apply(void) { abort(); }";
+    let subject = with_causes(&[], functions, ["load()", "apply()"]);
+    let library = output_of(Command::new("gcc").arg("-print-file-name=libc.so.6"));
+    subject.write("image/lib/x86_64-linux-gnu/libc.so.6", fs::read(library.trim()).unwrap());
+    let subject = subject.edited("mounts: {", r#"mounts: {"/": "image", "#);
+    assert_eq!(subject.signature()["at"], "load");
+}
+
+#[test]
+fn in_lines_that_match_one_forbidden_text() {
+    let subject = with_causes(&[], "", [r#"puts("ERROR no port")"#, r#"puts("ERROR bad log")"#]);
+    assert_separate_as("Assertion", subject.with(r#"forbidden_logs: ["ERROR"]"#));
+}
+
+#[test]
+fn only_an_uncaught_exception_fails_a_shutdown() {
+    let shutdown = |first_line: &str| {
+        let traceback =
+            r#"Traceback (most recent call last):\n  File \"s.py\", line 2, in stop\nKeyError: 3"#;
+        let source = format!(
+            r#"void stop(int _) {{ puts("{first_line}\n{traceback}"); exit(1); }} void run(void) {{ signal(SIGTERM, stop); }}"#
+        );
+        program(&source).play(&[WAIT, "terminate(n1)", WAIT])
+    };
+    shutdown("stopping").violates("Panic", &["KeyError: 3", "in stop"]);
+    shutdown("ERROR:root:cannot say goodbye").passes();
+}
+
+#[test]
+fn in_outages_with_a_stuck_thread() {
+    let spins = "volatile int ready; void load(void) { while (!ready); }";
+    let deadlocks = "pthread_mutex_t m; void load(void) { for (;;) pthread_mutex_lock(&m); }";
+    for (functions, expected) in
+        [(spins, "a thread spins in load"), (deadlocks, "a thread waits for a lock in load")]
+    {
+        let report = program(&format!("{functions} void run(void) {{ load(); }}")).play(&[WAIT, "recover"]);
+        let context = &report.violates("Liveness", &[]).about()["context"];
+        assert_contains(&context.to_string(), &[expected]);
     }
 }

@@ -31,7 +31,7 @@ pub(super) fn begin(id @ (server, _): (NodeId, u64), arguments: &Arguments, worl
         arguments: arguments.clone(),
         server: server.number(),
         start: world.scheduler.now().0,
-        error: Some("the call has not returned".to_owned()),
+        error: Some(Call::NOT_RETURNED.to_owned()),
         ..Call::default()
     });
     if let Some(backdrop) = world.journal.backdrop() {
@@ -39,15 +39,23 @@ pub(super) fn begin(id @ (server, _): (NodeId, u64), arguments: &Arguments, worl
     }
 }
 
-pub(super) fn record(id @ (server, _): (NodeId, u64), value: &str, service: &Service, world: &mut World) {
-    let history = &mut world.service.history;
-    history.bytes += BYTES_PER_RECORD + value.len();
-    if MAX_MIB << 20 < history.bytes {
+/// Counts the bytes of a value. Returns `false`, and ends the run, if the history has no room for them.
+pub(super) fn reserve(server: NodeId, bytes: usize, world: &mut World) -> bool {
+    world.service.history.bytes += BYTES_PER_RECORD + bytes;
+    let has_room = world.service.history.bytes <= MAX_MIB << 20;
+    if !has_room {
         let words = format!("records a value beyond the {MAX_MIB} MiB that a history may have. Record less");
         let limit = Panic::Unsupported(words, None);
-        return world.violate(limit.check(), limit.message_for(server), limit.about());
+        world.violate(limit.check(), limit.message_for(server), limit.about());
     }
-    let Some(call) = history.call(id) else { return };
+    has_room
+}
+
+pub(super) fn record(id @ (server, _): (NodeId, u64), value: &str, service: &Service, world: &mut World) {
+    if !reserve(server, value.len(), world) {
+        return;
+    }
+    let Some(call) = world.service.history.call(id) else { return };
     call.records.extend(Recorded::new(world.scheduler.now().0, value.to_owned()));
     let long = service.operation(&call.arguments.name).filter(|it| it.kind == OperationKind::Long);
     if let Some(operation) = long.filter(|_| call.records.len() == WORKING_RECORDS) {

@@ -52,7 +52,7 @@ pub(super) fn note_stacks_of_stall(Cluster { simulated, world, .. }: &mut Cluste
     }
 }
 
-fn stacks(server: &mut SimulatedServer, now: Time) -> Stacks {
+pub(super) fn stacks(server: &mut SimulatedServer, now: Time) -> Stacks {
     let now = server.clock.read(now).0;
     let mut stacks = Stacks::new();
     for thread in server.process_mut().map(|process| process.threads()).unwrap_or_default() {

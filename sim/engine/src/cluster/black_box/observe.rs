@@ -5,18 +5,15 @@ use wavetank_process::{
     counter::Counter,
     fs::disk::{Edit, FileOperation, Operation},
     raft_core::MemberChange,
-    service::{Function, Instruction, Notice},
+    service::{Function, Instruction, Notice, SILENT_LOG},
     service_branches,
 };
 
-use super::{budget, history, inspection, statuses};
-use crate::{
-    checking::{checks::About, names},
-    cluster::{
-        black_box::state::{CHECK_NOT_RUN, Setup},
-        server::{Activity, SimulatedServer, halves},
-        world::World,
-    },
+use super::{budget, findings, history, inspection, statuses};
+use crate::cluster::{
+    black_box::state::{CHECK_NOT_RUN, Setup},
+    server::{Activity, SimulatedServer, halves},
+    world::World,
 };
 
 pub(super) fn observe(
@@ -38,6 +35,9 @@ pub(super) fn observe(
             if let Some(backdrop) = world.journal.backdrop() {
                 backdrop.is_black_box = true;
                 backdrop.warnings.extend(service.has(Function::Check).then(|| service.spell(CHECK_NOT_RUN)));
+                backdrop
+                    .warnings
+                    .extend((!service.forbidden_logs.is_empty()).then(|| service.spell(SILENT_LOG)));
                 server.disk.undone = Some(Vec::new());
             }
         }
@@ -112,20 +112,10 @@ fn take_notice(notice: &Notice, service: &Service, server: &mut SimulatedServer,
     match notice {
         Notice::Clue(_) => (),
         Notice::Stack(hash) => server.file_history.note_call_stack(*hash),
-        Notice::ForbiddenLine { .. } if has_disk_fault || world.service.had_disk_error.contains(&id) => (),
-        Notice::ForbiddenLine { part, line } => {
-            let about = About {
-                kind: Some("forbidden-log".into()),
-                reason: Some((*part).into()),
-                clause: Some(service.spell("no server logs a line that matches `ForbiddenLogs`").into()),
-                ..About::default()
-            };
-            world.violate(
-                names::ASSERTION,
-                format!("{id} logs the forbidden text \"{part}\"\n  {line}"),
-                about.servers([id]),
-            );
+        Notice::ForbiddenLine { .. } if has_disk_fault || world.service.had_disk_error.contains(&id) => {
+            world.statistics.count(service_branches::FORBIDDEN_LINE_EXCUSED);
         }
+        Notice::ForbiddenLine { part, line } => findings::forbidden_line(id, part, line, service, world),
         Notice::Confirmed(change) => {
             let is_removal = matches!(change, MemberChange::Remove(_));
             world.reach(id, if is_removal { branches::MEMBER_REMOVED } else { branches::VOTER_ADDED });
@@ -133,6 +123,7 @@ fn take_notice(notice: &Notice, service: &Service, server: &mut SimulatedServer,
         }
         Notice::Began(call, arguments) => history::begin((id, *call), arguments, world),
         Notice::Recorded(call, value) => history::record((id, *call), value, service, world),
+        Notice::Found(call, finding) => findings::of_call((id, *call), finding, world),
         Notice::Finished(call, ending) => history::finish((id, *call), ending, service, world),
         Notice::Warning(warning) => warn(warning, world),
         Notice::Printed { lines, bytes, last_line } => {
@@ -140,17 +131,19 @@ fn take_notice(notice: &Notice, service: &Service, server: &mut SimulatedServer,
             world.service.work.logged_bytes += bytes;
             budget::enforce(world, || format!("{id} keeps logging: {last_line}"));
         }
+        Notice::FirstLine => {
+            world.statistics.count(service_branches::HAS_LOGGED);
+            if let Some(backdrop) = world.journal.backdrop() {
+                backdrop.warnings.remove(&service.spell(SILENT_LOG));
+            }
+        }
         Notice::Counted(name) => world.statistics.count(name),
         Notice::Incremented(counter) => world.statistics.increment(counter.clone()),
         // Some services assert that their disks work.
         Notice::FailedAssertion { .. } if has_disk_fault => {
             world.statistics.count(service_branches::ASSERTION_EXCUSED);
         }
-        Notice::FailedAssertion { name, details } => {
-            let about = About { reason: Some(name.as_str().into()), ..About::default() };
-            let message = format!("{id} fails the assertion \"{name}\"\n{details}");
-            world.violate(names::ASSERTION, message, about.servers([id]));
-        }
+        Notice::FailedAssertion { name, details } => findings::failed_assertion(id, name, details, world),
     }
 }
 

@@ -2,8 +2,9 @@
 
 use wavetank_process::{
     LastError, Service,
+    log_line::template_of,
     raft_core::{LogIndex, MemberChange, NodeId},
-    service::{Arguments, Call, FINAL, Function, Objection},
+    service::{Arguments, Call, FINAL, Function, Objection, SETUP},
     service_branches,
 };
 
@@ -87,6 +88,7 @@ pub(super) fn check(cluster: &mut Cluster, demand: Demand, has_status: bool) {
     let mut about = About { clause: Some(INVARIANT.into()), kind: Some(kind.into()), ..About::default() };
     about.symptom = symptom(cluster, kind, has_status).map(Box::from);
     about.error = root_error(cluster, &servers).map(Box::from);
+    about.context = own_error(cluster, kind, &servers).map(|error| [error].into());
     let mut message = format!("{words}{DESPITE_HEALING}");
     message.extend(cluster.lost_member().map(|lost| format!(", except that {lost} stays down")));
     if !cluster.as_service().roster().damaged.is_empty() {
@@ -134,6 +136,25 @@ fn root_error(cluster: &Cluster, blamed: &[NodeId]) -> Option<String> {
     };
     // The result must not depend on which server has which error.
     servers.into_iter().filter_map(root).min()
+}
+
+/// Returns the template of the error with which `Setup` or `Final` keeps failing. Its beginning says which of the
+/// function's steps fails, so the root cause is not enough.
+fn own_error(cluster: &Cluster, kind: &str, blamed: &[NodeId]) -> Option<String> {
+    let name = match kind {
+        _ if !cluster.as_service().is_set_up() => SETUP,
+        Unsettled::MEMBER_DOES_NOT_SERVE => FINAL,
+        _ => return None,
+    };
+    // A prober that is refused calls other servers.
+    let is_blamed = |call: &Call| {
+        let prober = cluster.find_client(call.arguments.request().client).ok();
+        prober.and_then(|place| cluster.client(place).only()).is_none_or(|server| blamed.contains(&server))
+    };
+    let mut calls = cluster.world.service.history.calls.iter();
+    let last = calls
+        .rfind(|it| it.arguments.name == name && it.has_returned() && !it.is_refused && is_blamed(it))?;
+    Some(format!("{name}: {}", template_of(last.error.as_ref()?)))
 }
 
 fn last_error(cluster: &Cluster, server: NodeId) -> Option<LastError> {

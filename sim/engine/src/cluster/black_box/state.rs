@@ -1,6 +1,6 @@
 //! What the simulator has learned about a service. `observe.rs` updates it, and `queries.rs` reads it.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use litemap::LiteMap;
 use wavetank_process::{
@@ -114,6 +114,8 @@ pub(super) struct History {
     /// The index in `calls` of each call by a server's latest process, keyed by the server and the
     /// process's call number.
     pub(super) positions: LiteMap<(NodeId, u64), usize>,
+    /// For each subject and index, the position of the first call that has stated a value, and that value.
+    pub(super) stated: BTreeMap<(String, String), (usize, String)>,
     pub(super) bytes: usize,
     /// How often the user's check has given a verdict.
     pub(super) verdicts: CheckCounters,

@@ -3,11 +3,12 @@
 //! Files of known failures store these names, so they must not change.
 
 use linearizability::{Ending, History, Operation};
+use wavetank_process::ClientId;
 
 use crate::environment::kv::{Command, Reply};
 
-const STALE_READ: &str = "stale-read";
-const LOST_WRITE: &str = "lost-write";
+pub(crate) const STALE_READ: &str = "stale-read";
+pub(crate) const LOST_WRITE: &str = "lost-write";
 pub(super) const APPLIED_TWICE: &str = "write-applied-twice";
 pub(super) const REFUSED_WRITE_SEEN: &str = "refused-write-seen";
 pub(crate) const UNKNOWN_VALUE: &str = "unknown-value";
@@ -55,6 +56,57 @@ pub(super) fn of_key_value(history: &History<Command, Reply>, wrong: &KvOperatio
     // A write goes through the log, so a replica that merely lags does not explain its answer.
     let is_read = matches!(wrong.input, Command::Get { .. });
     Some(if is_read && !has_gap { STALE_READ } else { LOST_WRITE })
+}
+
+/// A read that has not returned the latest write.
+#[doc(hidden)] // Internal.
+#[derive(Debug)]
+pub struct MissedWrite {
+    pub(crate) client: ClientId,
+    pub(crate) key: String,
+    pub(crate) seen: Option<String>,
+    /// What the last operations before that read have written or read.
+    latest: Vec<Option<String>>,
+}
+
+impl MissedWrite {
+    pub(super) fn of(history: &History<Command, Reply>, wrong: &KvOperation) -> Option<Self> {
+        let Command::Get { key } = &wrong.input else { return None };
+        let value_after = |operation: &KvOperation| match (&operation.input, &operation.ending) {
+            (Command::Get { key: read }, Ending::Completed { output: Reply::Value(value), .. })
+                if read == key =>
+            {
+                Some(value.clone())
+            }
+            (Command::Delete { key: deleted }, _) if deleted == key => Some(None),
+            _ => written(operation, key).map(|value| Some(value.to_owned())),
+        };
+        let earlier =
+            history.operations().iter().filter(|it| precedes(it, wrong) && value_after(it).is_some());
+        let last = earlier.clone().next_back()?;
+        let latest = earlier.filter(|it| !precedes(it, last)).filter_map(value_after).collect();
+        Some(Self { client: ClientId(wrong.client.0), key: key.clone(), seen: value_after(wrong)?, latest })
+    }
+
+    pub(crate) fn what_was_seen(&self) -> &'static str {
+        match &self.seen {
+            None => "no value",
+            Some(_) if self.latest.iter().all(Option::is_none) => "a deleted value",
+            Some(seen) if self.latest.iter().flatten().all(|it| seen.contains(it)) => {
+                "misplaced or missing appends"
+            }
+            Some(_) => "an older value",
+        }
+    }
+
+    /// Whether a later answer proves that the write still exists.
+    pub(crate) fn is_shown_by(&self, answer: &Option<String>) -> bool {
+        let ends_with = |value: &Option<String>| match (answer, value) {
+            (Some(answer), Some(value)) => answer.ends_with(value),
+            _ => answer == value,
+        };
+        *answer != self.seen && self.latest.iter().any(ends_with)
+    }
 }
 
 /// The text that an operation tries to put into a key, unless it is empty.

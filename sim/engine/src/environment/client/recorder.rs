@@ -144,6 +144,12 @@ pub trait Recorder {
         None
     }
 
+    /// Describes the violation that was just found, if it is a read of one key.
+    #[doc(hidden)] // Internal.
+    fn missed_write(&self) -> Option<anomaly::MissedWrite> {
+        None
+    }
+
     /// Returns the kind of anomaly, for a violation that has no [other symptom](Self::symptom).
     #[doc(hidden)] // Internal.
     fn anomaly(&self) -> Option<&'static str> {
@@ -378,6 +384,12 @@ impl<W: Workload> Recorder for Recorded<W> {
                 Some(self.explain(&violation))
             }
         }
+    }
+
+    fn missed_write(&self) -> Option<anomaly::MissedWrite> {
+        let history = (&self.history as &dyn Any).downcast_ref::<History<Command, Reply>>()?;
+        let last = history.events().get(..self.first_bad?.0 as usize)?.last()?;
+        anomaly::MissedWrite::of(history, history.operation(last.operation)?)
     }
 
     fn anomaly(&self) -> Option<&'static str> {

@@ -1,6 +1,6 @@
 //! Ranks the log lines of a service. A run has thousands, and a report has room for a few.
 //!
-//! Services share no log format, so the rank comes from the words in a line and from how often it is logged.
+//! Services share no log format, so the rank comes from the level and the words of a line, and from how often it is logged.
 //! It only decides what a report shows, and never a verdict.
 
 use std::{
@@ -9,12 +9,15 @@ use std::{
 };
 
 use linearizability::printable::printable;
-use serde_json::Value;
 use wavetank_engine::{
     checking::{checks::Violation, members::listed, names},
     cluster::event::{Event, What},
 };
-use wavetank_process::raft_core::NodeId;
+use wavetank_process::{
+    log_line::{LogLine, template_of},
+    logging::Level,
+    raft_core::NodeId,
+};
 
 use super::{Selection, first_fault};
 
@@ -30,8 +33,7 @@ const OFTEN: usize = 4;
 /// A line with more words is usually a dump of settings.
 const MANY_WORDS: usize = 70;
 
-/// The beginnings of words that mark a problem, a change of stored data, an election, and a connection.
-const PROBLEM: &[&str] = &["warn", "wrn", "err", "fatal", "ftl", "panic", "fail"];
+/// The beginnings of words that mark a change of stored data, an election, and a connection.
 const STORAGE: &[&str] =
     &["truncat", "repair", "delet", "compact", "snapshot", "restor", "recover", "catch", "match"];
 const CONSENSUS: &[&str] = &["leader", "append", "index", "commit"];
@@ -40,8 +42,12 @@ const TRANSPORT: &[&str] =
 
 /// The words of a line that stay the same when it is logged again.
 pub(super) fn shape(message: &str) -> Vec<String> {
-    let is_word = |word: &&str| !word.is_empty() && word.chars().all(char::is_alphabetic);
-    message.split(|letter: char| !letter.is_alphanumeric()).filter(is_word).map(str::to_lowercase).collect()
+    let template = template_of(message).to_lowercase();
+    template
+        .split(|letter: char| !letter.is_alphanumeric())
+        .filter(|word| !word.is_empty())
+        .map(str::to_owned)
+        .collect()
 }
 
 fn mentions(shape: &[String], stems: &[&str]) -> bool {
@@ -58,28 +64,21 @@ pub(super) fn is_about_raft(message: &str) -> bool {
     !is_noise(&shape) && (mentions(&shape, CONSENSUS) || mentions(&shape, STORAGE))
 }
 
-/// The fields of a JSON log line that are shown first, and the fields that are omitted as redundant.
-const LEADING_FIELDS: [&str; 5] = ["level", "@level", "msg", "message", "@message"];
-const NEEDLESS_FIELDS: [&str; 7] =
-    ["ts", "time", "timestamp", "@timestamp", "caller", "logger", "stacktrace"];
-
 /// Formats a log line, and converts it to plain text if it is JSON. Returns `None` for other events.
 pub(super) fn readable(what: &What) -> Option<String> {
     let What::Logged { server, line } = what else { return None };
-    let Ok(Value::Object(mut fields)) = serde_json::from_str(&line.message) else {
-        return Some(printable(&format!("{server} {}: {}", line.target, line.message)).to_string());
+    let text = match line.message.starts_with('{').then(|| LogLine::read(&line.message)) {
+        Some(LogLine { level: Some(level), text }) => format!("{level}, {text}"),
+        _ => line.message.clone(),
     };
-    fields.retain(|name, _| !NEEDLESS_FIELDS.contains(&name.as_str()));
-    let plain = |value: Value| if let Value::String(text) = value { text } else { value.to_string() };
-    let mut words = Vec::from_iter(LEADING_FIELDS.iter().filter_map(|name| fields.remove(*name)).map(plain));
-    words.extend(fields.into_iter().map(|(name, value)| format!("{name}={}", plain(value))));
-    Some(printable(&format!("{server} {}: {}", line.target, words.join(", "))).to_string())
+    Some(printable(&format!("{server} {}: {text}", line.target)).to_string())
 }
 
 /// The lines of one shape.
 #[derive(Default)]
 struct Group {
     count: usize,
+    is_problem: bool,
     servers: BTreeSet<NodeId>,
     first: usize,
     /// The last line, or the last one of a blamed server if there is one.
@@ -97,6 +96,7 @@ pub(super) fn unusual(violation: &Violation, trace: &[Event]) -> Selection {
         let group =
             groups.entry(shape(&line.message)).or_insert(Group { first: position, ..Group::default() });
         group.count += 1;
+        group.is_problem |= line.level <= Level::Warn;
         let blamed = &violation.about.servers;
         if blamed.contains(server) || group.servers.is_disjoint(blamed) {
             group.last = position;
@@ -107,9 +107,11 @@ pub(super) fn unusual(violation: &Violation, trace: &[Event]) -> Selection {
     let is_stuck = names::is_about_inaction(&violation.check);
     let score = |shape: &[String], group: &Group| -> i32 {
         let is_repeated = OFTEN * group.servers.len() <= group.count;
+        // Many services log a failed attempt at a low level.
+        let is_problem = group.is_problem || mentions(shape, &["fail"]);
         let points = [
             (first_fault < group.first, 3),
-            (mentions(shape, PROBLEM), 2),
+            (is_problem, 2),
             (mentions(shape, STORAGE), 2),
             (mentions(shape, CONSENSUS), 2),
             (is_noise(shape), -5),
@@ -117,7 +119,7 @@ pub(super) fn unusual(violation: &Violation, trace: &[Event]) -> Selection {
             (group.first < first_fault, -2),
             (group.servers.is_subset(&violation.about.servers), 1),
             // What a stuck cluster keeps complaining about is usually why it is stuck.
-            (is_repeated, if is_stuck && mentions(shape, PROBLEM) { 6 } else { -1 }),
+            (is_repeated, if is_stuck && is_problem { 6 } else { -1 }),
         ];
         points.into_iter().filter(|(applies, _)| *applies).map(|(_, points)| points).sum()
     };

@@ -55,15 +55,60 @@ pub(super) fn caller_at(lines: &[&str], place: &str) -> Option<String> {
     function_at(pair, place).filter(|_| package.split('/').next() != Some("wavetank"))
 }
 
-/// Returns the frames of the goroutine that a signal has interrupted, without those of the standard library.
-pub(super) fn running_frames(printed: &str) -> Vec<String> {
+/// Returns the functions of the goroutine that a signal has interrupted, each with its place. Those of the standard
+/// library and of wavetank are left out.
+pub(crate) fn running_functions(printed: &str) -> Vec<(String, String)> {
     let is_heading = |line: &str| line.starts_with("goroutine ") && line.contains("[running");
     let lines = Vec::from_iter(printed.lines().skip_while(|line| !is_heading(line)));
     let describe = |pair: &[&str]| {
-        let frame = Frame::parse(pair[0], pair[1]).filter(|frame| !frame.is_standard())?;
-        Some(format!("{} at {}", frame.function, without_registers(pair[1].trim())))
+        Frame::parse(pair[0], pair[1]).filter(|frame| !frame.is_standard())?;
+        let place = pair[1].trim();
+        Some((caller_at(pair, place)?, without_registers(place).to_owned()))
     };
     lines[..end_of_first_goroutine(&lines)].windows(2).filter_map(describe).collect()
+}
+
+pub(super) fn names_panic(line: &str) -> bool {
+    line.starts_with("panic: ") || line.starts_with("fatal error: ")
+}
+
+/// Returns the stacks with which these lines begin.
+pub(super) fn leading_stacks<'l, 't>(lines: &'l [&'t str]) -> &'l [&'t str] {
+    let is_heading =
+        |line: &str| line.starts_with("goroutine ") && line.ends_with("]:") || line == "runtime stack:";
+    let is_place = |line: &str| line.starts_with('\t') && line.contains(':');
+    let mut length = 0;
+    loop {
+        length += match lines[length..] {
+            [heading, ..] if is_heading(heading) => 1,
+            [omission, ..] if 0 < length && omission.ends_with(" elided...") => 1,
+            [_, place, ..] if 0 < length && is_place(place) => 2,
+            _ => return &lines[..length],
+        };
+    }
+}
+
+/// Skips the frames of a deferred function that has panicked again, or has exited.
+pub(super) fn from_first_panic<'l, 't>(stack: &'l [&'t str]) -> &'l [&'t str] {
+    let own = &stack[..end_of_first_goroutine(stack)];
+    own.iter().rposition(|line| line.starts_with("panic(")).map_or(stack, |first| &own[first..])
+}
+
+/// Skips the frames of a logger that ends the program in a closure, as in `log.Fatal().Msg("why")`.
+pub(super) fn after_logger_hook<'l, 't>(stack: &'l [&'t str]) -> &'l [&'t str] {
+    let own = stack[..end_of_first_goroutine(stack)].windows(2).enumerate();
+    let mut frames = own.filter_map(|(position, pair)| Some((position, Frame::parse(pair[0], pair[1])?)));
+    let Some((_, hook)) = frames.find(|(_, frame)| frame.is_logger_hook()) else { return stack };
+    frames
+        .find(|(_, frame)| frame.package != hook.package && !frame.is_standard())
+        .map_or(stack, |(caller, _)| &stack[caller..])
+}
+
+/// Whether a function such as `log.Fatal` is on this stack.
+pub(super) fn has_fatal_logger(stack: &[&str]) -> bool {
+    stack.windows(2).any(|pair| {
+        Frame::parse(pair[0], pair[1]).is_some_and(|frame| frame.ends_program() || frame.is_logger_hook())
+    })
 }
 
 /// After a fatal error of the runtime, a place ends with addresses, which differ between processes.
@@ -106,6 +151,10 @@ impl<'a> Frame<'a> {
         let root = self.folder.strip_suffix(self.package);
         let is_in_goroot = root.is_some_and(|root| root.is_empty() || root.ends_with("/src/"));
         is_in_goroot && STANDARD_LIBRARY.split(' ').any(|name| Some(name) == top)
+    }
+
+    fn is_logger_hook(&self) -> bool {
+        self.function.contains(".Fatal.func") || self.function.contains(".Panic.func")
     }
 
     fn ends_program(&self) -> bool {

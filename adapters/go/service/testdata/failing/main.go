@@ -1,0 +1,64 @@
+//go:build wavetank
+
+// Failing is a server without data. Its argument selects how it fails.
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+
+	"wavetank/service"
+)
+
+var (
+	bug = os.Args[len(os.Args)-1]
+	sum int
+)
+
+func init() {
+	service.Register(service.Service{
+		Args:          func(service.Server) []string { return nil },
+		Operations:    map[string]service.Operation{"audit": audit},
+		ForbiddenLogs: []string{"checksum mismatch"},
+	})
+}
+
+func main() {
+	switch bug {
+	case "complains-in-parts":
+		fmt.Print("\x1b[31mchecksum\x1b[0m ")
+		fmt.Print("mismatch")
+	case "complains-with-println":
+		println("checksum", "mismatch")
+	case "loops":
+		loop()
+	case "computes":
+		add(150_000_000)
+	}
+	select {}
+}
+
+func add(count int) {
+	for i := range count {
+		sum += i
+	}
+}
+
+func loop() {
+	for {
+		add(1000)
+		for i := range 1000 {
+			sum -= i
+		}
+	}
+}
+
+func audit(ctx context.Context, _ uint64) error {
+	if bug == "fails" {
+		service.Fail(ctx, "a note is torn", "at byte %d", 7)
+	}
+	service.Agree(ctx, "notes", 7, []int{1})
+	service.Agree(ctx, "notes", 7, []int{2})
+	return nil
+}

@@ -1,0 +1,263 @@
+//! Groups printed lines into messages, and gives each stack trace to the message that it belongs to.
+//!
+//! Python prints the error after its stack, Rust after its place, and other runtimes before the stack. A line that
+//! is not recognised stays a message of its own.
+
+use std::{mem, time::Duration};
+
+use wavetank_process::{
+    log_line::{LogLine, names_assertion, names_exception, template_of},
+    logging::Level,
+};
+
+use super::{go_stack, site::Site};
+
+/// A program has survived what it printed earlier than this before its end.
+pub const LAST_MOMENT: Duration = Duration::from_millis(100);
+
+const RUST_PANIC: &str = "panicked at ";
+const THREAD_EXCEPTION: &str = "Exception in thread ";
+
+/// Java, Node.js and .NET print the cause of an exception after it, with these words.
+const BEFORE_CAUSE: [&str; 3] = ["Caused by: ", "[cause]: ", "---> "];
+
+/// Python prints the cause first, and then one of these sentences.
+const AFTER_CAUSE: [&str; 2] =
+    ["During handling of the above exception", "The above exception was the direct cause"];
+
+/// The beginnings of lines that a runtime adds to any report, or only with some settings.
+const BOILERPLATE: [&str; 4] =
+    ["note: run with `RUST_BACKTRACE", "note: Some details", "[signal SIG", "[Previous line"];
+
+/// The most lines between the type of an exception and its stack.
+const MAX_MESSAGE_LINES: usize = 30;
+
+/// A line without colours.
+#[derive(Clone, Copy, Debug)]
+pub struct PrintedLine<'t> {
+    pub text: &'t str,
+    /// How long the program has run after printing it.
+    pub age: Duration,
+}
+
+impl<'t> PrintedLine<'t> {
+    /// Splits a text that was printed just before the end.
+    pub fn all_in(text: &'t str) -> Vec<Self> {
+        let lines = text.lines().filter(|line| !line.trim().is_empty());
+        lines.map(|text| Self { text, age: Duration::ZERO }).collect()
+    }
+}
+
+/// Returns the part of a line with which Rust, Java, Python or Go's HTTP server reports a panic in one thread.
+pub fn thread_panic(line: &str) -> Option<&str> {
+    let start =
+        [RUST_PANIC, THREAD_EXCEPTION, "http: panic serving"].iter().find_map(|words| line.find(words))?;
+    Some(&line[start..])
+}
+
+/// How an exception is related to the previous one.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Link {
+    #[default]
+    None,
+    Cause,
+    Consequence,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Message {
+    pub(super) line: String,
+    pub(super) template: String,
+    pub(super) age: Duration,
+    level: Option<Level>,
+    pub(super) site: Option<Site>,
+    /// The template of the source code at that site, if the runtime quotes it.
+    pub(super) source: Option<String>,
+    pub(super) is_uncaught: bool,
+    link: Link,
+}
+
+impl Message {
+    pub(super) fn is_error(&self) -> bool {
+        self.level == Some(Level::Error) || self.site.is_some()
+    }
+
+    pub(super) fn is_routine(&self) -> bool {
+        Some(Level::Warn) < self.level && !self.is_error()
+    }
+
+    pub(super) fn is_recent(&self) -> bool {
+        self.age < LAST_MOMENT
+    }
+
+    /// Returns its template, with its function if it has a stack.
+    pub(super) fn summary(&self) -> String {
+        match self.site.as_ref().and_then(Site::names) {
+            Some(names) => format!("{} {names}", self.template),
+            None => self.template.clone(),
+        }
+    }
+}
+
+/// If the last exception is recent, returns where its chain begins, and the position of its first cause.
+pub(super) fn last_chain(all: &[Message]) -> Option<(usize, usize)> {
+    let mut exceptions = (0..all.len()).rev().filter(|position| all[*position].site.is_some());
+    let mut start = exceptions.next().filter(|last| all[*last].is_recent())?;
+    let mut root = start;
+    for previous in exceptions {
+        match all[start].link {
+            Link::None => break,
+            Link::Cause => (),
+            Link::Consequence => root = previous,
+        }
+        start = previous;
+    }
+    Some((start, root))
+}
+
+#[derive(Default)]
+pub(super) struct Messages {
+    pub(super) all: Vec<Message>,
+    /// Where a Go program has called `os.Exit`.
+    pub(super) exit: Option<Site>,
+    /// Whether a logger has made that call, just after printing the last message.
+    pub(super) is_fatal: bool,
+}
+
+impl Messages {
+    pub(super) fn read(lines: &[PrintedLine<'_>]) -> Self {
+        let texts = Vec::from_iter(lines.iter().map(|line| line.text));
+        let mut reader = Reader::default();
+        let exit = go_stack::start_of_exit(&texts);
+        let (before_exit, exit) = texts.split_at(exit.unwrap_or(texts.len()));
+        let mut position = 0;
+        while position < before_exit.len() {
+            reader.next.age = lines[position].age;
+            position += reader.take(&before_exit[position..]);
+        }
+        let is_fatal = go_stack::has_fatal_logger(exit);
+        if let Some(last) = reader.all.last_mut().filter(|_| is_fatal) {
+            last.level = Some(Level::Error);
+        }
+        Self { all: reader.all, exit: Site::of_go(exit), is_fatal }
+    }
+}
+
+#[derive(Default)]
+struct Reader {
+    all: Vec<Message>,
+    /// What earlier lines have said about the next message.
+    next: Message,
+}
+
+fn is_indented(line: &str) -> bool {
+    line.starts_with([' ', '\t'])
+}
+
+/// Whether a line is a frame in the style of Java, Node.js and .NET, or stands for omitted frames.
+fn is_frame(line: &str) -> bool {
+    is_indented(line) && ["at ", "... "].iter().any(|start| line.trim_start().starts_with(start))
+}
+
+/// Returns the first line, and the following ones for as long as they `continue_it`.
+fn block<'l, 't>(lines: &'l [&'t str], continue_it: fn(&str) -> bool) -> &'l [&'t str] {
+    &lines[..=lines[1..].iter().take_while(|line| continue_it(line)).count()]
+}
+
+impl Reader {
+    /// Reads the first line and those that belong to it. Returns their number.
+    fn take(&mut self, lines: &[&str]) -> usize {
+        let line = lines[0].trim();
+        if is_frame(lines[0]) {
+            let frames = block(lines, is_frame);
+            self.attach(Site::of_frames(frames));
+            return frames.len();
+        }
+        if let stack @ [_, ..] = go_stack::leading_stacks(lines) {
+            self.attach(Site::of_go(stack));
+            return stack.len();
+        }
+        if lines[0].starts_with("Traceback (most recent call last)") || lines[0].starts_with("  File \"") {
+            // Some loggers mark the frame that has caught the exception.
+            let traceback = block(lines, |line| is_indented(line) || line.starts_with("> File "));
+            self.expect_python_error(traceback);
+            return traceback.len();
+        }
+        if line == "stack backtrace:" {
+            return block(lines, is_indented).len();
+        }
+        if let [place, source, carets, ..] = lines
+            && carets.trim().chars().all(|letter| letter == '^')
+            && place.ends_with(|last: char| last.is_ascii_digit())
+        {
+            // Node.js begins the report of an uncaught exception in this way.
+            self.next.is_uncaught = true;
+            self.next.source = Some(template_of(source));
+            return [place, source, carets].len();
+        }
+        // A later panic of a goroutine is indented.
+        self.next.is_uncaught |= go_stack::names_panic(lines[0]);
+        self.take_line(line);
+        1
+    }
+
+    fn take_line(&mut self, line: &str) {
+        let rust_place = line.split_once(RUST_PANIC).and_then(|(_, place)| place.strip_suffix(':'));
+        if let Some(place) = rust_place {
+            // A panic spreads to other threads through `join` and poisoned locks.
+            self.next.link = Link::Consequence;
+            self.next.is_uncaught = true;
+            self.next.site = Some(Site::at(place));
+        } else if let Some(thread) = line.strip_prefix(THREAD_EXCEPTION) {
+            self.next.is_uncaught = true;
+            // Java's error follows the name of the thread.
+            thread.split_once("\" ").into_iter().for_each(|(_, error)| self.push(error));
+        } else if let Some(error) = line.strip_prefix("Unhandled exception. ") {
+            self.next.is_uncaught = true;
+            self.push(error);
+        } else if let Some(error) = BEFORE_CAUSE.iter().find_map(|words| line.strip_prefix(words)) {
+            self.next.link = Link::Cause;
+            self.push(error);
+        } else if AFTER_CAUSE.iter().any(|words| line.starts_with(words)) {
+            self.next.link = Link::Consequence;
+        } else if !line.starts_with("Node.js v") && !BOILERPLATE.iter().any(|words| line.starts_with(words)) {
+            self.push(line);
+        }
+    }
+
+    fn push(&mut self, line: &str) {
+        let read = LogLine::read(line);
+        let level = read.level.or(names_assertion(line).then_some(Level::Error));
+        let message =
+            Message { line: line.to_owned(), template: read.template(), level, ..mem::take(&mut self.next) };
+        self.all.push(message);
+    }
+
+    /// Gives a stack to the line that names its error. The text of that error may have further lines.
+    fn attach(&mut self, site: Option<Site>) {
+        let candidates = self.all.iter().rev().take(MAX_MESSAGE_LINES);
+        let mut candidates = candidates.take_while(|it| it.site.is_none() && it.age == self.next.age);
+        let distance =
+            candidates.position(|it| it.is_uncaught || it.link == Link::Cause || names_exception(&it.line));
+        // Some loggers print a place after every message.
+        let owner = self.all.iter_mut().nth_back(distance.unwrap_or(0));
+        if let Some(owner) = owner.filter(|owner| distance.is_some() || !owner.is_routine()) {
+            owner.site = owner.site.take().or(site);
+        }
+    }
+
+    fn expect_python_error(&mut self, traceback: &[&str]) {
+        // A logger prints the same traceback, but after a message of its own.
+        let is_logged = self.all.last().is_some_and(|last| {
+            last.age == self.next.age
+                && last.level.is_some_and(|level| level <= Level::Warn)
+                && !last.is_uncaught
+        });
+        self.next.is_uncaught |= !is_logged;
+        let frames = Vec::from_iter(traceback.iter().rev().copied().filter(|it| it.starts_with("  File \"")));
+        self.next.site = Site::of_frames(&frames);
+        let is_site = |line: &str| self.next.site.as_ref().is_some_and(|site| site.place == line.trim());
+        let quoted = traceback.windows(2).rfind(|pair| is_site(pair[0]) && !frames.contains(&pair[1]));
+        self.next.source = quoted.map(|pair| template_of(pair[1]));
+    }
+}

@@ -1,0 +1,163 @@
+//! Crashes are read from real output, and from edge cases.
+
+use wavetank_process::log_line::without_colours;
+
+use super::*;
+
+/// What real runtimes and loggers have printed. `quality/logs/record` writes this file.
+const RECORDED: &str = include_str!("../../../../quality/logs/printed.txt");
+
+fn crash_after(lines: &[PrintedLine<'_>]) -> CrashInfo {
+    let cause = Cause::read(lines);
+    let mut crash = CrashInfo { report: cause.describe(), ..CrashInfo::default() };
+    cause.identify(&Death::Exit(1), &[], &mut crash);
+    crash
+}
+
+fn crash(printed: &str) -> CrashInfo {
+    crash_after(&PrintedLine::all_in(&without_colours(printed)))
+}
+
+fn identity(crash: &CrashInfo) -> String {
+    let place = crash.place.as_deref().map(template_of);
+    format!("{:?}", (place, &crash.function, &crash.caller, template_of(&crash.whole_error), &crash.context))
+}
+
+fn shown_frames(crash: &CrashInfo) -> Vec<&str> {
+    crash.report.lines().skip(1).map(|line| line.split_once(": ").unwrap().1).collect()
+}
+
+#[test]
+fn real_output_gives_the_first_cause_and_a_stable_identity() {
+    let samples = Vec::from_iter(RECORDED.split("=== ").skip(1));
+    assert!(20 < samples.len());
+    for sample in samples {
+        let [heading, first, again, other] = sample.split("\n--- run\n").collect::<Vec<_>>()[..] else {
+            panic!("{sample}")
+        };
+        let kind = heading.split(':').next().unwrap();
+        assert_eq!(Cause::read(&PrintedLine::all_in(first)).is_uncaught, kind == "uncaught", "{heading}");
+        let [first, again, other] = [first, again, other].map(crash);
+        assert_eq!(identity(&first), identity(&again), "{heading}");
+        assert_ne!(identity(&first), identity(&other), "{heading}");
+        assert!(
+            kind == "unknown" || first.whole_error.contains("snapshot is missing"),
+            "{heading}: {first:?}"
+        );
+        let place = format!("{:?} {:?}", first.place, first.function);
+        assert!(kind != "uncaught" || place.contains("load"), "{heading}: {place}");
+    }
+}
+
+#[test]
+fn a_cause_counts_however_many_lines_follow_it() {
+    let tail = String::from_iter(('g'..='z').map(|part| format!("closing part {part}\n")));
+    for frame in ["{}\nbye", "{}\nFATAL exiting", "ERROR no metrics\nINFO {}", "ERROR {}\nERROR exiting"]
+        .into_iter()
+        .chain([&*format!("{{}}\n{tail}"), &format!("{tail}{{}}\n{tail}")])
+    {
+        let [one, other] = ["no port", "bad log"].map(|cause| identity(&crash(&frame.replace("{}", cause))));
+        assert_ne!(one, other, "{frame}");
+    }
+}
+
+#[test]
+fn an_error_counts_after_a_slow_shutdown_but_not_long_before() {
+    let after = |text, seconds| {
+        let cause = PrintedLine { text, age: Duration::from_secs(seconds) };
+        identity(&crash_after(&[cause, PrintedLine { text: "ERROR terminated", age: Duration::ZERO }]))
+    };
+    assert_ne!(after("ERROR no port", 3), after("ERROR bad log", 3));
+    assert_eq!(after("ERROR no port", 60), after("ERROR bad log", 60));
+}
+
+#[test]
+fn the_frames_of_a_logger_are_not_the_place() {
+    let native = ["0x1f0", "google::LogMessage::Fail", "load", "main"].map(str::to_owned);
+    assert_eq!(Site::of_functions(&native, false).unwrap().place, "load");
+    let go = "no wal\ngoroutine 1 [running]:\nos.Exit(0x1)\n\tos/proc.go:62\na.b/zl.(*Logger).Fatal.func1()\n\t/zl/log.go:3\n\
+              a.b/zl.(*Event).Msg()\n\t/zl/event.go:9\nmain.load()\n\t/my/main.go:7";
+    assert_eq!(crash(go).function.as_deref(), Some("load"));
+}
+
+#[test]
+fn damaged_output_is_read_without_a_panic() {
+    let lines = Vec::from_iter(RECORDED.lines());
+    let mut random = (0_u64..).map(|count| xxh3_64(&count.to_le_bytes()) as usize);
+    let mut below = |bound: usize| random.next().unwrap() % bound;
+    for _ in 0..1_000 {
+        let mut letters = Vec::from_iter(lines[below(lines.len() - 8)..][..1 + below(8)].join("\n").chars());
+        for _ in 0..below(8) {
+            letters.insert(below(letters.len() + 1), ['\n', 'ü', ' ', '"', '=', '/', '\t', ':'][below(8)]);
+        }
+        let text = String::from_iter(&letters[..below(letters.len() + 1)]);
+        assert!(crash(&text).context.is_some_and(|context| context.len() <= MAX_CONTEXT + 1));
+        legacy::of_standard_error(&text, "");
+    }
+}
+
+#[test]
+fn the_error_and_its_place_are_found_in_the_reports_of_usual_runtimes() {
+    let python = "Traceback (most recent call last):\n  File \"r.py\", line 9, in <module>\n    f()\n  \
+                      File \"r.py\", line 4, in f\n    raise KeyError(3)\nKeyError: 3\n";
+    let node = "r.js:4\n  throw new TypeError('x');\n  ^\n\nTypeError: x\n    at f (r.js:4:9)\n    \
+                    at g (r.js:8:1)\n\nNode.js v18.19.0\n";
+    let go = "panic: no entry\n\ngoroutine 1 [running]:\nmain.f()\n\t./r.go:4 +0x27\nmain.main()\n\t./r.go:8\n\
+                  lib.Run()\n\t/lib/run.go:2\n";
+    let rust = "thread 'main' panicked at r.rs:4:5:\nno entry\nnote: run with `RUST_BACKTRACE=1`\n";
+    for (report, error, frames) in [
+        (python, "KeyError: 3", &["File \"r.py\", line 4, in f", "File \"r.py\", line 9, in <module>"][..]),
+        (node, "TypeError: x", &["f (r.js:4:9)", "g (r.js:8:1)"]),
+        (go, "panic: no entry", &["./r.go:4 +0x27", "./r.go:8"]),
+        (rust, "no entry", &["r.rs:4:5"]),
+        ("a log\nI have had enough\n", "I have had enough", &[]),
+    ] {
+        let words = crash(report);
+        assert_eq!(words.error, error);
+        assert_eq!(shown_frames(&words), frames);
+    }
+}
+
+#[test]
+fn the_caller_of_a_shared_helper_is_named_without_numbers() {
+    let go = |rest| format!("panic: x\n\ngoroutine 8 [running]:\nmain.must(...)\n\t/my/a.go:4\n{rest}");
+    let python = "  File \"r.py\", line 9, in save\n  File \"r.py\", line 4, in must\nKeyError: 3";
+    for (report, caller) in [
+        (&*go("a.b/wal.(*Log).save.func2()\n\t/wal/b.go:9 +0x1"), Some("save")),
+        (&go("wavetank/service.(*driver).serve()\n\t/w/service/b.go:9"), None),
+        (&go("\ngoroutine 9 [select]:\nmain.other()\n\t/my/b.go:9"), None),
+        (python, Some("save")),
+        ("TypeError: x\n    at must (r.js:4:9)\n    at Log.save (r.js:8:1)", Some("save")),
+        ("IOException\n\tat a.B.must(B.java:4)\n\tat a.B.lambda$save$0(B.java:9)", Some("save")),
+    ] {
+        assert_eq!(crash(report).caller.as_deref(), caller, "{report}");
+    }
+}
+
+#[test]
+fn a_crash_in_go_is_placed_at_the_caller_of_loggers_and_of_the_standard_library() {
+    const PANIC: &str = "panic: no entry\n\ngoroutine 8 [running]:\n";
+    const EXIT: &str = "\ngoroutine 8 [running]:\nos.Exit(0x1)\n\t/go/src/os/proc.go:62 +0x1d\n";
+    const PANICF: &str = "log.(*Logger).Panicf(0x1, {0x2?})\n\t/go/src/log/log.go:319 +0x89\n";
+    const FATAL: &str = "log.Fatal({0x2?})\n\t/go/src/log/log.go:424 +0x5f\n";
+    const TRIMMED: &str = "slices.Max[...](...)\n\tslices/sort.go:97\n";
+    const AGAIN: &str = "panic({0x1?})\n\truntime/panic.go:783 +0x132\n";
+    const HEAP: &str = "container/heap.Pop({0x1})\n\t/go/src/container/heap/heap.go:61\n";
+    const LOGGER: &str = "a.b/zap.write()\n\t/zap/w.go:3\na.b/zap.(*Sugar).Panicf(...)\n\t/zap/s.go:7\n";
+    const OWN: &str = "database/raft.(*Raft).step(0x1)\n\t/my/raft/raft.go:7 +0x17b\n\
+                           created by database/raft.Make in goroutine 7\n\t/my/raft/raft.go:5\n";
+    let own = ["/my/raft/raft.go:7 +0x17b", "/my/raft/raft.go:5"];
+    for (parts, error, frames) in [
+        (&[PANIC, PANICF, OWN][..], "panic: no entry", &own[..]),
+        (&[PANIC, AGAIN, TRIMMED, HEAP, OWN], "panic: no entry", &own),
+        (&[PANIC, PANICF, LOGGER, OWN], "panic: no entry", &own),
+        (&["KeyError: earlier\nno entry\n", EXIT, FATAL, OWN], "no entry", &own),
+        (&[EXIT, OWN], "", &own),
+        (&[PANIC, HEAP], "panic: no entry", &["/go/src/container/heap/heap.go:61"]),
+    ] {
+        let words = crash(&parts.concat());
+        assert_eq!(words.error, error);
+        assert_eq!(words.function.as_deref().unwrap(), if frames == own { "step" } else { "Pop" });
+        assert_eq!(shown_frames(&words), frames, "{parts:?}");
+    }
+}

@@ -1,0 +1,95 @@
+//! Reads one line that a program has printed: its level, its text and its template.
+//!
+//! Signatures, rare errors, traces and stories all use this. Programs share no log format, so a line may have no
+//! level. Only the level and the metadata fields are ever removed from a line, and so an unknown format loses
+//! nothing that tells two failures apart.
+
+mod level;
+mod template;
+
+use serde_json::{Map, Value};
+
+use crate::logging::Level;
+pub use level::{level_of, names_assertion, names_exception};
+pub use template::{MASK, first_words};
+
+/// The fields in which structured loggers put a message and its error, in the order in which they are shown.
+const TEXT_FIELDS: &str = "msg message @message @m event err error reason cause";
+
+/// The fields that say when and where a line was logged.
+const METADATA_FIELDS: &str =
+    "ts time timestamp @timestamp caller logger stacktrace host hostname thread thread_name threadName";
+
+/// See the [module documentation](self).
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LogLine {
+    pub level: Option<Level>,
+    /// The line without its level. JSON is converted to plain text.
+    pub text: String,
+}
+
+impl LogLine {
+    /// Reads a line [without colours](without_colours).
+    pub fn read(line: &str) -> Self {
+        let line = line.trim();
+        let (level, label) = level::find(line).unzip();
+        let text = match serde_json::from_str(line) {
+            Ok(fields) => text_of_fields(fields),
+            Err(_) => {
+                let label = label.unwrap_or_default();
+                format!("{} {}", &line[..label.start], &line[label.end..]).trim().to_owned()
+            }
+        };
+        Self { level, text }
+    }
+
+    /// Returns the part of the text that is the same each time the line is logged.
+    pub fn template(&self) -> String {
+        template::of(&self.text)
+    }
+}
+
+/// Returns the [template](LogLine::template) of a line or of an error.
+pub fn template_of(line: &str) -> String {
+    LogLine::read(line).template()
+}
+
+fn text_of_fields(mut fields: Map<String, Value>) -> String {
+    for name in METADATA_FIELDS.split(' ').chain(level::FIELDS) {
+        fields.remove(name);
+    }
+    // A feature of serde_json would otherwise decide the order.
+    fields.sort_keys();
+    let texts = TEXT_FIELDS.split(' ').filter_map(|name| fields.get(name).cloned());
+    let mut text = Vec::from_iter(texts.map(text_of_value)).join(": ");
+    fields.retain(|name, _| !is_listed(TEXT_FIELDS, name));
+    text.extend(fields.into_iter().map(|(name, value)| format!(" {name}={}", text_of_value(value))));
+    text.trim().to_owned()
+}
+
+fn text_of_value(value: Value) -> String {
+    match value {
+        Value::String(text) => text,
+        Value::Object(fields) => text_of_fields(fields),
+        other => other.to_string(),
+    }
+}
+
+/// Whether a list with spaces between its words has this one, in any case.
+fn is_listed(list: &str, word: &str) -> bool {
+    list.split(' ').any(|listed| listed.eq_ignore_ascii_case(word))
+}
+
+/// Removes the sequences that control a terminal. Many servers print them even into a pipe.
+pub fn without_colours(text: &str) -> String {
+    let mut parts = text.split("\x1b[");
+    let mut plain = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        let command = part.trim_start_matches(|it: char| it.is_ascii_digit() || it == ';');
+        plain += command.strip_prefix(|it: char| it.is_ascii_alphabetic()).unwrap_or(part);
+    }
+    plain
+}
+
+#[cfg(test)]
+mod tests;
