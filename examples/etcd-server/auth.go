@@ -13,6 +13,8 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc/metadata"
+
+	"wavetank/service"
 )
 
 const root, password = "root", "password"
@@ -45,7 +47,7 @@ func unlessPresent[T any](_ T, err error) error {
 // logIn returns a context with the user's token, which takes precedence over the certificate of the connection.
 func logIn(ctx context.Context, name string) (context.Context, error) {
 	login, err := client().Authenticate(ctx, name, password)
-	expect(ctx, !errors.Is(err, rpctypes.ErrAuthFailed), "a correct password is rejected: that of %s", name)
+	expect(ctx, !errors.Is(err, rpctypes.ErrAuthFailed), "a correct password is rejected", "that of %s", name)
 	if err != nil {
 		return nil, err
 	}
@@ -64,10 +66,10 @@ func revokeAccess(ctx context.Context, choice uint64) error {
 	}
 	write := func(key string) error { return errorOf(client().Put(asUser, key, name)) }
 	for range 1 + d.IntN(3) {
-		expect(ctx, !errors.Is(write(name), rpctypes.ErrPermissionDenied), "a permitted write is denied: to %s", name)
+		expect(ctx, !errors.Is(write(name), rpctypes.ErrPermissionDenied), "a permitted write is denied", "to %s", name)
 		time.Sleep(d.pause())
 	}
-	expect(ctx, write("reserved") != nil, "a write succeeds without permission: by %s", name)
+	expect(ctx, write("reserved") != nil, "a write succeeds without permission", "by %s", name)
 	switch d.IntN(5) {
 	case 0:
 		_, err = client().RoleRevokePermission(ctx, name, name, "")
@@ -80,7 +82,7 @@ func revokeAccess(ctx context.Context, choice uint64) error {
 	case 4:
 		_, err = client().UserChangePassword(ctx, name, "another")
 	}
-	expect(ctx, err != nil || write(name) != nil, "a write succeeds after a revocation: by %s", name)
+	expect(ctx, err != nil || write(name) != nil, "a write succeeds after a revocation", "by %s", name)
 	return err
 }
 
@@ -94,7 +96,7 @@ func listAccess(ctx context.Context, _ uint64) error {
 	}
 	after, err := client().AuthStatus(ctx)
 	if err == nil && after.AuthRevision == before.AuthRevision {
-		observe(ctx, "users and roles", fmt.Sprint("auth revision ", after.AuthRevision), fmt.Sprint(users.Users, roles.Roles))
+		service.Agree(ctx, "users and roles", fmt.Sprint("auth revision ", after.AuthRevision), fmt.Sprint(users.Users, roles.Roles))
 	}
 	return err
 }

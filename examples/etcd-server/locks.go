@@ -58,7 +58,7 @@ func campaign(ctx context.Context, choice uint64) error {
 	}
 	expectOwner(ctx, electionName, won.Leader.Key, proclaimed.Header.Revision)
 	if seen, err := leaders.Recv(); err == nil {
-		expect(ctx, seen.Kv.CreateRevision >= won.Leader.Rev, "an observer sees a former leader: %s", seen.Kv.Key)
+		expect(ctx, seen.Kv.CreateRevision >= won.Leader.Rev, "an observer sees a former leader", "%s", seen.Kv.Key)
 	}
 	return errorOf(elections.Resign(ctx, &v3electionpb.ResignRequest{Leader: won.Leader}))
 }
@@ -68,7 +68,7 @@ func expectOwner(ctx context.Context, queue string, key []byte, revision int64) 
 	first, err := client().Get(ctx, queue+"/", append(clientv3.WithFirstCreate(), clientv3.WithRev(revision))...)
 	if err == nil {
 		expect(ctx, len(first.Kvs) == 1 && string(first.Kvs[0].Key) == string(key),
-			"the %s has another owner: %v instead of %s at revision %d", queue, newTable(first.Kvs), key, revision)
+			"the "+queue+" has another owner", "%v instead of %s at revision %d", newTable(first.Kvs), key, revision)
 	}
 }
 
@@ -89,15 +89,15 @@ func moveKey(ctx context.Context, choice uint64) error {
 		return err
 	}
 	_, err := c.KeepAliveOnce(ctx, first.ID)
-	expect(ctx, err != nil, "a revoked lease is renewed: %x", first.ID)
+	expect(ctx, err != nil, "a revoked lease is renewed", "%x", first.ID)
 	if left, err := c.TimeToLive(ctx, second.ID, clientv3.WithAttachedKeys()); err == nil {
 		expect(ctx, left.TTL > 0 && len(left.Keys) == 1,
-			"a lease is described wrongly: %x has %d s and the keys %s", second.ID, left.TTL, left.Keys)
+			"a lease is described wrongly", "%x has %d s and the keys %s", second.ID, left.TTL, left.Keys)
 	}
 	_, err = c.KeepAliveOnce(ctx, second.ID)
-	expect(ctx, !errors.Is(err, rpctypes.ErrLeaseNotFound), "a renewal does not find its lease: %x", second.ID)
+	expect(ctx, !errors.Is(err, rpctypes.ErrLeaseNotFound), "a renewal does not find its lease", "%x", second.ID)
 	value, err := get(ctx, key)
-	expect(ctx, err != nil || value == "held", "a key ends with its former lease: %s is %q", key, value)
+	expect(ctx, err != nil || value == "held", "a key ends with its former lease", "%s is %q", key, value)
 	if newDice(choice).oneIn(4) {
 		return err
 	}

@@ -34,7 +34,7 @@ func compactFully(ctx context.Context, _ uint64) error {
 		return err
 	}
 	_, err = client().Get(ctx, "any", clientv3.WithRev(now-1))
-	expect(ctx, err != nil, "a compacted revision can be read: %d", now-1)
+	expect(ctx, err != nil, "a compacted revision can be read", "%d", now-1)
 	return nil
 }
 
@@ -55,8 +55,8 @@ func backUp(ctx context.Context, choice uint64) error {
 		return err
 	}
 	sum := sha256.Sum256(backup[:max(0, len(backup)-sha256.Size)])
-	expect(ctx, bytes.HasSuffix(backup, sum[:]), "a backup has a wrong checksum: it has %d bytes", len(backup))
-	expect(ctx, bytes.Contains(backup, []byte(marker)), "a backup lacks an acknowledged write: %s", marker)
+	expect(ctx, bytes.HasSuffix(backup, sum[:]), "a backup has a wrong checksum", "it has %d bytes", len(backup))
+	expect(ctx, bytes.Contains(backup, []byte(marker)), "a backup lacks an acknowledged write", "%s", marker)
 	return nil
 }
 
@@ -75,7 +75,7 @@ func raiseAlarm(ctx context.Context, _ uint64) error {
 func exceedQuota(ctx context.Context, choice uint64) error {
 	nesting := newDice(choice).IntN(3)
 	_, err := client().Do(ctx, nested(clientv3.OpPut("large", strings.Repeat(" ", quotaBytes)), nesting))
-	expect(ctx, err != nil, "a write above the quota succeeds: inside %d transactions", nesting)
+	expect(ctx, err != nil, "a write above the quota succeeds", "inside %d transactions", nesting)
 	return nil
 }
 

@@ -52,11 +52,11 @@ func follow(ctx context.Context, rows table, revision int64) {
 		}
 		for i, event := range response.Events {
 			key, at := string(event.Kv.Key), event.Kv.ModRevision
-			expect(ctx, at > revision, "a mirror gets an old event: revision %d after %d", at, revision)
+			expect(ctx, at > revision, "a mirror gets an old event", "revision %d after %d", at, revision)
 			// The previous value is missing if it has been compacted.
 			if event.PrevKv != nil {
 				previous := newRow(event.PrevKv)
-				expect(ctx, previous == rows[key], "a mirror lacks the previous value: %s was %v, not %v", key, previous, rows[key])
+				expect(ctx, previous == rows[key], "a mirror lacks the previous value", "%s was %v, not %v", key, previous, rows[key])
 			}
 			rows[key] = newRow(event.Kv)
 			if event.Type == clientv3.EventTypeDelete {

@@ -99,9 +99,9 @@ func tryAccess(ctx context.Context, choice uint64) error {
 		all := accesses(nesting)
 		way := slices.Sorted(maps.Keys(all))[d.IntN(len(all))]
 		if err := all[way](asTenant, key, lease.ID); key == tenant {
-			expect(ctx, !errors.Is(err, rpctypes.ErrPermissionDenied), "a permitted %s is denied: with the nesting set to %d", way, nesting)
+			expect(ctx, !errors.Is(err, rpctypes.ErrPermissionDenied), "a permitted "+way+" is denied", "with the nesting set to %d", nesting)
 		} else {
-			expect(ctx, err != nil, "%s succeeds without permission: with the nesting set to %d", way, nesting)
+			expect(ctx, err != nil, way+" succeeds without permission", "with the nesting set to %d", nesting)
 		}
 	}
 	return nil

@@ -14,6 +14,8 @@ import (
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"wavetank/service"
 )
 
 const (
@@ -47,7 +49,7 @@ func newTable(kvs []*mvccpb.KeyValue) table {
 }
 
 func (t table) observe(ctx context.Context, revision int64) {
-	observe(ctx, "rows", fmt.Sprint("revision ", revision), t)
+	service.Agree(ctx, "rows", fmt.Sprint("revision ", revision), t)
 }
 
 // readTable reads the current revision or a recent one.
@@ -115,7 +117,7 @@ func edit(ctx context.Context, choice uint64) error {
 			delete(expected, rowKey(i))
 		}
 	}
-	expect(ctx, maps.Equal(after, expected), "a transaction has a wrong effect: %v instead of %v", after, expected)
+	expect(ctx, maps.Equal(after, expected), "a transaction has a wrong effect", "%v instead of %v", after, expected)
 	if !maps.Equal(before, after) {
 		before.observe(ctx, revision-1)
 	}
@@ -158,9 +160,9 @@ func query(ctx context.Context, choice uint64) error {
 		// Ties may come in any order.
 		return order(string(kv.Key), key) == 0 && newRow(kv) == stored
 	})
-	expect(ctx, isRight, "a query returns wrong rows: %v instead of %v", newTable(response.Kvs), expected)
+	expect(ctx, isRight, "a query returns wrong rows", "%v instead of %v", newTable(response.Kvs), expected)
 	expect(ctx, response.Count == int64(len(rows)) && response.More == (len(keys) > limit),
-		"a query miscounts: %d of %d rows, and more is %t at the limit %d", response.Count, len(rows), response.More, limit)
+		"a query miscounts", "%d of %d rows, and more is %t at the limit %d", response.Count, len(rows), response.More, limit)
 	return nil
 }
 

@@ -15,6 +15,8 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"go.etcd.io/etcd/api/v3/version"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"wavetank/service"
 )
 
 // etcd's own corruption checks log these lines.
@@ -42,7 +44,7 @@ func compareHashes(ctx context.Context, _ uint64) error {
 	if err == nil {
 		at := fmt.Sprintf("revision %d, compacted to %d", response.Header.Revision, response.CompactRevision)
 		// Releases may compute different hashes.
-		observe(ctx, "hashes", at+", in etcd "+version.Version, response.Hash)
+		service.Agree(ctx, "hashes", at+", in etcd "+version.Version, response.Hash)
 	}
 	return err
 }
@@ -54,7 +56,7 @@ func revisit(ctx context.Context, choice uint64) error {
 	for revision := now; err == nil && revision >= oldest; revision-- {
 		_, refusal := maintainer().HashKV(ctx, &pb.HashKVRequest{Revision: revision})
 		_, err = client().Get(ctx, "any", clientv3.WithRev(revision), clientv3.WithSerializable())
-		expect(ctx, err != nil || rpctypes.Error(refusal) != rpctypes.ErrCompacted, "a readable revision has no hash: %d", revision)
+		expect(ctx, err != nil || rpctypes.Error(refusal) != rpctypes.ErrCompacted, "a readable revision has no hash", "%d", revision)
 	}
 	return err
 }
@@ -82,8 +84,8 @@ func inspect(ctx context.Context, _ uint64) error {
 		members = append(members, fmt.Sprintf("(%q at %s, learner %t)", member.Name, member.PeerURLs, member.IsLearner))
 	}
 	at := fmt.Sprint("index ", after.RaftIndex)
-	observe(ctx, "leases", at, leases)
-	observe(ctx, "members", at, members)
-	observe(ctx, "alarms", at, strings.Count(fmt.Sprint(before.Errors), "NOSPACE"))
+	service.Agree(ctx, "leases", at, leases)
+	service.Agree(ctx, "members", at, members)
+	service.Agree(ctx, "alarms", at, strings.Count(fmt.Sprint(before.Errors), "NOSPACE"))
 	return nil
 }

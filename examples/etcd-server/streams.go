@@ -86,8 +86,8 @@ func drain(ctx context.Context, stream pb.Watch_WatchClient, subscribers map[int
 			got = append(got, event.Kv.ModRevision)
 		}
 		count := min(len(got), len(s.due))
-		expect(ctx, slices.Equal(got, s.due[:count]), "a watcher of one key gets wrong events: %v instead of %v", got, s.due)
-		expect(ctx, !response.Canceled || response.CompactRevision != 0, "a valid watch is cancelled: %q", response.CancelReason)
+		expect(ctx, slices.Equal(got, s.due[:count]), "a watcher of one key gets wrong events", "%v instead of %v", got, s.due)
+		expect(ctx, !response.Canceled || response.CompactRevision != 0, "a valid watch is cancelled", "%q", response.CancelReason)
 		if s.due = s.due[count:]; len(s.due) == 0 || response.Canceled {
 			delete(subscribers, response.WatchId)
 		}

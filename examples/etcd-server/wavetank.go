@@ -57,7 +57,7 @@ func init() {
 
 func check(history []service.Call) error {
 	nameSlots(history)
-	return errors.Join(checkPairs(history), checkLeases(history), checkWatches(history), checkFindings(history))
+	return errors.Join(checkPairs(history), checkLeases(history), checkWatches(history))
 }
 
 func get(ctx context.Context, key string) (string, error) {

@@ -25,8 +25,6 @@ const (
 	auditMessages, auditBody = 30, 3500
 	// The reader is the consumer of a private stream.
 	reader = "reader"
-
-	wrongEffect = "audit: a request has a wrong effect"
 )
 
 var auditing sync.Mutex
@@ -94,16 +92,17 @@ func (s *session) auditChange(config server.StreamConfig) error {
 	}
 	// Record this before the request, because a crash may prevent the checkpoint after it.
 	record(checkpoint{Stream: s.stream, Sequences: before.sequences()})
+	var request string
 	var expected, deleted contents
 	switch {
 	case len(before) == 0 || !s.oneIn(4):
-		expected, err = s.publishAndPredict(before, config)
+		request, expected, err = s.publishAndPredict(before, config)
 	case s.oneIn(3):
-		expected, err = s.purgeAndPredict(before)
+		request, expected, err = s.purgeAndPredict(before)
 		deleted = before.without(expected...)
 	default:
 		victim := pick(s, before...)
-		expected, deleted = before.without(victim), contents{victim}
+		request, expected, deleted = "a deletion", before.without(victim), contents{victim}
 		err = s.api("STREAM.MSG.DELETE."+s.stream, object{"seq": victim.sequence, "no_erase": s.oneIn(2)})
 	}
 	if errors.Is(err, nats.ErrNoResponders) {
@@ -117,44 +116,49 @@ func (s *session) auditChange(config server.StreamConfig) error {
 		return err
 	}
 	record(checkpoint{Stream: s.stream, Sequences: after.sequences(), Deleted: deleted.sequences(), IsSettled: true})
-	if !slices.Equal(after, expected) {
-		fmt.Printf("%s: %s lacks %v, and should not have %v\n", wrongEffect, s.stream, expected.without(after...), after.without(expected...))
+	if lost := expected.without(after...); len(lost) > 0 {
+		service.Fail(s.ctx, request+" removes too much", "%s lacks %v", s.stream, lost)
+	} else if !slices.Equal(after, expected) {
+		service.Fail(s.ctx, request+" leaves too much", "%s should not have %v", s.stream, after.without(expected...))
 	}
 	return nil
 }
 
-// publishAndPredict publishes a message, and returns what the stream should then contain.
-func (s *session) publishAndPredict(before contents, config server.StreamConfig) (contents, error) {
+// publishAndPredict publishes a message. It returns the kind of that request, and what the stream should then contain.
+func (s *session) publishAndPredict(before contents, config server.StreamConfig) (string, contents, error) {
 	message := nats.NewMsg(s.subject())
 	message.Data = make([]byte, pick(s, 0, auditBody, auditBody))
-	limit := int(config.MaxMsgsPer)
+	request, limit := "a publish", int(config.MaxMsgsPer)
 	// On a full stream, the effect of a rollup would depend on the order of the removals.
 	if len(before) < auditMessages && s.oneIn(12) {
 		message.Header.Set(nats.MsgRollup, nats.MsgRollupSubject)
-		limit = 1
+		request, limit = "a rollup", 1
 	}
 	sequence, err := s.publish(message)
 	after := append(before, position{sequence, message.Subject})
 	if limit > 0 {
 		after = after.without(after.matching(message.Subject).exceptLast(limit)...)
 	}
-	return after.without(after.exceptLast(auditMessages)...), err
+	return request, after.without(after.exceptLast(auditMessages)...), err
 }
 
-// purgeAndPredict purges messages, and returns what the stream should then contain.
-func (s *session) purgeAndPredict(before contents) (contents, error) {
-	body, purged := object{}, before
+// purgeAndPredict purges messages. It returns the kind of that request, and what the stream should then contain.
+func (s *session) purgeAndPredict(before contents) (string, contents, error) {
+	request, body, purged := "a purge", object{}, before
 	if !s.oneIn(3) {
+		request = "a filtered purge"
 		filter := s.filter()
 		body["filter"], purged = filter, before.matching(filter)
 	}
 	switch pick(s, "keep", "keep", "seq", "seq", "all") {
 	case "keep":
+		request += " with keep"
 		kept := 1 + s.IntN(len(before))
 		body["keep"], purged = kept, purged.exceptLast(kept)
 	case "seq":
+		request += " by sequence number"
 		end := pick(s, before...).sequence + 1
 		body["seq"], purged = end, purged.without(purged.from(end)...)
 	}
-	return before.without(purged...), s.api("STREAM.PURGE."+s.stream, body)
+	return request, before.without(purged...), s.api("STREAM.PURGE."+s.stream, body)
 }

@@ -9,9 +9,18 @@ import (
 	"slices"
 
 	"github.com/nats-io/nats-server/v2/server"
+
+	"wavetank/service"
 )
 
-const wrongAnswer = "audit: a query has a wrong answer"
+// An answer is one fact that NATS has reported. Each topic has its own signature, so that a known bug in one
+// counter does not excuse the others.
+type answer struct {
+	topic           string
+	given, expected any
+}
+
+func (a answer) isWrong() bool { return fmt.Sprint(a.given) != fmt.Sprint(a.expected) }
 
 type position struct {
 	sequence uint64
@@ -80,29 +89,31 @@ func (s *session) auditQuery() error {
 	if s.oneIn(8) {
 		query = s.queryConsumer
 	}
-	answer, expected, err := query(before, filter)
-	if err != nil || answer == expected {
+	answers, err := query(before, filter)
+	first := slices.IndexFunc(answers, answer.isWrong)
+	if err != nil || first < 0 {
 		return err
 	}
 	// The stream may have been closed during the query.
 	after, err := scan(s.stream)
 	if err == nil && slices.Equal(before, after) {
-		fmt.Printf("%s: %v instead of %v, for %s in %v\n", wrongAnswer, answer, expected, filter, before)
+		a := answers[first]
+		service.Fail(s.ctx, a.topic+" is wrong", "%v instead of %v, for %s in %v", a.given, a.expected, filter, before)
 	}
 	return err
 }
 
-func (s *session) queryLast(c contents, filter string) (answer, expected any, err error) {
-	_, expected = c.matching(filter).ends()
-	answer, err = s.find(object{"last_by_subj": filter})
-	return answer, expected, err
+func (s *session) queryLast(c contents, filter string) ([]answer, error) {
+	_, expected := c.matching(filter).ends()
+	given, err := s.find(object{"last_by_subj": filter})
+	return []answer{{"the last message of a subject", given, expected}}, err
 }
 
-func (s *session) queryNext(c contents, filter string) (answer, expected any, err error) {
+func (s *session) queryNext(c contents, filter string) ([]answer, error) {
 	start := s.sequence()
-	expected, _ = c.matching(filter).from(start).ends()
-	answer, err = s.find(object{"next_by_subj": filter, "seq": start})
-	return answer, expected, err
+	expected, _ := c.matching(filter).from(start).ends()
+	given, err := s.find(object{"next_by_subj": filter, "seq": start})
+	return []answer{{"the next message of a subject", given, expected}}, err
 }
 
 // find returns the sequence number of a message, or 0 if there is none.
@@ -115,14 +126,16 @@ func (s *session) find(query object) (uint64, error) {
 	return found.Message.Sequence, err
 }
 
-func (s *session) queryState(c contents, filter string) (answer, expected any, err error) {
-	const format = "%d messages from %d on, with %v"
+func (s *session) queryState(c contents, filter string) ([]answer, error) {
 	var info server.StreamInfo
-	err = s.query("STREAM.INFO."+s.stream, object{"subjects_filter": filter}, &info)
+	err := s.query("STREAM.INFO."+s.stream, object{"subjects_filter": filter}, &info)
 	counts := map[string]uint64{}
 	for _, p := range c.matching(filter) {
 		counts[p.subject]++
 	}
-	answer = fmt.Sprintf(format, info.State.Msgs, info.State.FirstSeq, info.State.Subjects)
-	return answer, fmt.Sprintf(format, len(c), c[0].sequence, counts), err
+	return []answer{
+		{"a stream's number of messages", info.State.Msgs, len(c)},
+		{"a stream's first sequence number", info.State.FirstSeq, c[0].sequence},
+		{"a stream's count by subject", info.State.Subjects, counts},
+	}, err
 }

@@ -13,8 +13,7 @@ import (
 )
 
 // queryConsumer reads some messages through a new consumer, and acknowledges a part of them.
-func (s *session) queryConsumer(c contents, filter string) (answer, expected any, err error) {
-	const format = "%d waiting and %d unacknowledged, with %v above the floor"
+func (s *session) queryConsumer(c contents, filter string) ([]answer, error) {
 	name, acksAll := s.newID(), s.oneIn(3)
 	filters := pick(s, []string{filter}, []string{s.stream + ".a.*", s.stream + ".b.1"})
 	config, due := s.startOfDelivery(c.matching(filters...))
@@ -26,29 +25,33 @@ func (s *session) queryConsumer(c contents, filter string) (answer, expected any
 		config["ack_policy"] = "all"
 	}
 	if err := s.putConsumer(name, config); err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	count := s.IntN(len(due) + 1)
+	ofPolicy := fmt.Sprint(" with the policy ", config["deliver_policy"])
 	var unacknowledged contents
 	for _, next := range due[:count] {
 		message, delivered, err := s.next(name)
 		if err != nil || delivered != next {
-			return delivered, next, err
+			return []answer{{"a delivery" + ofPolicy, delivered, next}}, err
 		}
 		if s.oneIn(3) {
 			unacknowledged = append(unacknowledged, delivered)
 		} else if err := message.AckSync(nats.AckWait(requestTimeout)); err != nil {
-			return nil, nil, err
+			return nil, err
 		} else if acksAll {
 			unacknowledged = nil
 		}
 	}
 	var info server.ConsumerInfo
 	if err := s.query("CONSUMER.INFO."+s.stream+"."+name, nil, &info); err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	answer = fmt.Sprintf(format, info.NumPending, info.NumAckPending, unacknowledged.from(info.AckFloor.Stream+1))
-	return answer, fmt.Sprintf(format, len(due)-count, len(unacknowledged), unacknowledged), nil
+	return []answer{
+		{"the number of waiting messages" + ofPolicy, info.NumPending, len(due) - count},
+		{"the number of unacknowledged messages", info.NumAckPending, len(unacknowledged)},
+		{"the acknowledgement floor", unacknowledged.from(info.AckFloor.Stream + 1), unacknowledged},
+	}, nil
 }
 
 // startOfDelivery chooses a policy, and returns the messages that it selects.

@@ -81,8 +81,6 @@ func widen(s *service.Service) {
 	}
 	// After this line, a stream or a Raft group stays out of service.
 	s.ForbiddenLogs = []string{"Critical write error", "critical write error"}
-	// Check would report these only at the end, and another failure may end the run before that.
-	s.ForbiddenLogs = append(s.ForbiddenLogs, wrongEffect, wrongAnswer)
 	adjustOptions = applySettings
 }
 
