@@ -32,6 +32,13 @@ pub enum OperationKind {
     Maintenance,
 }
 
+impl OperationKind {
+    /// The election timeouts after which a call should return.
+    pub fn timeouts(self) -> u64 {
+        if self == Self::Long { 20 } else { 2 }
+    }
+}
+
 /// Encodes a text so that it differs from every command and reply of the key-value store.
 pub fn encode_own(text: &str) -> Bytes {
     [&[OWN], text.as_bytes()].concat().into()

@@ -9,6 +9,7 @@ mod warnings;
 mod reach;
 mod signatures;
 mod clients;
+mod operations;
 mod threads;
 mod starts;
 mod costs;

@@ -20,10 +20,6 @@ use crate::{
     system::System,
 };
 
-/// The election timeouts after which a call should return.
-const USUAL_TIMEOUTS: u64 = 2;
-const LONG_TIMEOUTS: u64 = 20;
-
 const REFUSAL: Outcome = Outcome::Refused { leader: None };
 
 #[derive(Default)]
@@ -116,9 +112,7 @@ impl<S: System> Supervisor<S> {
             self.notices.push(context.pending(Notice::Began(number, arguments.clone())));
             self.calls.open.insert(number);
         }
-        let timeouts =
-            if self.declared.kind_of(name) == OperationKind::Long { LONG_TIMEOUTS } else { USUAL_TIMEOUTS };
-        let timeout = timeouts * self.declared.election_timeout;
+        let timeout = self.declared.kind_of(name).timeouts() * self.declared.election_timeout;
         self.deliver(ServiceInput::Call { number, arguments: &arguments, timeout }, context);
     }
 

@@ -68,6 +68,7 @@ pub(super) fn observe(
             }
         }
         Activity::SwitchedOff { has_lost_power } => {
+            world.service.history.positions.retain(|(caller, _), _| *caller != server.id());
             world.service.outages.since.insert(server.id(), world.now());
             world.service.statuses.pasts.switched_off(server.id(), has_lost_power);
             world.service.setup = world.service.setup.failed_on(server.id(), world);

@@ -4,7 +4,7 @@ use wavetank_process::{
     Service,
     counter::Counter,
     raft_core::{LogIndex, NodeId},
-    service::Function,
+    service::{Call, Function, SETUP},
     service_branches,
 };
 
@@ -90,6 +90,18 @@ impl<'a> AsService<'a> {
 
     pub(crate) fn is_set_up(self) -> bool {
         self.state.setup == Setup::Done
+    }
+
+    /// Returns `true` if a client's call is in progress, and is not yet overdue.
+    pub(crate) fn is_busy(self) -> bool {
+        let is_awaited = |call: &Call| {
+            let name = &call.arguments.name;
+            // The server's clock may be slow, and a call needs a moment to notice its timeout.
+            let patience = 2 * self.declared().kind_of(name).timeouts() * self.declared().election_timeout;
+            name != SETUP && !call.has_returned() && self.cluster.now().0 < call.start + patience
+        };
+        let history = &self.state.history;
+        history.positions.values().any(|position| is_awaited(&history.calls[*position]))
     }
 
     pub(crate) fn is_damaged(self, server: NodeId) -> bool {

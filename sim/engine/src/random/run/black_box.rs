@@ -2,10 +2,12 @@
 
 use wavetank_process::service_branches;
 
+use wavetank_process::service::Function;
+
 use super::{Cluster, Run, Span, Stage, recovery::RecoveryPlan};
 use crate::{
     cluster::action::{Action, Demand},
-    environment::{client::ClientOptions, time::Time},
+    environment::{client::ClientOptions, network::Endpoint, time::Time},
 };
 
 pub(super) const PLAN: RecoveryPlan = RecoveryPlan {
@@ -14,6 +16,8 @@ pub(super) const PLAN: RecoveryPlan = RecoveryPlan {
         Run::await_repairs,
         Run::restart_all,
         Run::await_damaged,
+        Run::dismiss_clients,
+        Run::await_operations,
         Run::probe_members,
         Run::apply_everywhere,
         Run::compare_states,
@@ -85,6 +89,28 @@ impl Run {
             demand: None,
             until: self.cluster.now() + self.cluster.options().longest_election_timeout(),
         })
+    }
+
+    /// `Final` needs a quiet cluster. So clients retry nothing more, and their last requests get time to arrive.
+    fn dismiss_clients(&mut self) -> Option<Stage> {
+        self.cluster.service().filter(|service| service.has(Function::Final))?;
+        for place in 0..self.cluster.clients() {
+            // The client may have no open request.
+            _ = self.cluster.apply(Action::GiveUp(self.cluster.client(place).id()));
+        }
+        let requests = self.cluster.network().in_flight().filter(|it| matches!(it.from, Endpoint::Client(_)));
+        Some(Stage::Rest { demand: None, until: requests.map(|request| request.due).max()? })
+    }
+
+    /// This step repeats until the calls in progress have returned.
+    fn await_operations(&mut self) -> Option<Stage> {
+        self.cluster.service().filter(|it| it.has(Function::Final) && self.cluster.as_service().is_busy())?;
+        let until = self
+            .cluster
+            .next_event()?
+            .max(self.cluster.now() + self.cluster.election_timeout() / PAUSE_DIVISOR);
+        self.recovery.begun_steps -= 1;
+        Some(Stage::Rest { demand: None, until })
     }
 
     fn check_history(&mut self) -> Option<Stage> {
