@@ -335,7 +335,7 @@ mod tests {
         assert!(of_version_1.covers(&other_file) && of_version_1.covers(&other_caller));
         assert!(of_version_1.omits_fields_of(&other_file));
 
-        let any_error = StableSignature { error: Some(ANY.to_owned()), ..entry };
+        let any_error = StableSignature { error: Some(ANY.to_owned()), ..entry.earlier[0].clone() };
         assert!(any_error.covers(&other_file) && !any_error.covers(&other_caller));
         assert!(!any_error.omits_fields_of(&other_file));
     }
