@@ -22,7 +22,7 @@ def receive(connection: Connection) -> dict:
     while True:
         received += connection.read_some()
         try:
-            return loads(received.decode(errors="backslashreplace"))
+            return loads(received.decode(errors="replace"))
         except ValueError:
             continue
 

@@ -65,7 +65,7 @@ def get(request: Request) -> str | None:
     if response is None:
         raise Refused
     value_offset = len(message(message(FIRST_VERSION, b"")))
-    return response[value_offset:].decode(errors="backslashreplace") or None
+    return response[value_offset:].decode(errors="replace") or None
 
 
 def put(request: Request) -> None:

@@ -173,7 +173,7 @@ impl StableSignature {
             |(own, seen): (Option<&str>, Option<&str>)| own.is_none_or(|own| own == ANY || Some(own) == seen);
         (&self.check, &self.rule, &self.kind) == (&seen.check, &seen.rule, &seen.kind)
             && self.message == seen.message
-            && self.at.as_deref().map(without_registers) == seen.at
+            && (self.at.as_deref() == Some(ANY) || self.at.as_deref().map(without_registers) == seen.at)
             && self.narrowing_fields(seen).all(is_covered)
     }
 

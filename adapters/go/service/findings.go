@@ -5,6 +5,8 @@ package service
 import (
 	"context"
 	"fmt"
+	"strconv"
+	"unicode/utf8"
 )
 
 // sendFinding is set by the driver. The JSON of a finding is that of a binary's client.
@@ -21,6 +23,15 @@ func Fail(ctx context.Context, kind, format string, details ...any) {
 // index, such as a revision. Indexes and values are compared as [fmt.Sprint] prints them, so they must
 // contain no pointers. The subject identifies the failure.
 func Agree(ctx context.Context, subject string, index, value any) {
-	fields := map[string]string{"subject": subject, "index": fmt.Sprint(index), "value": fmt.Sprint(value)}
+	fields := map[string]string{"subject": subject, "index": exactText(index), "value": exactText(value)}
 	sendFinding(callOf(ctx, "Agree"), map[string]any{"agree": fields})
+}
+
+// exactText escapes invalid UTF-8, all of which JSON would turn into the same character.
+func exactText(value any) string {
+	text := fmt.Sprint(value)
+	if !utf8.ValidString(text) {
+		return strconv.Quote(text)
+	}
+	return text
 }

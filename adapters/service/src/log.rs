@@ -270,7 +270,11 @@ impl Log {
         }
 
         let shutdown = &log[log.len().saturating_sub(self.lines_of_shutdown.unwrap_or(0))..];
-        let fails_in_shutdown = *death != Death::Exit(0) && Cause::read(shutdown).is_uncaught;
+        // Runtimes exit with 1, unless the exception is in another thread, such as a shutdown hook.
+        let is_in_thread =
+            *death != Death::Exit(0) && shutdown.iter().any(|it| thread_panic(it.text).is_some());
+        let fails_in_shutdown =
+            (*death == Death::Exit(1) || is_in_thread) && Cause::read(shutdown).is_uncaught;
         if fails_in_shutdown || end.may_be_panic && cause.is_uncaught {
             end.exit = None;
         }

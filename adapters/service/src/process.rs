@@ -9,7 +9,7 @@ use wavetank_process::{
     Boot, Context, Control, CrashCause, CrashInfo, Input, Label, LastError, LocalTime, Observation, Output,
     Process, Service, Unsupported,
     counter::Counter,
-    log_line::level_of,
+    log_line::{level_of, without_colours},
     logging::{self, Level, Line},
     preemption::{Hold, Preemption, PreemptionOrder},
     raft_core::{LogIndex, MemberChange, NodeId},
@@ -295,8 +295,10 @@ impl<S: System> Supervisor<S> {
     fn inspect_unfinished_lines(&mut self, context: &mut Context<'_>) {
         for source in [Source::Server, Source::Println] {
             let line = self.log.unfinished_line(source);
-            let notice = line.lines().find_map(|line| self.forbidden_in(line));
-            self.notices.extend(notice.map(|notice| context.pending(notice)));
+            if self.forbidden_in(&line).is_some() {
+                // Ending the line keeps it from being reported after every input.
+                self.print(source, b"\n", context);
+            }
         }
     }
 
@@ -359,6 +361,12 @@ impl<S: System> Supervisor<S> {
             end.notes.extend(text.lines().rev().find_map(quoted).map(|line| format!("  {line}")));
         }
         self.flush_log(context);
+        // An exit may be excused, but not what `println` has written before its stack.
+        let last_lines =
+            without_colours(end.last_errors.as_deref().filter(|_| end.exit.is_some()).unwrap_or_default());
+        let mut before_stack = last_lines.lines().take_while(|line| !line.starts_with("goroutine "));
+        let forbidden = before_stack.find_map(|line| self.forbidden_in(line));
+        self.notices.extend(forbidden.map(|notice| context.pending(notice)));
         self.log.explain(&mut end);
         let exit = end.exit.filter(|_| !end.crash.is_of_client);
         let is_excused = exit.is_some_and(|exit| self.log.excuses(exit)) && !self.is_terminating;

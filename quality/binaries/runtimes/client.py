@@ -9,7 +9,7 @@ def send(line: str, timeout: float) -> str | None:
     with SERVER.connect(timeout) as connection:
         connection.is_reusable = False  # The servers answer one request per connection.
         connection.send(f"{line}\n".encode())
-        return connection.read_until(b"\n").decode(errors="backslashreplace") or None
+        return connection.read_until(b"\n").decode(errors="replace") or None
 
 
 def get(request: Request) -> str | None:

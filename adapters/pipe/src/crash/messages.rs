@@ -247,14 +247,14 @@ impl Reader {
     }
 
     fn expect_python_error(&mut self, traceback: &[&str]) {
-        // A logger prints the same traceback, but after a message of its own.
-        let is_logged = self.all.last().is_some_and(|last| {
-            last.age == self.next.age
-                && last.level.is_some_and(|level| level <= Level::Warn)
-                && !last.is_uncaught
-        });
-        self.next.is_uncaught |= !is_logged;
         let frames = Vec::from_iter(traceback.iter().rev().copied().filter(|it| it.starts_with("  File \"")));
+        // The traceback of a handled exception ends at its handler. If that is at the top level, only the error
+        // that a logger prints first tells the two apart.
+        let is_top_level =
+            |frame: &&str| frame.ends_with(" in <module>") || frame.ends_with(" in _run_module_as_main");
+        let previous = self.all.iter().rfind(|it| it.site.is_none());
+        let is_logged = previous.is_some_and(|it| it.age == self.next.age && it.is_error());
+        self.next.is_uncaught |= frames.last().is_some_and(is_top_level) && !is_logged;
         self.next.site = Site::of_frames(&frames);
         let is_site = |line: &str| self.next.site.as_ref().is_some_and(|site| site.place == line.trim());
         let quoted = traceback.windows(2).rfind(|pair| is_site(pair[0]) && !frames.contains(&pair[1]));

@@ -185,7 +185,10 @@ impl Client {
         match (answer::finding_in(&answer), &request.purpose) {
             (Ok(None), _) => (),
             // An answer may have further fields of any name.
-            (Err(_), _) if has_result => (),
+            (Err(_), _) if has_result => self.warnings.push(
+                "a \"fail\" or \"agree\" in the client's answer is ignored. It needs a line of its own"
+                    .to_owned(),
+            ),
             (finding, Purpose::Call(number, _)) if !has_result && answer["record"].is_null() => {
                 return Ok(finding?.map(|finding| ServiceEvent::Found(*number, finding)));
             }

@@ -56,7 +56,7 @@ fn doubt(name: &str, error: &str) -> Option<String> {
     let (what, advice) = if error.starts_with("AssertionError") || names_assertion(error) {
         ("an assertion has failed", "To fail the run, call `request.fail`, or `service.Fail` in Go")
     } else if error.starts_with("UnicodeDecodeError") {
-        ("an answer was not UTF-8", "To have it checked, decode it with errors=\"backslashreplace\"")
+        ("an answer was not UTF-8", "To have it checked, decode it with errors=\"replace\"")
     } else {
         return None;
     };

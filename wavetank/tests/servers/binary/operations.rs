@@ -98,9 +98,9 @@ def check(r):
 
 #[test]
 fn a_value_that_is_not_utf_8_reaches_the_checks() {
-    client(r"get = lambda r: decode(b'\xff')", "")
+    client(r#"get = lambda r: loads(decode(b'"\xff"'))"#, "")
         .play(&[WAIT, PUT, GET])
-        .violates("Linearizability", &["xff"]);
+        .violates("Linearizability", &[]);
     client(r"get = lambda r: b'\xff'.decode()", "").play(&[WAIT, PUT, GET]).passes().warns("was not UTF-8");
 }
 

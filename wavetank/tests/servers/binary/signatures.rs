@@ -129,16 +129,18 @@ fn in_lines_that_match_one_forbidden_text() {
 
 #[test]
 fn only_an_uncaught_exception_fails_a_shutdown() {
-    let shutdown = |first_line: &str| {
-        let traceback =
-            r#"Traceback (most recent call last):\n  File \"s.py\", line 2, in stop\nKeyError: 3"#;
+    let shutdown = |first_line: &str, outermost: &str| {
+        let traceback = format!(
+            r#"Traceback (most recent call last):\n  File \"s.py\", line 2, in {outermost}\nKeyError: 3"#
+        );
         let source = format!(
             r#"void stop(int _) {{ puts("{first_line}\n{traceback}"); exit(1); }} void run(void) {{ signal(SIGTERM, stop); }}"#
         );
         program(&source).play(&[WAIT, "terminate(n1)", WAIT])
     };
-    shutdown("stopping").violates("Panic", &["KeyError: 3", "in stop"]);
-    shutdown("ERROR:root:cannot say goodbye").passes();
+    shutdown("WARNING:root:stopping", "<module>").violates("Panic", &["KeyError: 3"]);
+    shutdown("ERROR:root:cannot say goodbye", "<module>").passes();
+    shutdown("stopping", "handle_request").passes();
 }
 
 #[test]

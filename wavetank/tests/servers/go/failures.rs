@@ -8,7 +8,7 @@ fn failing(bug: &str) -> Subject {
 
 #[test]
 fn a_forbidden_line_is_found_however_it_is_printed() {
-    for bug in ["complains-in-parts", "complains-with-println"] {
+    for bug in ["complains-in-parts", "complains-with-println", "complains-and-exits"] {
         failing(bug).start().violates("Assertion", &["checksum mismatch"]);
     }
 }
@@ -16,9 +16,7 @@ fn a_forbidden_line_is_found_however_it_is_printed() {
 #[test]
 fn an_operation_fails_the_run() {
     failing("fails").play(&[WAIT, "recover"]).violates("Assertion", &["a note is torn", "at byte 7"]);
-    failing("disagrees")
-        .play(&[WAIT, "recover"])
-        .violates("Assertion", &["notes at 7", "sees [1]", "sees [2]"]);
+    failing("disagrees").play(&[WAIT, "recover"]).violates("Assertion", &["notes at 7", "xfe", "xff"]);
 }
 
 #[test]

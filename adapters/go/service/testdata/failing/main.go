@@ -20,6 +20,7 @@ func init() {
 	service.Register(service.Service{
 		Args:          func(service.Server) []string { return nil },
 		Operations:    map[string]service.Operation{"audit": audit},
+		ExpectedExits: []string{"giving up"},
 		ForbiddenLogs: []string{"checksum mismatch"},
 	})
 }
@@ -31,6 +32,10 @@ func main() {
 		fmt.Print("mismatch")
 	case "complains-with-println":
 		println("checksum", "mismatch")
+	case "complains-and-exits":
+		fmt.Println("giving up")
+		println("checksum", "mismatch")
+		os.Exit(0)
 	case "loops":
 		loop()
 	case "computes":
@@ -58,7 +63,7 @@ func audit(ctx context.Context, _ uint64) error {
 	if bug == "fails" {
 		service.Fail(ctx, "a note is torn", "at byte %d", 7)
 	}
-	service.Agree(ctx, "notes", 7, []int{1})
-	service.Agree(ctx, "notes", 7, []int{2})
+	service.Agree(ctx, "notes", 7, "\xfe")
+	service.Agree(ctx, "notes", 7, "\xff")
 	return nil
 }

@@ -14,7 +14,7 @@ def encode(text: str) -> str:
 
 
 def decode(text: str) -> str:
-    return binascii.a2b_base64(text).decode(errors="backslashreplace")
+    return binascii.a2b_base64(text).decode(errors="replace")
 
 
 def post(path: str, timeout: float, **fields: object) -> dict:

@@ -62,14 +62,15 @@ fn stuck_thread(cluster: &mut Cluster, server: NodeId) -> Option<String> {
 
 /// Corrects the symptom of a read that has missed a write.
 fn reread(cluster: &mut Cluster, about: &mut About) {
-    let Some(missed) = cluster.recorder().missed_write() else { return };
+    let missed = cluster.recorder().missed_write();
     calm_down(cluster);
-    let symptom = fate_of(cluster, &missed);
+    let symptom = missed.as_ref().and_then(|missed| fate_of(cluster, missed));
 
     about.former = Some(Box::new(About { state: Vec::new(), ..about.clone() }));
     about.symptom = symptom.map(Box::from).or(about.symptom.take());
     let doubt = symptom.is_none().then_some("later reads are inconclusive");
-    about.context = Some([missed.what_was_seen()].into_iter().chain(doubt).map(str::to_owned).collect());
+    about.context =
+        Some(missed.iter().map(MissedWrite::what_was_seen).chain(doubt).map(str::to_owned).collect());
 }
 
 /// Heals the cluster, and keeps the clients from overwriting the key.
