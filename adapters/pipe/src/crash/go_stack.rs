@@ -98,9 +98,11 @@ pub(super) fn from_first_panic<'l, 't>(stack: &'l [&'t str]) -> &'l [&'t str] {
 pub(super) fn after_logger_hook<'l, 't>(stack: &'l [&'t str]) -> &'l [&'t str] {
     let own = stack[..end_of_first_goroutine(stack)].windows(2).enumerate();
     let mut frames = own.filter_map(|(position, pair)| Some((position, Frame::parse(pair[0], pair[1])?)));
-    let Some((_, hook)) = frames.find(|(_, frame)| frame.is_logger_hook()) else { return stack };
+    // Inlining may move the closure itself into the package of the logger's caller.
+    let logger = frames.find(|(_, frame)| frame.is_logger_hook()).and_then(|_| frames.next());
+    let Some((_, logger)) = logger else { return stack };
     frames
-        .find(|(_, frame)| frame.package != hook.package && !frame.is_standard())
+        .find(|(_, frame)| frame.package != logger.package && !frame.is_standard())
         .map_or(stack, |(caller, _)| &stack[caller..])
 }
 

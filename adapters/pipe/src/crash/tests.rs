@@ -75,7 +75,7 @@ fn an_error_counts_after_a_slow_shutdown_but_not_long_before() {
 fn the_frames_of_a_logger_are_not_the_place() {
     let native = ["0x1f0", "google::LogMessage::Fail", "load", "main"].map(str::to_owned);
     assert_eq!(Site::of_functions(&native, false).unwrap().place, "load");
-    let go = "no wal\ngoroutine 1 [running]:\nos.Exit(0x1)\n\tos/proc.go:62\na.b/zl.(*Logger).Fatal.func1()\n\t/zl/log.go:3\n\
+    let go = "no wal\ngoroutine 1 [running]:\nos.Exit(0x1)\n\tos/proc.go:62\nmain.load.(*Logger).Fatal.func1()\n\t/zl/log.go:3\n\
               a.b/zl.(*Event).Msg()\n\t/zl/event.go:9\nmain.load()\n\t/my/main.go:7";
     assert_eq!(crash(go).function.as_deref(), Some("load"));
 }

@@ -104,7 +104,8 @@ fn fate_of(cluster: &mut Cluster, missed: &MissedWrite) -> Option<&'static str> 
         }
         wait_for(cluster, |_| round == 0);
         let answers = Vec::from_iter(members.into_iter().filter_map(|member| read(cluster, missed, member)));
-        if answers.iter().any(|answer| missed.is_shown_by(answer)) {
+        // A restart may lose a value, which does not show that its deletion took effect.
+        if answers.iter().any(|answer| missed.is_shown_by(answer) && (round < ROUNDS || answer.is_some())) {
             return Some(STALE_READ);
         }
         if round < ROUNDS {
