@@ -111,6 +111,7 @@ impl Adapter for RaftCore {
             "joint-left",
             "traffic-normal",
             "pipelining-resumed",
+            "transfer-after-promotion",
         ];
         declaration.enforces.extend(rules.map(str::to_owned));
     }

@@ -89,6 +89,7 @@ fn a_loss_of_availability_is_a_warning_unless_its_rule_is_enforced() {
         ("request-to-a-candidate-hangs", "operator-answered"),
         ("traffic-stays-high", "traffic-normal"),
         ("follower-probed-for-ever", "pipelining-resumed"),
+        ("transfer-to-a-promoted-learner-lost", "transfer-after-promotion"),
     ] {
         let (code, line) = ask(&mutant(question, None), question);
         assert!(code == Some(1) && line["result"] == "FAILED", "{line}");

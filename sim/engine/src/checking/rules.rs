@@ -44,7 +44,7 @@ const fn rule(name: &'static str, check: &'static str, text: &'static str) -> Ru
 }
 
 /// All rules.
-pub const RULES: [Rule; 36] = [
+pub const RULES: [Rule; 37] = [
     rule("vote-kept", names::MONOTONIC, "A server keeps its vote until the term ends."),
     rule(
         "committed-kept",
@@ -218,6 +218,11 @@ pub const RULES: [Rule; 36] = [
         "pipelining-resumed",
         names::LIVENESS,
         "A leader that pipelines entries does so again once a follower has recovered.",
+    ),
+    rule(
+        "transfer-after-promotion",
+        names::LIVENESS,
+        "A leadership transfer completes within two election timeouts even if its target was just promoted.",
     ),
 ];
 
