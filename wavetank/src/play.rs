@@ -430,6 +430,7 @@ impl Scenario {
     fn play_whole(&self, mut player: Player, take: Take<'_>) -> (Result<(), Mistake>, Vec<String>, Report) {
         let mut ended = self.play_script(&mut player, take);
         let idle = player.idle_fault().filter(|_| ended == Ok(None));
+        let were_lost = idle.is_some_and(|step| player.has_rule_missed_lost_message(step));
         if ended == Ok(None) {
             ended = self.play_rest(&mut player);
         }
@@ -444,6 +445,7 @@ impl Scenario {
         // A scenario that fails has shown its bug, even if it has a step too many.
         if let Some(step) = idle.filter(|_| !matches!(report.verdict, Verdict::Fail(_))) {
             let reason = match steps[step].step {
+                _ if were_lost => "all messages that matched this rule were lost anyway, as on a cut link",
                 Step::KeepDropping(_) | Step::KeepHolding(_) => "no message matched this rule",
                 _ => "the script ended before the step took effect",
             };

@@ -144,12 +144,14 @@ fn expectations_that_are_not_quite_right_fail() {
 
 /// The scenarios that another implementation plays otherwise, and rightly so.
 #[cfg(feature = "raft-rs")]
-const OTHERWISE: [(&str, &str); 2] = [
+const OTHERWISE: [(&str, &str); 4] = [
     (
         "a_commit_index_may_be_forgotten",
         "it writes its commit index with whatever else it writes, and so keeps it",
     ),
     ("a_leader_whose_disk_hangs_hands_over", "it leads on, as etcd's does"),
+    ("a_learner_that_forgets_its_leader_finds_it_again", "it cannot be told to forget its leader"),
+    ("a_learner_that_was_just_promoted_takes_over", "it does not repeat a `TimeoutNow` that was ignored"),
 ];
 
 /// The claims are about Raft, not about one implementation of it.
@@ -159,9 +161,7 @@ fn another_implementation_plays_them_as_well() {
     let programs = implementation::find(&["raft-rs".to_owned()]).expect("the feature brings it");
     let fails =
         |scenario: &Scenario| scenario::play(scenario, Subject::new(&programs)).verdict != Ok(Verdict::Pass);
-    let mut scenarios = scenarios();
-    // The scenarios of bug reports claim more than Raft guarantees, and some reports are about this design.
-    scenarios.retain(|scenario| scenario.seen().is_empty());
+    let scenarios = scenarios();
     let failed: Vec<_> =
         scenarios.iter().filter(|scenario| fails(scenario)).map(|scenario| scenario.name()).collect();
     assert_eq!(failed, OTHERWISE.map(|(name, _)| name));

@@ -398,11 +398,8 @@ impl<A: Adapter, S: StateMachine> Running<A, S> {
     /// When there are no such entries.
     pub(super) fn compact<L: LogStore>(&mut self, io: &mut Io<'_, '_, L>) -> Result<(), &'static str> {
         let covered = self.snapshots.covered();
-        if covered == LogIndex(0) {
-            return Err("no snapshot covers an entry of its log");
-        }
         if covered <= self.snapshots.base {
-            return Err("its log is already compacted up to its latest snapshot");
+            return Err("no snapshot covers an entry of its log");
         }
         self.compact_to(covered, io);
         Ok(())

@@ -22,6 +22,7 @@
 
 mod scene;
 mod messages;
+mod black_box;
 mod evaluation;
 mod settings;
 mod player;

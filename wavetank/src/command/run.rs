@@ -336,7 +336,7 @@ impl PlayedFile {
             let warnings = target.warnings(tally.warnings);
             Ok((Some(target), outcome, warnings))
         });
-        let (target, mut outcome, warnings) = played.unwrap_or_else(|mistake| {
+        let (target, outcome, warnings) = played.unwrap_or_else(|mistake| {
             let mistake = match mistake {
                 Mistake::Saved(mistake) | Mistake::Scenario(mistake) => mistake,
                 other => crate::files::mistake::Mistake::new(
@@ -350,9 +350,7 @@ impl PlayedFile {
             (None, Outcome::refused(mistake), Vec::new())
         });
         let seed = target.as_ref().and_then(Target::scenario).and(seed);
-        let ignored =
-            target.iter().flat_map(|target| ignored::account_for_settings(target, &mut outcome)).collect();
-        Self { file, name, target, outcome, warnings, is_known: false, seed, ignored }
+        Self { file, name, target, outcome, warnings, is_known: false, seed, ignored: Vec::new() }
     }
 
     fn has_passed(&self) -> bool {
@@ -366,10 +364,14 @@ impl PlayedFile {
         format!("{} run {} {flag}{seed} --trace", invocation::command(), quoted(&self.file))
     }
 
-    /// Reports a failure to the gate, and notes whether the gate knows it.
+    /// Reports a failure to the gate, and notes whether the gate knows it. Only a failure that is not known
+    /// may be put down to an ignored setting.
     fn pass_through(&mut self, gate: &Gate) {
         if let Ok(Verdict::Fail(violation)) = &self.outcome.verdict {
             self.is_known = gate.admits(violation, Source::Scenario(&self.name));
+        }
+        if let Some(target) = self.target.as_ref().filter(|_| !self.is_known) {
+            self.ignored = ignored::account_for_settings(target, &mut self.outcome);
         }
     }
 

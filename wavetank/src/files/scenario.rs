@@ -37,6 +37,8 @@ const PARSE_ERROR: &str = "cannot parse this scenario";
 pub struct Scenario {
     name: String,
     path: String,
+    /// Whether `source` differs from the text at `path`.
+    is_edited: bool,
     source: String,
     story: String,
     implementation: Option<String>,
@@ -341,6 +343,7 @@ pub(crate) fn parse_script(path: &str, source: &str) -> Result<Scenario, Mistake
     let mut scenario = Scenario {
         name,
         path: path.to_owned(),
+        is_edited: false,
         source: source.to_owned(),
         story: file.story,
         implementation: file.implementation,

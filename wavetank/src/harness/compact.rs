@@ -61,3 +61,24 @@ pub(super) fn counts<'e>(idle: impl IntoIterator<Item = &'e Event>) -> String {
     }
     counts.iter().map(|(source, count)| format!("{count} × {source}")).collect::<Vec<_>>().join(", ")
 }
+
+/// What to call a folded group. A trace does not say whether an append is empty or was accepted, so
+/// repeated appends may be heartbeats, or a replication that is stuck.
+pub(super) fn label(group: &[Event]) -> &'static str {
+    let mut kinds = group.iter().filter_map(|event| event.what.message()).map(Message::known_kind);
+    let has_appends =
+        kinds.any(|kind| matches!(kind, MessageKind::AppendEntries | MessageKind::AppendEntriesReply));
+    if has_appends { "repeats" } else { "idle" }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{Harness, implementation};
+
+    #[test]
+    fn appends_are_not_called_idle() {
+        let harness = Harness::implementation(implementation::built_in().remove(0));
+        assert_eq!(label(harness.play("elect(n1), settle").events()), "repeats");
+    }
+}

@@ -60,8 +60,9 @@ impl Run {
         let line = |group: &[Event]| match group {
             [first, .., last] => {
                 format!(
-                    "{:>13}  idle until {}: {}\n",
+                    "{:>13}  {} until {}: {}\n",
                     first.time.to_string(),
+                    compact::label(group),
                     last.time,
                     compact::counts(group)
                 )
@@ -77,7 +78,7 @@ impl Run {
             let heartbeats = group.iter().filter(|event| event.what.message().is_some());
             match heartbeats.clone().count() {
                 0 | 1 => messages(group),
-                _ => format!("idle: {}\n", compact::counts(heartbeats)),
+                _ => format!("{}: {}\n", compact::label(group), compact::counts(heartbeats)),
             }
         };
         compact::groups(&shown(&self.events)).into_iter().map(line).collect()

@@ -70,12 +70,26 @@ fn errors_say_what_to_write() {
         ("start_load(clients: 9)", "at most 9 clients"),
         (r#"start_load(pause: "0s")"#, "at least 1ms"),
         ("stop_load", "no background client"),
+        ("snapshot(n1), compact(n1)", "n1 refuses: no snapshot covers an entry of its log;"),
+        (r#"reset_counts, expect(sent(kind: "Vote", at_most: 0))"#, r#""RequestVote""#),
+        (r#"expect(not(queued(kind: "Vote")))"#, "may have another name"),
+        ("expect(not(queued(nth: 1, nth_last: 1)))", "but not both"),
+        ("cut(from: n1, to: n2), keep_dropping(to: n2), wake(n1)", "lost anyway"),
+        ("keep_dropping(to: c2), start_load()", "c2 does not exist"),
+        (r#"get(key: "x"), settle, expect(answer(c1, ""))"#, "as <none>"),
+        (r#"get(to: n2, key: "x"), settle, expect(answer(c1, ""))"#, "sent to n2, and the refusal at "),
+        (r#"start_load(), run_for("50ms"), expect(outage_at_most("1ms"))"#, "c2 has waited for "),
+        ("repaet(2, [settle])", "did you mean `repeat`?"),
+        ("together([repeat(2, [wake(n1)])])", "not allowed inside `together`"),
+        ("together([campaign(server: n1)])", "`campaign(n1)`"),
+        ("repeat(5000, [together([wake(n1), wake(n2)])])", "has 15000 steps"),
         ("repeat(0, [settle])", "has 0 steps"),
         ("repeat(9999, [repeat(9999, [settle])])", "at most 10000"),
         ("repeat([settle])", "example: `repeat(3,"),
     ] {
         let error = harness().try_play(after_election(steps)).expect_err(steps).to_string();
-        assert!(error.contains(advice), "{error}");
+        let unwrapped = error.split_whitespace().collect::<Vec<_>>().join(" ");
+        assert!(unwrapped.contains(advice), "{error}");
     }
 }
 
@@ -133,4 +147,53 @@ fn repeated_appends_are_not_taken_for_heartbeats() {
         run.compact_trace().matches("AppendEntries").count(),
         run.trace().matches("AppendEntries").count()
     );
+}
+
+#[test]
+fn repeat_limits_the_bytes_of_values_and_remarks() {
+    let long = "x".repeat(1000);
+    for body in [format!("get(key: {long:?})"), format!("settle, // {long}\nsettle")] {
+        let error = harness().try_play(format!("repeat(4500, [{body}])")).unwrap_err().to_string();
+        assert!(error.contains("at most 4000000 bytes"), "{error}");
+    }
+}
+
+#[test]
+fn unknown_fields_get_advice_that_fits() {
+    for (field, ending) in [
+        ("cluster: (forward_requests: true)", "`tuning: (forward_requests: ..)`"),
+        ("script: [expect(sent(granted: true))]", "or `at_most`"),
+    ] {
+        let error =
+            wavetank::scenario::parse("s.ron", &format!(r#"Scenario(story: "s", {field})"#)).unwrap_err();
+        assert!(error.expected().ends_with(ending), "{error}");
+    }
+}
+
+#[test]
+fn an_outage_ends_when_a_stopped_client_gives_up() {
+    harness().play(
+        r#"Scenario(story: "s", cluster: (client_timeout: "100ms"), script: [
+        start_load(), keep_dropping(from: c2), run_for("50ms"), stop_load, run_for("1s"), expect(sent(from: c2)),
+        expect(outage_at_most("101ms")), expect(not(outage_at_most("99ms")))])"#,
+    );
+}
+
+#[test]
+fn the_remark_on_a_broken_rule_omits_the_details_of_a_failure() {
+    let steps = r#"get(key: "x"), settle,
+        expect_rule("operator-answered", learners(n1, [n2])), expect_rule("operator-answered", answer(c1, "1"))"#;
+    let trace = harness().quiet().play(after_election(steps)).trace();
+    assert!(trace.contains("for n1 the members are n1 n2 n3, not n2."), "{trace}");
+    assert!(trace.contains(r#"c1 got the answer "∅"."#), "{trace}");
+}
+
+#[test]
+fn a_failure_with_a_seed_names_the_file() {
+    let path = concat!(env!("CARGO_TARGET_TMPDIR"), "/seeded.ron");
+    std::fs::write(path, r#"Scenario(story: "s", script: [expect(leader(n1))])"#).unwrap();
+    let failure = harness().try_play_seeds(path, 1..2).unwrap_err();
+    assert!(failure.to_string().contains("seeded.ron:1:"), "{failure}");
+    let Failure::Scenario(broken) = failure else { panic!("{failure}") };
+    assert!(std::fs::read_to_string(&broken.path).unwrap().contains("seed: 1"));
 }

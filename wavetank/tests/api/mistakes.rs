@@ -314,7 +314,7 @@ fn an_expectation_that_does_not_hold_fails_with_what_is_the_case_instead() {
         ("waiting(c1)", "c1 has not sent a request"),
         ("down(n1)", "n1 is up"),
         ("halted(n1)", "n1 is up"),
-        ("voters(n1, [n1, n2])", "for n1 the voters are n1 n2 n3"),
+        ("voters(n1, [n1, n2])", "for n1 the members are n1 n2 n3, not n1 n2"),
         ("learners(n1, [n2])", "there are no learners"),
         ("outgoing(n1, [n2])", "there are no outgoing voters"),
         ("to_learn(n1, [n2])", "there are no future learners"),

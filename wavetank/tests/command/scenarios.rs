@@ -44,14 +44,21 @@ fn export_states_waits_and_rules() {
 #[test]
 #[ignore = "needs python3"]
 fn an_ignored_setting_excuses_only_the_step_that_needs_it() {
-    let run = |last_step: &str| {
+    let run = |last_step: &str, flags: &[&str]| {
         let steps =
             format!(r#"elect(n1), settle, put(to: n2, key: "x", value: "1"), run_for("100ms"), {last_step}"#);
         let forwards = scenario("forwards.ron", "tuning: (forward_requests: true)", &steps);
-        wavetank(&["run", &forwards, "--implementation", "python3 ../examples/python-raft/raft.py"])
+        let command = ["run", &forwards, "--implementation", "python3 ../examples/python-raft/raft.py"];
+        wavetank(&[&command, flags].concat())
     };
-    run(r#"expect(answer(c1, "written"))"#)
+    let written = r#"expect(answer(c1, "written"))"#;
+    run(written, &[])
         .exited(3)
-        .says("not supported: the scenario needs `forward_requests`");
-    run("expect(leader(n2))").exited(1).says("`forward_requests`, which is not passed");
+        .says("not supported: the scenario needs `forward_requests`")
+        .says("c1's request was refused");
+    run(r#"expect_rule("vote-kept", answer(c1, "written"))"#, &[]).exited(1);
+    let known = path("forwards_known.ron");
+    run(written, &["--known", &known, "--accept"]).exited(0);
+    run(written, &["--known", &known]).exited(0).says("1 known");
+    run("expect(leader(n2))", &[]).exited(1).says("`forward_requests`, which is not passed");
 }

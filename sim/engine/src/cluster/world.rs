@@ -174,7 +174,7 @@ impl World {
         let Some(interceptor) = &mut self.network.interceptor else { return };
         interceptor.count(ends, kind);
         // The network of a script makes no copies by itself.
-        let Sent::InFlight { message: (id, _), .. } = sent else { return };
+        let Sent::InFlight { message: (id, _), .. } = sent else { return interceptor.note_lost(ends, kind) };
         match interceptor.treat(ends, kind) {
             Some(Treatment::Hold) => _ = self.network.hold(id),
             Some(Treatment::Drop) => {

@@ -125,7 +125,18 @@ pub struct Client {
     /// When the first operation since the last acknowledged one began.
     waiting_since: Option<Time>,
     /// The longest such wait that has ended.
-    longest_wait: Option<Span>,
+    longest_wait: Option<Outage>,
+    /// When the last operation ended.
+    idle_since: Time,
+    /// The server that was asked last before the latest refusal, and when that refusal arrived.
+    last_refusal: Option<(NodeId, Time)>,
+}
+
+/// A time in which no operation of a client succeeded. Ordered by length.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Outage {
+    pub(crate) length: Span,
+    pub(crate) since: Time,
 }
 
 /// An operation that waits for its answer.
@@ -203,6 +214,8 @@ impl Client {
             counts: ClientCounts::default(),
             waiting_since: None,
             longest_wait: None,
+            idle_since: Time::ZERO,
+            last_refusal: None,
         }
     }
 
@@ -281,7 +294,7 @@ impl Client {
                 recorder.complete(open.operation, &bytes, now);
                 self.leader = Some(open.target);
                 self.counts.acknowledged += 1;
-                self.longest_wait = self.longest_outage(now);
+                self.longest_wait = self.longest_outage_until(now);
                 self.waiting_since = None;
                 self.status = Some(Status::Done(bytes));
                 self.rest(now, choices);
@@ -289,6 +302,7 @@ impl Client {
             Outcome::Refused { leader } => {
                 let open = self.open.insert(open);
                 open.refused += 1;
+                self.last_refusal = Some((open.target, now));
                 let hopeless = open.attempts.is_some() && !open.may_retry() && open.is_refused();
                 self.heed_refusal(now, leader);
                 if hopeless {
@@ -357,8 +371,17 @@ impl Client {
 
     /// The longest time that the client has waited for any operation to succeed. `None` before its first
     /// request.
-    pub(crate) fn longest_outage(&self, now: Time) -> Option<Span> {
-        self.longest_wait.max(self.waiting_since.map(|since| now - since))
+    pub(crate) fn longest_outage(&self, now: Time) -> Option<Outage> {
+        self.longest_outage_until(if self.is_done() { self.idle_since } else { now })
+    }
+
+    fn longest_outage_until(&self, end: Time) -> Option<Outage> {
+        self.longest_wait
+            .max(self.waiting_since.map(|since| Outage { length: end.max(since) - since, since }))
+    }
+
+    pub(crate) fn last_refusal(&self) -> Option<(NodeId, Time)> {
+        self.last_refusal
     }
 
     /// Starts an operation on the given server on behalf of a scenario. The request is only retried
@@ -410,6 +433,7 @@ impl Client {
     }
 
     fn rest(&mut self, now: Time, choices: &mut Choices) {
+        self.idle_since = now;
         let mut rested_at = now;
         if self.wants_more() {
             let ClientOptions { think_min, think_mean, .. } = self.options;

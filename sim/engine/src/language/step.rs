@@ -496,7 +496,8 @@ impl Step {
     }
 
     /// What the step expects, or waits for.
-    pub(crate) fn condition(&self) -> Option<&Condition> {
+    #[doc(hidden)] // Internal.
+    pub fn condition(&self) -> Option<&Condition> {
         match self {
             Self::RunUntil { condition, .. } | Self::Expect(condition) | Self::ExpectRule(_, condition) => {
                 Some(condition)

@@ -22,16 +22,10 @@ impl Condition {
             Self::Term(server, term) => scene.is_in_term(*server, *term),
             Self::Vote(server, candidate) => scene.has_voted(*server, Some(*candidate)),
             Self::NoVote(server) => scene.has_voted(*server, None),
-            Self::Voters(server, voters) => scene.has_members(*server, "voters", |of| &of.incoming, voters),
-            Self::Outgoing(server, voters) => {
-                scene.has_members(*server, "outgoing voters", |of| &of.outgoing, voters)
-            }
-            Self::Learners(server, learners) => {
-                scene.has_members(*server, "learners", |of| &of.learners, learners)
-            }
-            Self::ToLearn(server, learners) => {
-                scene.has_members(*server, "future learners", |of| &of.learners_next, learners)
-            }
+            Self::Voters(server, voters) => scene.has_members(*server, |of| &of.incoming, voters),
+            Self::Outgoing(server, voters) => scene.has_members(*server, |of| &of.outgoing, voters),
+            Self::Learners(server, learners) => scene.has_members(*server, |of| &of.learners, learners),
+            Self::ToLearn(server, learners) => scene.has_members(*server, |of| &of.learners_next, learners),
             Self::Joint(server) => scene.has_configuration(*server, |of| of.is_joint()),
             Self::AutoLeave(server) => {
                 scene.has_configuration(*server, |of| of.is_joint() && of.leaves_by_itself)
@@ -76,6 +70,30 @@ impl Condition {
                 Err(Instead::Otherwise(_)) => Ok(()),
                 Err(unjudged) => Err(unjudged),
             },
+        }
+    }
+
+    /// Like [`evaluate`](Self::evaluate), with details for a failure. The words of `evaluate` must not change,
+    /// because `expect_rule` writes them into traces that users keep as snapshots.
+    pub(super) fn explain(&self, scene: &Scene<'_>) -> Evaluation {
+        self.evaluate(scene).map_err(|instead| match (instead, self.details(scene)) {
+            (Instead::Otherwise(words), Some(details)) => Instead::Otherwise(format!("{words}; {details}")),
+            (instead, _) => instead,
+        })
+    }
+
+    fn details(&self, scene: &Scene<'_>) -> Option<String> {
+        match *self {
+            Self::Voters(server, _) => scene.about_members(server, "voters", |of| &of.incoming),
+            Self::Outgoing(server, _) => scene.about_members(server, "outgoing voters", |of| &of.outgoing),
+            Self::Learners(server, _) => scene.about_members(server, "learners", |of| &of.learners),
+            Self::ToLearn(server, _) => {
+                scene.about_members(server, "future learners", |of| &of.learners_next)
+            }
+            Self::Answer(client, _) | Self::Waiting(client) | Self::Unknown(client) => {
+                scene.about_outcome(client)
+            }
+            _ => None,
         }
     }
 

@@ -1,8 +1,8 @@
 //! Finds and counts the messages that a step or a condition names.
 
-use std::ops::RangeInclusive;
+use std::{collections::BTreeSet, ops::RangeInclusive};
 
-use wavetank_process::ClientId;
+use wavetank_process::{ClientId, MessageKind};
 
 use super::{
     ClientName, EndpointName, Messages,
@@ -40,7 +40,24 @@ impl Scene<'_> {
         Ok(messages.among(&fitting).unwrap_or_default().to_vec())
     }
 
+    /// The absence of a message proves nothing if the implementation has another name for it.
+    fn require_recognizable(&self, messages: &Messages) -> Evaluation {
+        let (Some(kind), Some(interceptor)) = (&messages.kind, &self.cluster.network().interceptor) else {
+            return Ok(());
+        };
+        let seen = interceptor.peer_kinds();
+        if is_recognizable(&kind.0, &seen) {
+            return Ok(());
+        }
+        Err(Instead::Unjudged(format!(
+            "no message has had the kind {:?}, so it may have another name; the kinds so far are {:?}",
+            kind.0,
+            Vec::from_iter(seen)
+        )))
+    }
+
     pub(super) fn is_queued(&self, messages: &Messages) -> Evaluation {
+        self.require_recognizable(messages)?;
         if self.matching(messages, self.cluster.network().in_flight())?.is_empty() {
             return Err(Instead::Otherwise("no such message is queued".to_owned()));
         }
@@ -51,6 +68,7 @@ impl Scene<'_> {
         if expected.is_empty() {
             return Err(Instead::Unjudged("`at_least` is greater than `at_most`".to_owned()));
         }
+        self.require_recognizable(messages)?;
         let filter = self.filter(messages)?;
         let interceptor = self.cluster.network().interceptor.as_ref();
         Err(Instead::Otherwise(match interceptor.map_or(0, |interceptor| interceptor.sent(&filter)) {
@@ -58,5 +76,35 @@ impl Scene<'_> {
             1 => "1 such message was sent".to_owned(),
             count => format!("{count} such messages were sent"),
         }))
+    }
+}
+
+/// Whether servers that have sent the kinds in `seen` can be expected to use this name.
+fn is_recognizable(name: &str, seen: &BTreeSet<&str>) -> bool {
+    use MessageKind::{Other, OtherReply, Reply, Request, SnapshotChunk, SnapshotChunkReply};
+    // A replica names the chunks itself, whatever its Raft calls other messages.
+    let is_standard = |kind: &&str| {
+        !matches!(MessageKind::of(kind), Other | OtherReply | SnapshotChunk | SnapshotChunkReply)
+    };
+    match MessageKind::of(name) {
+        _ if seen.contains(name) => true,
+        Request | Reply => true,
+        MessageKind::InstallSnapshot if seen.contains(SnapshotChunk.name()) => true,
+        Other | OtherReply => false,
+        _ => seen.is_empty() || seen.iter().any(is_standard),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_standard_kind_needs_servers_that_use_standard_names() {
+        let seen = ["AppendEntries", "?", "Vote", "SnapshotChunk"];
+        assert_eq!(
+            seen.map(|kind| is_recognizable("RequestVote", &[kind].into())),
+            [true, false, false, false]
+        );
     }
 }

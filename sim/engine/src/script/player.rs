@@ -331,6 +331,12 @@ impl Player {
         self.injected.iter().find(waits).map(|injected| injected.step).or_else(unused_rule)
     }
 
+    /// Returns `true` if a message that matched the rule of this step was lost before the rule could apply.
+    #[doc(hidden)] // Internal.
+    pub fn has_rule_missed_lost_message(&self, step: usize) -> bool {
+        self.cluster.network().interceptor.as_ref().is_some_and(|interceptor| interceptor.has_missed(step))
+    }
+
     /// Returns the numbers of the `preempt` steps whose preemption points no thread reached. This
     /// is not an error in the script, because a bug fix may have removed the preemption point.
     pub fn idle_preemptions(&self) -> impl Iterator<Item = usize> {
@@ -419,7 +425,7 @@ impl Player {
                 self.pass(self.cluster.now() + *within, |scene| condition.evaluate(scene).is_ok())?;
                 let late =
                     |instead: Instead| Instead::Otherwise(format!("after {within} {}", instead.into_words()));
-                condition.evaluate(&self.scene()).map_err(late).map_err(Failure::Expectation)
+                condition.explain(&self.scene()).map_err(late).map_err(Failure::Expectation)
             }
             Step::RunUntilDisk { server, begins, nth, within } => {
                 self.run_until_disk(*server, begins, nth.map_or(1, NonZeroUsize::get), *within)
@@ -433,7 +439,7 @@ impl Player {
                 self.recovery = Some(self.choices.first().copied().unwrap_or(self.timer_seed));
                 Ok(())
             }
-            Step::Expect(condition) => condition.evaluate(&self.scene()).map_err(Failure::Expectation),
+            Step::Expect(condition) => condition.explain(&self.scene()).map_err(Failure::Expectation),
             Step::ExpectRule(rule, condition) => self.expect_rule(rule, condition),
             step => self.single_action(step),
         }
@@ -447,7 +453,7 @@ impl Player {
             return Err(Failure::Step(why));
         }
         if self.cluster.breaks(rule) {
-            return Err(Failure::Expectation(instead));
+            return condition.explain(&self.scene()).map_err(Failure::Expectation);
         }
         let words = format!("This breaks the rule {rule}: {}.", instead.into_words());
         self.heading(What::Remark { words });
@@ -473,7 +479,7 @@ impl Player {
         };
         let ran = Steering::of(&mut self.cluster).run_among(Among { servers, after: None, within }, holds);
         ran.map_err(|endless| self.scene().cannot(&endless))?;
-        until.map_or(Ok(()), |condition| condition.evaluate(&self.scene())).map_err(Failure::Expectation)
+        until.map_or(Ok(()), |condition| condition.explain(&self.scene())).map_err(Failure::Expectation)
     }
 
     /// Takes a step that is one action.
@@ -486,6 +492,9 @@ impl Player {
                 Ok(())
             }
             Err(Failure::Step(_)) if may_be_refused && self.past.refusal.is_some() => Ok(()),
+            Err(Failure::Step(refusal)) if self.was_refused && self.compacts_again(step) => Err(
+                Failure::Step(format!("{refusal}; the log is already compacted up to its latest snapshot")),
+            ),
             played => played,
         }
     }

@@ -10,7 +10,10 @@ use crate::{
         members::{Members, Servers, listed},
     },
     cluster::{Cluster, Status, action::Demand},
-    environment::{client::Status as Operation, time::Span},
+    environment::{
+        client::{Outage, Status as Operation},
+        time::Span,
+    },
 };
 
 /// The state that a condition can depend on: the cluster and the steps taken so far.
@@ -143,6 +146,7 @@ impl Scene<'_> {
     }
 
     pub(super) fn follows(&self, server: Server, leader: Server) -> Evaluation {
+        self.require_reported_leaders()?;
         self.plays(server, RoleName::Follower)?;
         let (id, shown) = self.observation(server)?;
         equal(shown.leader, Some(self.server(leader)?.id), |leader| match leader {
@@ -208,17 +212,30 @@ impl Scene<'_> {
     pub(super) fn has_members(
         &self,
         server: Server,
-        name: &str,
         part: fn(&Members) -> &Servers,
         expected: &[Server],
     ) -> Evaluation {
         let (id, members) = self.members(server)?;
         let expected = expected.iter().map(|server| self.server(*server).map(|server| server.id));
         let expected = expected.collect::<Result<Servers, _>>()?;
-        equal(part(members), &expected, |actual| match actual.is_empty() {
-            true => format!("for {id} there are no {name}: the members are {members}"),
-            false => format!("for {id} the {name} are {}", listed(actual)),
+        equal(part(members), &expected, |_| {
+            format!("for {id} the members are {members}, not {}", listed(&expected))
         })
+    }
+
+    /// Lists a part of the configuration, unless it is the whole.
+    pub(super) fn about_members(
+        &self,
+        server: Server,
+        name: &str,
+        part: fn(&Members) -> &Servers,
+    ) -> Option<String> {
+        let (_, members) = self.members(server).ok()?;
+        if part(members).is_empty() {
+            return Some(format!("there are no {name}"));
+        }
+        let has_parts = members.is_joint() || !members.learners.is_empty();
+        has_parts.then(|| format!("the {name} are {}", listed(part(members))))
     }
 
     pub(super) fn has_usual_traffic(&self) -> Evaluation {
@@ -319,12 +336,33 @@ impl Scene<'_> {
 
     pub(super) fn has_outage_at_most(&self, limit: Span) -> Evaluation {
         let clients = self.past.background.iter().map(|position| self.cluster.client(*position));
-        let Some(longest) = clients.filter_map(|client| client.longest_outage(self.cluster.now())).max()
-        else {
+        let outages =
+            clients.filter_map(|client| Some((client.longest_outage(self.cluster.now())?, client.id())));
+        let Some((Outage { length, since }, id)) = outages.max() else {
             let advice = "no background client has sent a request: use `start_load()`, and let time pass";
             return Err(Instead::Unjudged(advice.to_owned()));
         };
-        equal(longest <= limit, true, |_| format!("a client has waited for {longest}"))
+        equal(length <= limit, true, |_| {
+            format!("{id} has waited for {length}, from {since} to {}", since + length)
+        })
+    }
+
+    /// Says more about the outcome of a client's last request.
+    pub(super) fn about_outcome(&self, name: ClientName) -> Option<String> {
+        let client = self.cluster.client(self.cluster.find_client(ClientId(name.0)).ok()?);
+        match client.status()? {
+            Operation::Done(answer) => {
+                let is_missing = self.cluster.recorder().answer(answer).ok()?.contains(MISSING);
+                is_missing.then(|| format!("you can write {MISSING} as {MISSING_IN_ASCII}"))
+            }
+            Operation::Refused { leader } => {
+                let (server, time) = client.last_refusal()?;
+                let leader =
+                    leader.map_or("no leader".to_owned(), |leader| format!("{leader} as the leader"));
+                Some(format!("it was sent to {server}, and the refusal at {time} named {leader}"))
+            }
+            Operation::Open | Operation::TimedOut => None,
+        }
     }
 
     /// Whether a client's last request has the expected outcome.
@@ -340,9 +378,6 @@ impl Scene<'_> {
             None => format!("{id} has not sent a request"),
             Some(Operation::Open) => format!("{id} is still waiting for an answer"),
             Some(Operation::Done(answer)) => match self.cluster.recorder().answer(answer) {
-                Ok(words) if words.contains(MISSING) => {
-                    format!("{id} got the answer {words:?} (you can write {MISSING} as {MISSING_IN_ASCII})")
-                }
                 Ok(words) => format!("{id} got the answer {words:?}"),
                 Err(error) => format!("{id} got an answer that cannot be decoded: {error}"),
             },

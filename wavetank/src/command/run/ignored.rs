@@ -1,12 +1,17 @@
 //! Finds the settings of a scenario that an implementation ignores.
 //!
 //! An adapter does not declare which settings it reads, so the scenario is played again without each of
-//! them. Only the scenario's own steps and expectations are ever excused, and never a violated check.
+//! them. Only the scenario's own steps and expectations are ever excused, and never a violated check
+//! or an enforced rule.
 
 use serde::Deserialize;
 use wavetank_sim::{
     checking::names,
-    cluster::{Subject, event::What, implementation},
+    cluster::{
+        Subject,
+        event::{Event, What},
+        implementation,
+    },
     random::run::Verdict,
     script::ScenarioCluster,
 };
@@ -29,6 +34,11 @@ pub(super) fn account_for_settings(target: &Target, outcome: &mut Outcome) -> Ve
     let core = [implementation::built_in().remove(0)];
     let on_core = |scenario: &Scenario| play(scenario, Subject { programs: &core, ..target.subject() });
     let stop = failed_step(outcome);
+    // An implementation may also have a bug that makes it ignore a setting, so the failure stays visible.
+    let failure = match &outcome.verdict {
+        Ok(verdict) => verdict.violation().map(|violation| violation.message.clone()).unwrap_or_default(),
+        Err(mistake) => mistake.without_level(),
+    };
     let mut warnings = Vec::new();
     for Setting { group, name, without } in settings(scenario) {
         let is_needed = stop.is_some()
@@ -38,12 +48,13 @@ pub(super) fn account_for_settings(target: &Target, outcome: &mut Outcome) -> Ve
             continue;
         }
         let again = play(&without, target.subject());
-        if again.events != outcome.events || failed_step(&again) != stop {
+        if !happenings(&again).eq(happenings(outcome)) || failed_step(&again) != stop {
             continue;
         }
         if is_needed {
-            let reason =
-                format!("not supported: the scenario needs `{name}`, which has no effect on {program}");
+            let reason = format!(
+                "not supported: the scenario needs `{name}`, which has no effect on {program}\n{failure}"
+            );
             outcome.verdict = Ok(Verdict::Inconclusive(reason));
         } else {
             warnings.push(format!("the scenario sets `{name}`, which is not passed to {program}"));
@@ -52,10 +63,17 @@ pub(super) fn account_for_settings(target: &Target, outcome: &mut Outcome) -> Ve
     warnings
 }
 
+/// The trace, without the entry that describes the run's settings.
+fn happenings(outcome: &Outcome) -> impl Iterator<Item = &Event> {
+    outcome.trace.iter().filter(|event| !matches!(event.what, What::Opened { .. }))
+}
+
 /// The number of the step that was impossible, or whose expectation failed.
 fn failed_step(outcome: &Outcome) -> Option<usize> {
     let has_stopped = match &outcome.verdict {
-        Ok(verdict) => verdict.violation().is_some_and(|violation| violation.check == names::EXPECTATION),
+        Ok(verdict) => verdict
+            .violation()
+            .is_some_and(|violation| violation.check == names::EXPECTATION && violation.about.rule.is_none()),
         Err(_) => true,
     };
     has_stopped.then(|| outcome.trace.iter().filter(|event| matches!(event.what, What::Step { .. })).count())

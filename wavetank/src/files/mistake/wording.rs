@@ -2,7 +2,7 @@
 //! "variant" and "struct".
 
 use ron::Error;
-use wavetank_sim::script::Step;
+use wavetank_sim::script::{ScenarioCluster, Step};
 
 /// Steps, and the words that other tools have for them.
 const SYNONYMS: [(&str, &[&str]); 9] = [
@@ -54,7 +54,7 @@ pub(super) fn words(error: &Error) -> String {
             format!("unknown name `{found}`; {}", advice(found, expected))
         }
         Error::NoSuchStructField { expected, found, outer: _ } => {
-            format!("unknown field `{found}`; {}", choice(found, expected))
+            format!("unknown field `{found}`; {}", field_advice(found, expected))
         }
         Error::MissingStructField { field, outer: _ } => format!("`{field}` is missing"),
         Error::DuplicateStructField { field, outer: _ } => format!("`{field}` is specified twice"),
@@ -78,11 +78,30 @@ pub(super) fn is_about_brackets(error: &Error) -> bool {
     )
 }
 
+/// What to write instead of an unknown field. It may belong to a group of settings, such as `tuning`.
+fn field_advice(found: &str, expected: &[&str]) -> String {
+    let settings = ScenarioCluster::default().as_value();
+    let is_cluster = expected.contains(&"tuning");
+    match expected.iter().find(|group| is_cluster && settings[**group].get(found).is_some()) {
+        Some(group) => format!("put it in `{group}`: `{group}: ({found}: ..)`"),
+        None => choice(found, expected),
+    }
+}
+
 /// What to write instead of an unknown step, condition or value.
 fn advice(found: &str, expected: &[&str]) -> String {
     let synonym = SYNONYMS.iter().find(|(step, words)| words.contains(&found) && expected.contains(step));
     if let Some((step, _)) = synonym {
         return format!("did you mean `{step}`? Example: `{}`", Step::example(step).unwrap_or(step));
+    }
+    // `repeat` is not a step, so the parser does not list it.
+    if expected.contains(&"together") && nearest(found, &[expected, &["repeat"]].concat()) == Some("repeat") {
+        let tip = if found == "repeat" {
+            "`repeat` is not allowed inside `together` or `may`"
+        } else {
+            "did you mean `repeat`?"
+        };
+        return tip.to_owned();
     }
     if MAX_LISTED < expected.len() && nearest(found, expected).is_none() {
         return format!(

@@ -12,7 +12,7 @@ use super::{Scenario, parse_script};
 use crate::files::mistake::{Mistake, Place};
 
 /// The name that mistakes show for a script that has no file.
-pub(super) const NO_FILE: &str = "script";
+const NO_FILE: &str = "script";
 
 impl Scenario {
     /// The scenario of a text: that of a whole file, or only steps, for a cluster of three.
@@ -53,9 +53,9 @@ impl Scenario {
         super::text::scenario(&self.story, None, check, &self.whole_script(), 0)
     }
 
-    /// Whether the scenario was read from a file.
+    /// Whether a file contains exactly this scenario.
     pub(crate) fn has_file(&self) -> bool {
-        self.path != NO_FILE
+        self.path != NO_FILE && !self.is_edited
     }
 
     /// The cluster in which the scenario is played.

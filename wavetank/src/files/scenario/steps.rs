@@ -2,7 +2,7 @@
 //!
 //! `repeat` is unrolled here. Traces, errors, the shrinker and `export` therefore only see ordinary steps.
 
-use ron::value::RawValue;
+use ron::{Error, value::RawValue};
 use serde::Deserialize;
 use wavetank_sim::script::{Server, Step, language};
 
@@ -12,36 +12,74 @@ use crate::files::mistake::{Mistake, Place};
 /// The most steps to which `repeat` may extend a script.
 const MAX_STEPS: usize = 10_000;
 
+/// The most bytes of steps and remarks to which `repeat` may extend a script.
+const MAX_BYTES: usize = 4_000_000;
+
+/// The size of a list of steps, including those inside `together`.
+#[derive(Clone, Copy, Default)]
+struct Size {
+    steps: usize,
+    bytes: usize,
+}
+
+impl Size {
+    fn with(self, Scripted { step, place, remark, .. }: &Scripted) -> Self {
+        Self {
+            steps: self.steps + step.all().len(),
+            bytes: self.bytes + (place.end - place.start) + remark.len(),
+        }
+    }
+}
+
 /// Parses a list of steps, each of which is a part of `source`.
 pub(super) fn parse(path: &str, source: &str, list: &[&RawValue]) -> Result<Vec<Scripted>, Mistake> {
     let mut steps = Vec::new();
+    let mut size = Size::default();
     for raw in list {
         let (place, remark) = Place::of(source, raw.get_ron());
         let text = place.text(source);
         let name_end = text.find(|letter: char| !letter.is_alphanumeric() && letter != '_');
         let (name, arguments) = text.split_at(name_end.unwrap_or(text.len()));
         if name == "repeat" {
-            let mut unrolled = unroll(path, source, place, MAX_STEPS.saturating_sub(steps.len()))?;
+            let mut unrolled = unroll(path, source, place, size)?;
             let first = &mut unrolled[0].remark;
             *first = [remark.as_str(), first].join(" ").trim().into();
+            size = unrolled.iter().fold(size, Size::with);
             steps.append(&mut unrolled);
             continue;
         }
         let step =
             text.parse().or_else(|error| respelled(name, arguments).ok_or(error)).map_err(|error| {
                 let mistake = Mistake::syntax(path, source, place, PARSE_ERROR, &error);
-                match Step::example(name) {
-                    Some(example) => mistake.with(&format!("example: `{example}`")),
+                match tip(name, &error.code) {
+                    Some(tip) => mistake.with(&tip),
                     None => mistake,
                 }
             })?;
-        steps.push(Scripted { step, place, outermost: place, remark });
+        let scripted = Scripted { step, place, outermost: place, remark };
+        size = size.with(&scripted);
+        steps.push(scripted);
     }
     Ok(steps)
 }
 
-/// Returns the steps of the `repeat` at this place: at least one, and at most `room`.
-fn unroll(path: &str, source: &str, place: Place, room: usize) -> Result<Vec<Scripted>, Mistake> {
+/// How to write the step of this name.
+fn tip(name: &str, error: &Error) -> Option<String> {
+    let example = Step::example(name)?;
+    let is_in_filter =
+        matches!(error, Error::NoSuchStructField { expected, .. } if expected.contains(&"kind"));
+    match name {
+        // The step's example has another condition, and the error already lists the fields.
+        "expect" | "expect_rule" | "run_until" | "run_among" if is_in_filter => None,
+        "together" => {
+            Some(format!("example: `{example}`; its steps need their exact form, such as `campaign(n1)`"))
+        }
+        _ => Some(format!("example: `{example}`")),
+    }
+}
+
+/// Returns the steps of the `repeat` at this place, of which there is at least one.
+fn unroll(path: &str, source: &str, place: Place, before: Size) -> Result<Vec<Scripted>, Mistake> {
     #[derive(Deserialize)]
     #[serde(rename = "repeat")]
     struct Repeat<'a>(usize, #[serde(borrow)] Vec<&'a RawValue>);
@@ -51,12 +89,20 @@ fn unroll(path: &str, source: &str, place: Place, room: usize) -> Result<Vec<Scr
             .with("example: `repeat(3, [wake(n1), settle])`")
     })?;
     let body = parse(path, source, &body)?;
-    let total = body.len().saturating_mul(times);
+    let once = body.iter().fold(Size::default(), Size::with);
+    let total = once.steps.saturating_mul(times);
+    let room = MAX_STEPS.saturating_sub(before.steps);
     if !(1..=room).contains(&total) {
         let expected = format!("expected at least 1 step, and at most {MAX_STEPS} in the whole script");
         return Err(Mistake::new(path, source, place, format!("this `repeat` has {total} steps"), expected));
     }
-    Ok(body.into_iter().map(|step| Scripted { outermost: place, ..step }).cycle().take(total).collect())
+    let bytes = once.bytes.saturating_mul(times);
+    if MAX_BYTES.saturating_sub(before.bytes) < bytes {
+        let expected = format!("expected at most {MAX_BYTES} bytes in the whole script");
+        return Err(Mistake::new(path, source, place, format!("this `repeat` has {bytes} bytes"), expected));
+    }
+    let length = body.len() * times;
+    Ok(body.into_iter().map(|step| Scripted { outermost: place, ..step }).cycle().take(length).collect())
 }
 
 /// Reads a step whose only argument is a server, with or without a label: `elect(n1)`, `campaign(server: n1)`.

@@ -1,6 +1,6 @@
 //! Varies the timing of a scenario by a seed.
 
-use super::{Scenario, in_test::NO_FILE, parse_script};
+use super::{Scenario, parse_script};
 use crate::files::mistake::{Mistake, Place};
 
 impl Scenario {
@@ -28,6 +28,6 @@ impl Scenario {
             Some(Place { start, end }) => source.replace_range(start..end, &seed.to_string()),
             None => source.insert_str(self.place_of("story").start, &format!("seed: {seed}, ")),
         }
-        parse_script(NO_FILE, &source)
+        Ok(Self { is_edited: true, ..parse_script(&self.path, &source)? })
     }
 }

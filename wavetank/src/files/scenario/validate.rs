@@ -4,7 +4,7 @@
 use wavetank_sim::{
     checking::invariants,
     random::swarm::MAX_SPAN,
-    script::{ClientName, EndpointName, MAX_NAMED, ScenarioCluster, Server, Step},
+    script::{ClientName, Condition, EndpointName, MAX_NAMED, Messages, ScenarioCluster, Server, Step},
 };
 
 use super::{Scenario, Scripted, messages};
@@ -16,9 +16,19 @@ pub(super) fn validate(scenario: &Scenario) -> Result<(), Mistake> {
     scenario.validate_cluster()?;
     scenario.validate_given()?;
     scenario.validate_breaks()?;
+    let mut background = 0_u64;
     for Scripted { step, place, .. } in scenario.script.iter().chain(&scenario.then) {
-        scenario.validate_endpoints(step.endpoints(), *place)?;
         for step in step.all() {
+            match step {
+                Step::Together(_) => (),
+                Step::StartLoad { clients, .. } => {
+                    background = background.saturating_add(clients.unwrap_or(1))
+                }
+                _ if may_name_background(step) => {
+                    scenario.validate_endpoints(step.endpoints(), background, *place)?
+                }
+                _ => scenario.validate_endpoints(step.endpoints(), 0, *place)?,
+            }
             scenario.validate_operation(step, *place)?;
             scenario.validate_change(step, *place)?;
             scenario.validate_group(step, *place)?;
@@ -92,7 +102,7 @@ impl Scenario {
     /// Whether servers can have what `given` puts on their disks.
     fn validate_given(&self) -> Result<(), Mistake> {
         for (position, (given, place)) in self.given.iter().enumerate() {
-            self.validate_endpoints(given.endpoints(), *place)?;
+            self.validate_endpoints(given.endpoints(), 0, *place)?;
             let mistake = |expected| Err(self.mistake(*place, "invalid initial server state", expected));
             if !matches!(given.server, Server::Number(_)) {
                 return mistake("expected a server number");
@@ -107,9 +117,14 @@ impl Scenario {
         Ok(())
     }
 
-    /// Whether the servers and clients that a step names exist.
-    fn validate_endpoints(&self, endpoints: Vec<EndpointName>, place: Place) -> Result<(), Mistake> {
-        let (servers, clients) = (self.cluster.servers(), self.cluster.clients);
+    /// Whether the servers and clients that a step names exist, given this many background clients.
+    fn validate_endpoints(
+        &self,
+        endpoints: Vec<EndpointName>,
+        background: u64,
+        place: Place,
+    ) -> Result<(), Mistake> {
+        let (servers, clients) = (self.cluster.servers(), self.cluster.clients.saturating_add(background));
         for endpoint in endpoints {
             let (name, expected) = match endpoint {
                 EndpointName::Server(Server::Number(number)) if servers < number => {
@@ -153,7 +168,7 @@ impl Scenario {
 
     /// Whether a step picks its message in one way.
     fn validate_messages(&self, step: &Step, place: Place) -> Result<(), Mistake> {
-        let Some(which) = messages(step) else { return Ok(()) };
+        let Some(which) = messages(step).or_else(|| queued(step.condition()?)) else { return Ok(()) };
         let is_clear = which.nth.is_none() || which.nth_last.is_none();
         self.require(is_clear, place, "ambiguous message", "expected `nth` or `nth_last`, but not both")
     }
@@ -236,7 +251,7 @@ impl Scenario {
             return Err(self.mistake(shown.place, "`then` cannot be combined with `may`", expected));
         }
         for step in &may.steps {
-            self.validate_endpoints(step.endpoints(), *place)?;
+            self.validate_endpoints(step.endpoints(), 0, *place)?;
             let place = &Place::find(&self.source, *place, step.name());
             self.validate_operation(step, *place)?;
             self.validate_change(step, *place)?;
@@ -278,6 +293,22 @@ impl Scenario {
             "expected at least one `expect(..)`, a `breaks` field, or a `may` section for model checking";
         self.require(has_aim, self.place_of("script"), "the scenario has no expectations", expected)?;
         Ok(self)
+    }
+}
+
+/// A script may observe the clients of `start_load` and act on their messages, but not send their requests.
+fn may_name_background(step: &Step) -> bool {
+    messages(step).is_some()
+        || step.condition().is_some()
+        || matches!(step, Step::KeepDropping(_) | Step::KeepHolding(_) | Step::Lift(_) | Step::Delay { .. })
+}
+
+/// The queued messages that a condition selects, if it is about any.
+fn queued(condition: &Condition) -> Option<&Messages> {
+    match condition {
+        Condition::Queued(messages) => Some(messages),
+        Condition::Not(condition) => queued(condition),
+        _ => None,
     }
 }
 

@@ -2,7 +2,7 @@
 //!
 //! A single step can send a message and deliver it, so this has to happen when the message is sent.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use wavetank_process::MessageKind;
 
@@ -63,6 +63,8 @@ pub(crate) struct Interceptor {
     rules: Vec<Rule>,
     /// The step of a rule that was lifted before it matched a message.
     lifted_unused: Option<usize>,
+    /// The steps of the rules that matched a message which was lost as it was sent.
+    missed: BTreeSet<usize>,
 }
 
 impl Interceptor {
@@ -76,7 +78,24 @@ impl Interceptor {
     }
 
     pub(crate) fn reset_counts(&mut self) {
-        self.sent.clear();
+        // The keys still say which kinds the implementation uses.
+        self.sent.values_mut().for_each(|count| *count = 0);
+    }
+
+    /// The kinds of all messages between servers since the script began.
+    pub(crate) fn peer_kinds(&self) -> BTreeSet<&'static str> {
+        let between_servers =
+            self.sent.keys().filter(|(ends, _)| ends.iter().all(|end| end.server().is_some()));
+        between_servers.map(|(_, kind)| *kind).collect()
+    }
+
+    pub(crate) fn note_lost(&mut self, ends: [Endpoint; 2], kind: &str) {
+        let matching = self.rules.iter().filter(|rule| rule.filter.matches(ends, kind));
+        self.missed.extend(matching.map(|rule| rule.step));
+    }
+
+    pub(crate) fn has_missed(&self, step: usize) -> bool {
+        self.missed.contains(&step)
     }
 
     pub(crate) fn add_rule(&mut self, filter: Filter, treatment: Treatment, step: usize) {

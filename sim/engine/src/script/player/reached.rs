@@ -8,6 +8,7 @@ use wavetank_process::raft_core::LogIndex;
 
 use super::Player;
 use crate::{
+    checking::checks::ObservedServer,
     environment::{client::Status, disk::DiskFault},
     script::Step,
 };
@@ -25,6 +26,15 @@ impl Player {
             Step::MendDisk(server) => scene.find(server).is_ok_and(|position| self.has_failed(position)),
             _ => false,
         }
+    }
+
+    /// Whether the step compacts a log that already begins after its latest snapshot.
+    pub(super) fn compacts_again(&self, step: &Step) -> bool {
+        let Step::Compact(server) = *step else { return false };
+        let scene = self.scene();
+        let Some(state) = scene.server(server).ok().and_then(ObservedServer::durable) else { return false };
+        LogIndex(0) < state.base.index
+            && state.snapshot.as_ref().is_some_and(|snapshot| snapshot.last == state.base)
     }
 
     /// Whether a snapshot covers everything that a server has applied.
