@@ -197,7 +197,7 @@ fn the_core_reaches_every_question_that_its_design_allows() {
         let is_listed = NOT_REACHED.contains(&scenario.name());
         match scenario::examine(&scenario, Subject::new(&core())).verdict {
             Ok(Verdict::Pass) => {
-                assert!(!is_listed, "{} is reached: remove it from NOT_REACHED", scenario.name())
+                assert!(!is_listed, "{} is reached: remove it from NOT_REACHED", scenario.name());
             }
             Ok(verdict) => panic!("{}: {verdict}", scenario.name()),
             Err(reason) => assert!(is_listed, "{reason}"),
