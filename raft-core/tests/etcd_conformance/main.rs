@@ -48,7 +48,7 @@ fn main() -> ExitCode {
     }
     let is_listing = arguments.list;
     let conclusion = libtest_mimic::run(&arguments, trials);
-    if !is_listing {
+    if !is_listing && 0 < found {
         println!("{} of {found} files of etcd-io/raft agree", suite::agreeing());
     }
     match problem {

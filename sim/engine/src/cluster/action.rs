@@ -10,7 +10,7 @@
 //!
 //! A persistent fault must be cleared when all faults are healed. For network faults,
 //! [`Action::MendAll`] and [`Action::SetNetwork`] do this. For server faults, see
-//! `run/recovery.rs`.
+//! `Turn::heal` in the fault injector.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};

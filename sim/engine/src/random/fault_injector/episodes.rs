@@ -45,6 +45,7 @@ const ATTEMPTS: u64 = 12;
 /// Returns the next stages, given the server that the episode is about.
 pub(super) type Plan = fn(&mut Turn<'_>, NodeId) -> Vec<Stage>;
 
+/// The stages that send requests need an exclusive episode, which only a service has.
 #[derive(Debug)]
 pub(super) enum Stage {
     /// The action is skipped if it is impossible, for example because another fault has taken its server down.
