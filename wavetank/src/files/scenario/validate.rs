@@ -22,10 +22,10 @@ pub(super) fn validate(scenario: &Scenario) -> Result<(), Mistake> {
             match step {
                 Step::Together(_) => (),
                 Step::StartLoad { clients, .. } => {
-                    background = background.saturating_add(clients.unwrap_or(1))
+                    background = background.saturating_add(clients.unwrap_or(1));
                 }
                 _ if may_name_background(step) => {
-                    scenario.validate_endpoints(step.endpoints(), background, *place)?
+                    scenario.validate_endpoints(step.endpoints(), background, *place)?;
                 }
                 _ => scenario.validate_endpoints(step.endpoints(), 0, *place)?,
             }

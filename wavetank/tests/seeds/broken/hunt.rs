@@ -165,6 +165,17 @@ fn hunt(check: &str, seeds: Range<u64>, find: impl Fn(u64) -> String) -> u64 {
 /// the correct core; and, if asked to, that it comes down to the same one on one thread. Not every run has a script.
 /// With `CHECK/KIND`, only violations of that kind count.
 pub(crate) fn comes_down(program: &Arc<dyn Implementation>, check: &str, most: usize, compare_threads: bool) {
+    comes_down_in(0..20, program, check, most, compare_threads);
+}
+
+/// The same for other seeds.
+pub(crate) fn comes_down_in(
+    seeds: Range<u64>,
+    program: &Arc<dyn Implementation>,
+    check: &str,
+    most: usize,
+    compare_threads: bool,
+) {
     let (check, kind) = check.split_once('/').map_or((check, None), |(check, kind)| (check, Some(kind)));
     let is_found = |seed: &u64| {
         let Verdict::Fail(violation) = run(program, *seed).verdict else { return false };
@@ -178,7 +189,7 @@ pub(crate) fn comes_down(program: &Arc<dyn Implementation>, check: &str, most: u
             .expect("it fails")
             .scenario
     };
-    let mut found = (0..20).filter(is_found).take(3).filter_map(|seed| Some((seed, find(seed)?)));
+    let mut found = seeds.filter(is_found).take(3).filter_map(|seed| Some((seed, find(seed)?)));
     let (seed, found) = found.next().unwrap_or_else(|| panic!("no script violates {check}"));
     assert!(found.steps().count() <= most, "seed {seed} of {}:\n{}", program.name(), found.source());
     if compare_threads {

@@ -30,6 +30,8 @@ pub(super) struct DiskCopies {
     backup: Option<SectorDisk>,
     /// The server's own disk and founding members, until a mistake is corrected.
     before_mistake: Option<(SectorDisk, Founders)>,
+    /// The server that has first written its present disk, if a mistake has copied that disk.
+    origin: Option<NodeId>,
 }
 
 impl DiskCopies {
@@ -47,12 +49,14 @@ impl Cluster {
     ) -> Result<(), Impossible> {
         let (server, world) = self.server_mut(id)?;
         server.ensure_off(world)?;
+        let mut origin = None;
         let disk = match mistake {
             WrongStart::EmptyDisk => Some(SectorDisk::new(world.options.disk.clone())),
             WrongStart::OldDisk => Some(server.disk_copies.backup.clone().ok_or(Impossible::NoBackup)?),
             WrongStart::DiskOf(other) => {
                 let disk = self.server_mut(*other)?.0.copy_of_disk();
                 possible(disk.file_lengths().any(|length| 0 < length), Impossible::NoMistake)?;
+                origin = self.simulated[*other].disk_copies.origin.or(Some(*other));
                 Some(disk)
             }
             WrongStart::Founders(founders) => {
@@ -72,12 +76,17 @@ impl Cluster {
         let has_other_founders = founders != own_founders && !founders.0.is_empty();
         possible(is_other_disk || has_other_founders, Impossible::NoMistake)?;
         let own_disk = match disk {
-            Some(disk) => server.disk.exchange(disk),
+            Some(disk) => {
+                server.disk_copies.origin = origin;
+                server.disk.exchange(disk)
+            }
             None => server.disk.clone(),
         };
         server.software.set_founders(founders);
         server.disk_copies.before_mistake.get_or_insert((own_disk, own_founders));
-        world.checker.note_mistake(id, mistake.kind());
+        // A server that gets its own disk back from another one cannot notice that it was copied.
+        let kind = if origin == Some(id) { OperatorMistake::OldDisk } else { mistake.kind() };
+        world.checker.note_mistake(id, kind);
         server.audit_afresh(world);
         Ok(())
     }
@@ -101,6 +110,7 @@ impl SimulatedServer {
         self.ensure_off(world)?;
         if let Some((disk, founders)) = self.disk_copies.before_mistake.take() {
             self.disk.exchange(disk);
+            self.disk_copies.origin = None;
             self.software.set_founders(founders);
         }
         world.checker.note_correction(self.id);
