@@ -131,8 +131,10 @@ impl Cause {
                 crash.error.clone_from(name);
             }
             Death::Exit(code) => {
-                // This code means nothing but failure.
-                self.context.extend((*code != 1).then(|| format!("exit code {code}")));
+                // Exit code 1 is too generic to identify a failure.
+                if *code != 1 {
+                    self.context.push(format!("exit code {code}"));
+                }
                 self.context.extend(native.filter(|_| !self.is_error).and_then(|site| site.names()));
             }
         }

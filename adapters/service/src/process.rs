@@ -321,7 +321,9 @@ impl<S: System> Supervisor<S> {
     }
 
     fn flush_log(&mut self, context: &mut Context<'_>) {
-        self.log.flush().into_iter().for_each(|(source, line)| self.log(source, line, context));
+        for (source, line) in self.log.flush() {
+            self.log(source, line, context);
+        }
     }
 
     fn log(&mut self, source: Source, text: String, context: &mut Context<'_>) {

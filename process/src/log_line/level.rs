@@ -48,7 +48,8 @@ pub(super) fn find(line: &str) -> Option<(Level, Range<usize>)> {
     let words = line.split(|it: char| !it.is_alphanumeric() && it != '_').filter(|word| !word.is_empty());
     for word in words.take(SEARCHED_WORDS) {
         let start = word.as_ptr().addr() - line.as_ptr().addr();
-        let (before, after) = (&line[..start], &line[start + word.len()..]);
+        let before = &line[..start];
+        let after = &line[start + word.len()..];
         let Some(level) = named(word).or_else(|| of_glog(word, after)) else { continue };
         if let Some(label) = label(before, word, after) {
             return Some((level, label));

@@ -100,7 +100,7 @@ pub use crate::compat::cluster::*;
 #[doc(no_inline)]
 pub use crate::limits::{cutoff, debugger};
 
-/// Events within this time count as simultaneous. Disks that answer at once do so a nanosecond
+/// Events within this time count as simultaneous. Disks that answer immediately do so a nanosecond
 /// apart, to keep the order of their requests.
 const MOMENT: Span = Span::from_nanos(1_000);
 

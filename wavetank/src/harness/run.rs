@@ -90,7 +90,7 @@ impl Run {
     }
 }
 
-/// Times are shown in whole microseconds. Disks that answer at once do so a nanosecond apart.
+/// Times are shown in whole microseconds. Disks that answer immediately do so a nanosecond apart.
 const NANOSECONDS_SHOWN: u64 = 1_000;
 
 pub(super) fn trace(events: &[Event]) -> String {

@@ -211,7 +211,9 @@ impl Reader {
         } else if let Some(thread) = line.strip_prefix(THREAD_EXCEPTION) {
             self.next.is_uncaught = true;
             // Java's error follows the name of the thread.
-            thread.split_once("\" ").into_iter().for_each(|(_, error)| self.push(error));
+            if let Some((_, error)) = thread.split_once("\" ") {
+                self.push(error);
+            }
         } else if let Some(error) = line.strip_prefix("Unhandled exception. ") {
             self.next.is_uncaught = true;
             self.push(error);

@@ -73,7 +73,8 @@ impl Site {
         let mut own = functions
             .iter()
             .skip(functions[..unclear].iter().rposition(is_logger).map_or(0, |last| last + 1));
-        let (place, caller) = (own.next()?, own.next());
+        let place = own.next()?;
+        let caller = own.next();
         // Without symbols, only addresses tell crashes apart. But an assertion is the same in the next build.
         let addresses = (is_address(place) && !has_assertion)
             .then(|| caller.map_or(place.clone(), |caller| format!("{place} from {caller}")));

@@ -68,7 +68,7 @@ fn another_target_replaces_the_first() {
     assert_eq!(cluster.raft(1).transferee(), Some(node(2)));
     cluster.in_flight.clear();
     cluster.act(1, |raft| raft.transfer_leadership(node(2))).unwrap();
-    assert_eq!(cluster.in_flight, [], "it is under way");
+    assert_eq!(cluster.in_flight, [], "the transfer is already in progress");
 }
 
 /// A leader aborts a transfer by transferring the leadership to itself.

@@ -66,7 +66,8 @@ impl Cluster {
 
     /// Makes a client send a command to one server. The client does not retry by itself.
     pub(super) fn ask(&mut self, client: ClientId, command: &Bytes, to: NodeId) -> Applied {
-        let (place, _) = (self.find_client(client)?, self.server_mut(to)?);
+        let place = self.find_client(client)?;
+        self.server_mut(to)?;
         self.world.recorder.request(command).map_err(Impossible::NoCommand)?;
         let open = self.open_operation(place);
         let sender = &mut self.clients[place].client;
@@ -87,7 +88,8 @@ impl Cluster {
 
     /// Makes a client send its open request once more.
     pub(super) fn retry(&mut self, client: ClientId, to: NodeId) -> Applied {
-        let (place, _) = (self.find_client(client)?, self.server_mut(to)?);
+        let place = self.find_client(client)?;
+        self.server_mut(to)?;
         let client = &mut self.clients[place].client;
         possible(client.may_resend(&*self.world.recorder), Impossible::NoRetries)?;
         client.note_resending(&mut *self.world.recorder);

@@ -94,7 +94,7 @@ impl Cluster {
         &self.world.observed
     }
 
-    /// Whether a leader that was removed may go on leading until its operator restarts it.
+    /// Whether a leader that was removed may continue to lead until its operator restarts it.
     pub(crate) fn removed_leader_stays(&self) -> bool {
         self.world.options.raft.tuning.removed_leader_stays
             || self.simulated.iter().any(|server| server.software.declared().semantics.removed_leader_stays)

@@ -50,7 +50,8 @@ pub(super) fn of_call(id @ (server, _): (NodeId, u64), finding: &Finding, world:
             world.violate(names::ASSERTION, message, about);
         }
         Finding::Agree { subject, index, value } => {
-            let (index, value) = (plain_text(index), plain_text(value));
+            let index = plain_text(index);
+            let value = plain_text(value);
             if history::reserve(server, subject.len() + index.len() + value.len(), world) {
                 compare(position, subject, &index, &value, world);
             }

@@ -35,9 +35,9 @@ pub(super) fn observe(
             if let Some(backdrop) = world.journal.backdrop() {
                 backdrop.is_black_box = true;
                 backdrop.warnings.extend(service.has(Function::Check).then(|| service.spell(CHECK_NOT_RUN)));
-                backdrop
-                    .warnings
-                    .extend((!service.forbidden_logs.is_empty()).then(|| service.spell(SILENT_LOG)));
+                if !service.forbidden_logs.is_empty() {
+                    backdrop.warnings.insert(service.spell(SILENT_LOG));
+                }
                 server.disk.undone = Some(Vec::new());
             }
         }

@@ -157,7 +157,7 @@ impl Operator {
     }
 
     /// Whether the leader is in a joint configuration that the operator lets last. A lost member has
-    /// to be replaced at once.
+    /// to be replaced immediately.
     pub(crate) fn keeps_joint(&self, cluster: &Cluster) -> bool {
         self.lets_joint_last && cluster.stays_joint() && cluster.member_switched_off().is_none()
     }
@@ -225,7 +225,7 @@ pub(super) fn has_upgrade(cluster: &Cluster) -> bool {
     cluster.ids().any(has_versions) && !cluster.options().is_without(UPGRADE)
 }
 
-/// Whether an operator may change the members at all. A removed server may go on campaigning, in
+/// Whether an operator may change the members at all. A removed server may keep campaigning, in
 /// later and later terms.
 ///
 /// - With CheckQuorum or PreVote, the other servers ignore the removed one.
@@ -239,7 +239,7 @@ fn may_change(cluster: &Cluster) -> bool {
 }
 
 /// Removes a lost member, and adds a spare server in its place if there is one. If the leader
-/// refuses to do both at once, it is asked for the removal alone: some implementations change one
+/// refuses to combine the two, it is asked for the removal alone: some implementations change one
 /// server at a time. Returns whether the leader has accepted any change.
 fn replace(lost: NodeId, leader: NodeId, cluster: &mut Cluster) -> bool {
     let members = cluster.servers()[position(leader)].members();
