@@ -352,6 +352,7 @@ const QUESTIONS: &[QuestionFile] = questions! {
         "read-joins-round-after-transfer"
         "read-confirmed-in-an-earlier-term"
         "restarted-voter-breaks-a-lease"
+        "restarted-voter-breaks-a-commit-lease"
         "removed-leader-confirms-its-own-read"
         "read-confirmed-by-half-a-joint-configuration";
     "availability":
