@@ -14,6 +14,8 @@
 //! 8. `report.js` shows the findings of an exploration or an exam.
 //! 9. `page.js` implements the controls.
 
+use std::collections::BTreeMap;
+
 use serde::Serialize;
 use serde_json::Value;
 use wavetank_sim::{
@@ -98,6 +100,8 @@ struct Facts<'a> {
     path: Vec<usize>,
     scenario: Option<Pieces<'a>>,
     members: String,
+    /// The members after each change, by its position in the trace. The event's JSON has older wording.
+    later_members: BTreeMap<usize, String>,
     settings: Option<String>,
     is_service: bool,
     /// `None` if only the run's JSON trace is known.
@@ -137,6 +141,7 @@ impl<'a> From<&'a Drawing<'a>> for DrawnRun<'a, Event> {
             verdict: "pass",
             scenario: scenario.map(Scenario::pieces),
             members: members.to_string(),
+            later_members: later_members(&shown),
             settings: settings(drawing),
             is_service: service_report::is_of_service(trace),
             annotations: backdrop.map(|backdrop| &*backdrop.annotations),
@@ -166,6 +171,14 @@ impl<'a> From<&'a Drawing<'a>> for DrawnRun<'a, Event> {
         }
         Self { facts, trace: shown }
     }
+}
+
+fn later_members(trace: &[&Event]) -> BTreeMap<usize, String> {
+    let changes = trace.iter().enumerate().filter_map(|(place, event)| match &event.what {
+        What::Members { members, .. } => Some((place, members.to_string())),
+        _ => None,
+    });
+    changes.collect()
 }
 
 /// Describes the cluster of a run, and the settings that its scenario has changed.

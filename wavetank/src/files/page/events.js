@@ -40,6 +40,7 @@ function shownEvents(run, showsSegments) {
     // A heading and a violation have the number of the event that they follow.
     annotateUpTo(isHeading(thing) || thing.kind === "violation" ? thing.event : thing.event - 1);
     thing.lit = lit.has(place);
+    if (place in run.later_members) { thing.members = run.later_members[place]; }
     if (thing.kind === "entries" && thing.lit) { thing.text = storyTexts.get(place); }
     if (run.is_service && thing.kind === "logged") { thing.text = serviceLine(thing); }
     if (showsSegments || thing.lit || !isSegment(thing)) { shown.push(thing); }

@@ -52,7 +52,7 @@ function change(servers, thing, known) {
       const log = starts ? { base: NOTHING, entries: [] } : before.log;
       return { ...before, hasOnlyDisk: false, status: starts ? "on" : before.status, role, term, vote, leader, commit, last, log };
     }
-    case "members": return { ...of(thing.server), members: thing.members.replace("learning", "learners").replace("to learn", "future learners") };
+    case "members": return { ...of(thing.server), members: thing.members };
     case "entries": {
       const before = of(thing.server);
       const which = thing.durable ? "disk" : "log";
