@@ -1,13 +1,16 @@
 package lab
 
 import (
+	"fmt"
 	"reflect"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"wavetank"
 	"wavetank/internal/bubble"
+	"wavetank/internal/preempt"
 	"wavetank/lab/busy"
 )
 
@@ -248,6 +251,22 @@ func (n *node) role() (wavetank.Role, wavetank.ID) {
 	return wavetank.Follower, 0
 }
 
+// blockedGoroutines has a line for each place in the solution where a goroutine waits. A failed check
+// ends this process, so the simulator cannot ask for them later.
+func blockedGoroutines() string {
+	var lines []string
+	for _, thread := range preempt.Blocked() {
+		state := thread.State
+		if thread.WaitsForLock {
+			state = "waiting for a lock"
+		}
+		frame := thread.Frames[0]
+		lines = append(lines, fmt.Sprintf("\n%s: %s (%s)", state, frame.Function, frame.Location))
+	}
+	slices.Sort(lines)
+	return strings.Join(slices.Compact(lines), "")
+}
+
 // askRole calls GetState, which may have to wait for the solution's lock.
 func (n *node) askRole() {
 	if !n.asking.IsZero() {
@@ -257,7 +276,7 @@ func (n *node) askRole() {
 		}
 		if waited := time.Since(n.asking); waited > deadlockTimeouts*n.ElectionTimeout {
 			n.Failf(checkDeadlock, "GetState has not returned for %v. "+
-				"Does a goroutine hold the lock while it sends on a channel, such as applyCh?", waited)
+				"Does a goroutine hold the lock while it sends on a channel, such as applyCh?%s", waited, blockedGoroutines())
 		}
 		return
 	}

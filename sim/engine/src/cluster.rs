@@ -70,10 +70,13 @@ use std::rc::Rc;
 
 use wavetank_process::{Input, raft_core::NodeId};
 
-use crate::environment::{
-    network::Interceptor,
-    shared::Shared,
-    time::{Span, Time},
+use crate::{
+    checking::checks::Violation,
+    environment::{
+        network::Interceptor,
+        shared::Shared,
+        time::{Span, Time},
+    },
 };
 
 use action::{Action, Applied, DiskRequestId, Effect};
@@ -255,11 +258,12 @@ impl Cluster {
         }
     }
 
-    /// Moves the trace out of the cluster.
-    pub(crate) fn take_trace(&mut self) -> Vec<Event> {
+    /// Moves the trace out of the cluster. The run's `violation` may also be a failed expectation, which no
+    /// check has seen.
+    pub(crate) fn take_trace(&mut self, violation: Option<&Violation>) -> Vec<Event> {
         if self.world.journal.keeps_trace() {
             Rc::clone(&self.world.view).finish_trace(self);
-            stacks::note_stacks_of_stall(self);
+            stacks::note_stacks_of_stall(self, violation);
         }
         self.world.journal.take_trace()
     }

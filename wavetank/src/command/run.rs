@@ -471,16 +471,16 @@ impl PlayedFile {
             .for_each(|line| output.line(line));
         if let Verdict::Fail(violation) = verdict
             && !self.is_known
-            && let Some(translation) = crate::report::in_their_code(violation, trace)
         {
-            output.line(translation);
-        }
-        if let (Verdict::Fail(violation), Some(target)) = (verdict, &self.target)
-            && !self.is_known
-            && let Some(hint) = dump::hint_if_service(trace, &self.file, &target.implementation())
-        {
+            if let Some(translation) = crate::report::in_their_code(violation, trace) {
+                output.line(translation);
+            }
             output.report(&crate::report::waits(violation, trace));
-            output.line(hint);
+            if let Some(target) = &self.target
+                && let Some(hint) = dump::hint_if_service(trace, &self.file, &target.implementation())
+            {
+                output.line(hint);
+            }
         }
         self.print_notes(arguments, output);
     }

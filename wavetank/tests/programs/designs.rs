@@ -118,6 +118,33 @@ fn a_snapshot_at_the_applied_index_may_be_installed_again() {
 }
 
 #[test]
+#[ignore = "needs node"]
+fn a_leader_that_commits_slowly_is_overloaded_and_not_stuck() {
+    const COUNTS_TICKS: &str = "this.age = (this.age ?? 0) + (line.ticks ?? 0);
+        if (this.role === 'leader') this.advanceCommit();
+        if ('ticks' in line) return";
+    let scenario = Path::new(env!("CARGO_TARGET_TMPDIR")).join("overloaded.ron");
+    fs::write(
+        &scenario,
+        r#"(story: "Slow.", cluster: (voters: 1, election_timeout_ticks: 25), script: [elect(n1), recover])"#,
+    )
+    .unwrap();
+    for (ticks_per_entry, code, words) in
+        [(90, 3, "commits more slowly than its clients retry"), (30_000, 1, "Liveness violated")]
+    {
+        let counts_ticks = ("if ('ticks' in line) return", COUNTS_TICKS);
+        let limit = format!(
+            "let index = Math.min(this.last(), Math.floor(this.age / {ticks_per_entry})); index > this.commit"
+        );
+        let commits_slowly = ("let index = this.last(); index > this.commit", &*limit);
+        let raft = program("slow", &edited(&read(RAFTS[0]), &[counts_ticks, commits_slowly]), "");
+        let (exit, told) = wavetank(&["run", "overloaded.ron", "--implementation", &raft]);
+        assert_eq!(exit, Some(code), "{told}");
+        assert!(told.contains(words), "{told}");
+    }
+}
+
+#[test]
 #[ignore = "needs node, and many minutes"]
 fn nightly_each_design_passes() {
     for raft in RAFTS {

@@ -2,13 +2,16 @@
 
 use super::{Cluster, backdrop::Stacks, panics, server::SimulatedServer};
 use crate::{
-    checking::names,
+    checking::{checks::Violation, names},
     environment::time::{Span, Time},
 };
 
-pub(super) fn note_stacks_of_stall(Cluster { simulated, world, .. }: &mut Cluster) {
+pub(super) fn note_stacks_of_stall(
+    Cluster { simulated, world, .. }: &mut Cluster,
+    violation: Option<&Violation>,
+) {
     let now = world.now();
-    if world.checker.violation().is_some_and(|violation| names::is_about_inaction(&violation.check))
+    if violation.is_some_and(|violation| names::is_about_inaction(&violation.check))
         && let Some(backdrop) = world.journal.backdrop()
     {
         backdrop.stacks = simulated.iter_mut().map(|server| (server.id(), stacks(server, now))).collect();

@@ -5,6 +5,7 @@
 //! sequence of recovery steps. Each step has a time limit, usually 60 times the longest election
 //! timeout ([`RECOVERY_LIMIT`]).
 
+mod overload;
 mod recovery;
 mod lasting;
 mod black_box;
@@ -322,6 +323,8 @@ enum Stage {
     /// The cluster does not recover. This is no violation, because an operator has made a mistake
     /// when starting this server.
     Unrecovered { server: NodeId },
+    /// The cluster still commits, but has not worked off this many entries by the deadline.
+    Overloaded { backlog: u64 },
 }
 
 impl Run {
@@ -441,7 +444,9 @@ impl Run {
                 demand.into_iter().for_each(|demand| self.check_demand(demand));
                 self.begin_next_step();
             }
-            Stage::Over | Stage::OverEarly | Stage::Unrecovered { .. } => return false,
+            Stage::Over | Stage::OverEarly | Stage::Unrecovered { .. } | Stage::Overloaded { .. } => {
+                return false;
+            }
         }
         true
     }
@@ -478,6 +483,10 @@ impl Run {
             Stage::Unrecovered { server } => Some(format!(
                 "the cluster did not recover, but {server} was started with the wrong disk or the wrong \
                  initial members, so Raft's guarantees do not apply"
+            )),
+            Stage::Overloaded { backlog } => Some(format!(
+                "the leader commits more slowly than its clients retry, so {backlog} entries are still \
+                 uncommitted. Let it replicate more often, or send more entries in a message"
             )),
             _ => None,
         }
@@ -585,7 +594,7 @@ fn report(
     let mut branches = cluster.branches().clone();
     branches.extend(cluster.recorder().counters());
     branches.extend(cluster.as_service().crashes_by_place());
-    let trace = cluster.take_trace();
+    let trace = cluster.take_trace(verdict.violation());
     let history = if trace.is_empty() { None } else { cluster.recorder().write() };
     let mut report = Report {
         verdict,

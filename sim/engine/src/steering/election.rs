@@ -115,13 +115,13 @@ impl Steering<'_> {
         }
     }
 
-    /// Makes a server begin an election: by an order if it takes one, and otherwise by its timer.
+    /// Makes a server begin an election: on request if it supports that, and otherwise by its timer.
     fn begin_election(&mut self, server: NodeId) -> bool {
         let Some(before) = self.cluster.shown(server) else { return false };
-        // After an order, an implementation may skip the pre-vote that is under way.
-        let may_order = self.cluster.takes_requests() && before.role != Role::PreCandidate;
+        // When asked to campaign, an implementation may skip a pre-vote that is in progress.
+        let may_ask = self.cluster.takes_requests() && before.role != Role::PreCandidate;
         let began = self.cluster.events();
-        if may_order && self.apply_at_once(Action::Order { server, control: Control::Campaign }) {
+        if may_ask && self.apply_at_once(Action::Order { server, control: Control::Campaign }) {
             return self.has_campaigned(server, &before, began) || self.wait_for_election(server);
         }
         self.wait_for_election(server)

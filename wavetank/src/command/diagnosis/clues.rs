@@ -73,9 +73,10 @@ pub(super) fn lines(trial: &Report, violation: &Violation) -> Vec<String> {
         // The errors of a server that works only show that it was still starting.
         let works = |clues: &Clues| clues.has_served && trial.tally.has_served;
         lines.extend(errors(servers.iter().filter(|(_, clues)| !works(clues))));
-        let refuses = |clues: &Clues| clues.has_refused && !clues.has_served;
-        lines
-            .extend(grouped(servers, |clues| refuses(clues).then(|| "every answer is a refusal".to_owned())));
+        lines.extend(grouped(servers, |clues| {
+            let only_refuses = clues.has_refused && !clues.has_served;
+            only_refuses.then(|| "every answer is a refusal".to_owned())
+        }));
         let counters = Vec::from_iter(trial.branches.keys().copied().filter_map(Counter::from_key));
         lines.extend(counter::lines_about_gaps(counters.iter().filter_map(Counter::gap)));
         let blamed = violation.about.servers.iter().chain(servers.keys()).next();

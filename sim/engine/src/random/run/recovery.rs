@@ -10,7 +10,7 @@ use wavetank_process::{
     raft_core::{ConfChange, MemberChange, NodeId, Term, Transition},
 };
 
-use super::{Run, Stage};
+use super::{Run, Stage, overload::OverloadWatch};
 use crate::{
     checking::members::Members,
     cluster::{
@@ -122,6 +122,7 @@ pub(super) struct RecoveryProgress {
     last_command: Term,
     /// When the present step began.
     pub(super) step_began: Time,
+    overload: OverloadWatch,
 }
 
 impl RecoveryProgress {
@@ -134,6 +135,7 @@ impl RecoveryProgress {
             elections_at_probe: None,
             last_command: Term(0),
             step_began: Time::ZERO,
+            overload: OverloadWatch::default(),
         }
     }
 }
@@ -165,6 +167,7 @@ impl Run {
     /// Begins the next step that applies to this run. After the last one, the run is over.
     pub(super) fn begin_next_step(&mut self) {
         self.recovery.step_began = self.cluster.now();
+        self.recovery.overload = OverloadWatch::default();
         while let Some(begin) = self.recovery.plan.steps.get(self.recovery.begun_steps) {
             self.recovery.begun_steps += 1;
             if let Some(stage) = begin(self) {
@@ -183,6 +186,7 @@ impl Run {
             return self.begin_next_step();
         }
         if self.is_due(until) {
+            self.recovery.overload.observe(&self.cluster, until);
             let waiting = Demands::of(&self.cluster).waits_for_command(demand);
             if let Some(term) = waiting.filter(|term| self.recovery.last_command < *term) {
                 self.recovery.last_command = term;
@@ -241,8 +245,8 @@ impl Run {
             && !self.cluster.stays_joint()
     }
 
-    /// Reports a violation if a demand is not met. If no quorum is left, or an operator has made a
-    /// mistake, the cluster need not meet the demand.
+    /// Reports a violation if a demand is not met. The cluster need not meet it without a quorum, after
+    /// an operator error, or while it is overloaded.
     pub(super) fn check_demand(&mut self, demand: Demand) {
         if self.cluster.lost_quorum().is_some() {
             self.stage = Stage::Over;
@@ -250,6 +254,10 @@ impl Run {
         }
         if let Some(server) = self.cluster.checker().mistaken_server() {
             self.stage = Stage::Unrecovered { server };
+            return;
+        }
+        if let Some(backlog) = self.recovery.overload.backlog(&self.cluster) {
+            self.stage = Stage::Overloaded { backlog };
             return;
         }
         self.cluster.apply(Action::Claim(demand)).expect("anything can be claimed");
