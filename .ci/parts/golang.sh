@@ -60,7 +60,7 @@ part_services() {
     step "the real etcd on a dump" test_servers nightly::the_real_etcd
     step "NATS with coverage counters" test_servers nightly::counters
     step "etcd's applier can be preempted" expect 1 'failed to open snapshot backend' \
-        "$wavetank" run docs/found/etcd-server/two_snapshots.ron --implementation ./examples/etcd-server/etcd-server
+        "$wavetank" run quality/found/etcd-server/two_snapshots.ron --implementation ./examples/etcd-server/etcd-server
     step "the benchmark of released bugs" benches/services/run --wavetank "$wavetank" --seeds 4 nats-2.10.22
     service=$CARGO_TARGET_DIR/planted-service
     step "compiling etcd 3.4.23" quality/mutants/services/build etcd-server "$service"

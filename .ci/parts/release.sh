@@ -63,7 +63,7 @@ part_export() {
     tests=adapters/raft-rs/tests/exported.rs
     trap 'rm -f "$tests"' EXIT
     # Only the scenarios of the first line show a bug.
-    export_scenarios docs/found/raft-rs \
+    export_scenarios quality/found/raft-rs \
         scenarios/leadership_is_handed_over{,_within_a_joint_configuration}.ron \
         scenarios/a_lagging_follower_is_caught_up_by_a_snapshot.ron \
         --implementation raft-rs --as raft-rs > "$tests"
@@ -86,14 +86,6 @@ part_export() {
 
 part_openraft_app() {
     test_examples_twice --package openraft-app
-}
-
-part_d_engine() {
-    need protobuf-compiler:protoc libprotobuf-dev:/usr/include/google/protobuf/empty.proto
-    # In its folder, Cargo finds the flags for tokio.
-    cd quality/rafts/d-engine || return
-    [[ -n ${SMALL:-} ]] || step "lints" cargo clippy --locked --all-targets -- -D warnings
-    step "its bugs" cargo test --locked --no-fail-fast
 }
 
 # The power-loss test of a store, on ext4, with at most this many power losses.

@@ -29,7 +29,7 @@ part_lints() {
     step "C" gcc -Wall -Wextra -Werror -pthread -o /dev/null quality/binaries/probe/*.c
 
     local scripts
-    mapfile -t scripts < <(grep -rl '^#!/usr/bin/env bash' .ci benches docs quality/{compat,logs,mutants})
+    mapfile -t scripts < <(grep -rl '^#!/usr/bin/env bash' .ci benches quality/{compat,found,logs,mutants})
     scripts+=(examples/*/install examples/restate/reproduce quality/binaries/runtimes/{build,test})
     step "scripts" shellcheck --external-sources --check-sourced "${scripts[@]}"
     step "the CI script" .ci/test_run
@@ -41,7 +41,7 @@ part_lints() {
     fi
 
     need_from_pip mypy==2.5.0 PySyncObj==0.3.17 ruff==0.17.8
-    local python=(docs/found/pysyncobj docs/found/raftexample/bugs.py quality/rafts quality/mutants/automatic.py)
+    local python=(quality/found/pysyncobj quality/found/raftexample/bugs.py quality/rafts quality/mutants/automatic.py)
     python+=(examples/hashicorp-raft/benchmark benches/services/{run,*.py} benches/seed_cost.py)
     python+=(wavetank/embedded/service/wavetank_client.py quality/binaries/{test_client,runtimes/server}.py)
     local client clients=({examples/*,quality/binaries/*,quality/mutants/services/*/plain}/client.py)

@@ -2,7 +2,7 @@
 //
 // This file implements the JSON line protocol of docs/protocol.md. server.go passes each input to
 // the library, ready.go and apply.go carry out what the library returns, and contract.go checks it.
-// Only library.go imports the library, so that docs/found/etcd-raft/adapter can swap in version 3.4.
+// Only library.go imports the library, so that quality/found/etcd-raft/adapter can swap in version 3.4.
 package main
 
 import (

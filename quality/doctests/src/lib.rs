@@ -13,12 +13,12 @@ struct Project;
 struct YourRaft;
 
 #[doc = "```no_run"]
-#[doc = include_str!("../../../docs/adapter.rs")]
+#[doc = include_str!("../../../examples/templates/adapter.rs")]
 #[doc = "```"]
 struct AdapterToCopy;
 
 #[doc = "```no_run"]
-#[doc = include_str!("../../../docs/full_adapter.rs")]
+#[doc = include_str!("../../../examples/templates/full_adapter.rs")]
 #[doc = "```"]
 struct FullAdapterToCopy;
 

@@ -1,4 +1,4 @@
-//! What was found in published code, as scripts in `docs/found`.
+//! What was found in published code, as scripts in `quality/found`.
 
 use std::{path::Path, sync::Arc};
 
@@ -10,7 +10,7 @@ use wavetank::{
 
 /// Asserts that each script in this folder still shows its fault in this program, and that the core survives it.
 pub(crate) fn assert_only_in(program: Arc<dyn Implementation>, folder: &str) {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/found").join(folder);
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../quality/found").join(folder);
     let paths = scenario::files_in(&folder).expect("the folder can be read");
     assert!(!paths.is_empty());
     let programs = [program];

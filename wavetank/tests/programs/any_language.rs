@@ -52,11 +52,11 @@ pub(crate) fn etcd_raft() -> String {
     program.display().to_string()
 }
 
-/// Builds the same program on version 3.4, which has the bugs in `docs/found/etcd-raft`.
+/// Builds the same program on version 3.4, which has the bugs in `quality/found/etcd-raft`.
 fn old_etcd_raft() -> String {
     needs::program("go");
     let program = Path::new(env!("CARGO_TARGET_TMPDIR")).join("etcd-raft-3.4");
-    let built = Command::new(workspace("docs/found/etcd-raft/adapter/build")).arg(&program).status();
+    let built = Command::new(workspace("quality/found/etcd-raft/adapter/build")).arg(&program).status();
     assert!(built.expect("there is Bash").success(), "is golang-etcd-server-dev installed?");
     program.display().to_string()
 }

@@ -1,4 +1,4 @@
-//! The programs in `docs/found` still show the bugs of published libraries, without wavetank.
+//! The programs in `quality/found` still show the bugs of published libraries, without wavetank.
 
 use std::{path::Path, process::Command};
 
@@ -11,7 +11,7 @@ use crate::{
 #[test]
 #[ignore = "needs go, and etcd's library"]
 fn the_bugs_of_etcds_raft_reproduce_without_the_simulator() {
-    let mut go = go("docs/found/etcd-raft");
+    let mut go = go("quality/found/etcd-raft");
     let output = go.args(["run", "main.go"]).output().expect("there is Go");
     let shown = String::from_utf8_lossy(&output.stdout);
     let lines = shown.lines().collect::<Vec<_>>();
@@ -33,7 +33,7 @@ fn the_bugs_of_canonicals_raft_reproduce_without_the_simulator() {
     needs::program("gcc");
     let program = Path::new(env!("CARGO_TARGET_TMPDIR")).join("c-raft");
     let mut gcc = Command::new("gcc");
-    gcc.args(["-std=c11", "-Wall", "-Wextra", "-Werror"]).arg(workspace("docs/found/c-raft/main.c"));
+    gcc.args(["-std=c11", "-Wall", "-Wextra", "-Werror"]).arg(workspace("quality/found/c-raft/main.c"));
     assert!(gcc.args(["-lraft", "-o"]).arg(&program).status().expect("there is gcc").success());
     assert_shows(
         &mut Command::new(program),
@@ -53,7 +53,7 @@ fn the_bugs_of_pysyncobj_reproduce_without_the_simulator() {
     let version = "from pysyncobj.version import VERSION; assert VERSION == '0.3.17'";
     assert!(runs("python3", &["-c", version]), "this test needs PySyncObj 0.3.17");
     assert_shows(
-        Command::new("python3").arg("-B").arg(workspace("docs/found/pysyncobj/main.py")),
+        Command::new("python3").arg("-B").arg(workspace("quality/found/pysyncobj/main.py")),
         &[
             "350 have succeeded, 345 are left after a crash",
             "0 of 200 commands after a minute, 200 after a log compaction",
@@ -67,11 +67,11 @@ fn the_bugs_of_pysyncobj_reproduce_without_the_simulator() {
 #[ignore = "needs go, etcd's source, python3 and strace"]
 fn the_bugs_of_raftexample_reproduce_without_the_simulator() {
     let program = Path::new(env!("CARGO_TARGET_TMPDIR")).join("raftexample");
-    let mut go = go("docs/found/raftexample");
+    let mut go = go("quality/found/raftexample");
     go.args(["build", "-o"]).arg(&program).arg("go.etcd.io/etcd/contrib/raftexample");
     assert!(go.status().expect("there is Go").success(), "is golang-etcd-server-dev installed?");
     let mut python = Command::new("python3");
-    python.arg("-B").arg(workspace("docs/found/raftexample/bugs.py")).arg(program);
+    python.arg("-B").arg(workspace("quality/found/raftexample/bugs.py")).arg(program);
     let output = python.output().expect("there is Python");
     let shown = String::from_utf8_lossy(&output.stdout);
     for proof in ["cannot create dir for wal", "failed to read WAL", "never listens", "is out of range"] {

@@ -6,7 +6,7 @@ use crate::tree::File;
 const THESE_RULES: &str = "wavetank/tests/tidy";
 
 /// Adapters for users to copy. They mark what has to be filled in.
-const TEMPLATES: [&str; 2] = ["docs/adapter.rs", "docs/full_adapter.rs"];
+const TEMPLATES: [&str; 2] = ["examples/templates/adapter.rs", "examples/templates/full_adapter.rs"];
 
 /// What is for a moment, or should be an `expect` with a reason.
 const LEFTOVERS: [&str; 8] =
@@ -93,7 +93,7 @@ fn mentions(line: &str, directory: &str) -> bool {
 }
 
 /// The folders whose code runs only in a clone.
-const NOT_INSTALLED: [&str; 4] = ["benches/", "docs/", "examples/", "quality/"];
+const NOT_INSTALLED: [&str; 3] = ["benches/", "examples/", "quality/"];
 
 /// It turns the name of a page into its address.
 const MANUAL: &str = "wavetank/src/command/manual.rs";

@@ -6,7 +6,7 @@
 //
 // Start a new etcd with its default addresses, and run:
 //
-//	go run -C examples/etcd-server "$PWD/docs/found/etcd-server/early_progress.go"
+//	go run -C examples/etcd-server "$PWD/quality/found/etcd-server/early_progress.go"
 package main
 
 import (

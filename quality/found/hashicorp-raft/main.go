@@ -1,7 +1,7 @@
 // Shows bugs of HashiCorp's raft with the library alone: real clocks, and its own stores and
 // transport in memory. Only the delivery of messages and the speed of a disk are controlled.
 //
-//	cd docs/found/hashicorp-raft; go run .
+//	cd quality/found/hashicorp-raft; go run .
 //
 // Each bug prints what it has seen. For version 1.1.2, install Debian's golang-github-hashicorp-raft-dev
 // and set GO111MODULE=off GOPATH=/usr/share/gocode.

@@ -1,6 +1,6 @@
 // Shows six faults of etcd's raft 3.4.23 with the library alone:
 //
-//	cd docs/found/etcd-raft; GO111MODULE=off GOPATH=/usr/share/gocode go run main.go
+//	cd quality/found/etcd-raft; GO111MODULE=off GOPATH=/usr/share/gocode go run main.go
 //
 // On Debian the library is in golang-etcd-server-dev. The etcd server changes one member at a time, so it has no joint configurations
 // and does not meet the first two faults.

@@ -1,14 +1,8 @@
-//! Shows bugs of d-engine-core 0.2.4 without the simulator, and without the adapter's workarounds. Each test
-//! runs server 1 of three on tokio's usual runtime.
-
-#[path = "../src/members.rs"]
-mod members;
-#[path = "../src/storage.rs"]
-#[expect(dead_code, reason = "only its state machine is used, and no client is served")]
-mod storage;
+//! Shows bugs of d-engine-core 0.2.4 with the library alone. Each test runs server 1 of three, and passes
+//! if it sees its bug.
 
 use std::{
-    env, future,
+    future,
     ops::RangeInclusive,
     sync::{
         Arc, Mutex,
@@ -20,7 +14,7 @@ use std::{
 use async_trait::async_trait;
 use d_engine_core::{follower_state::FollowerState, *};
 use d_engine_proto::{
-    common::{Entry, EntryPayload, LogId},
+    common::{Entry, EntryPayload, LogId, NodeRole, NodeStatus},
     server::{
         cluster::*,
         election::{VoteRequest, VoteResponse},
@@ -28,13 +22,10 @@ use d_engine_proto::{
         storage::{SnapshotAck, SnapshotChunk, SnapshotMetadata},
     },
 };
-use members::Members;
-use storage::Storage;
 use tokio::{
     sync::{mpsc, watch},
     time::timeout,
 };
-use wavetank_tokio::process::{Boot, RaftOptions, raft_core::NodeId};
 
 const PATIENCE: Duration = Duration::from_secs(30);
 
@@ -123,9 +114,11 @@ fn request(prev_log_index: u64, indexes: impl IntoIterator<Item = u64>) -> Appen
 #[derive(Debug)]
 struct Types;
 
+type Members = MockMembership<Types>;
+
 impl TypeConfig for Types {
     type SE = Disk;
-    type SM = Storage;
+    type SM = MockStateMachine;
     type R = BufferedRaftLog<Self>;
     type M = Members;
     type TR = Peers;
@@ -148,20 +141,10 @@ struct Server {
 impl Server {
     /// With the library's default settings. Nothing applies what it commits.
     fn start(disk: Disk) -> Self {
-        let voters = [1, 2, 3].map(|id| NodeId::new(id).unwrap());
-        let boot = Boot {
-            program: String::new(),
-            id: voters[0],
-            voters: voters.into(),
-            learners: vec![],
-            incarnation: 0,
-            seed: 0,
-            options: RaftOptions::default(),
-        };
-        let members = Arc::new(Members::new(1, &boot.founding().unwrap()));
+        let members = Arc::new(three_voters());
         let mut config = RaftNodeConfig::default();
-        config.cluster.initial_cluster = members.all();
-        let machine = open_machine(&boot);
+        config.cluster.initial_cluster = vec![voter(1), voter(2), voter(3)];
+        let machine = Arc::new(empty_state_machine());
 
         let (roles, role_events) = mpsc::unbounded_channel();
         let (events, raft_events) = mpsc::channel(16);
@@ -227,12 +210,25 @@ impl Server {
     }
 }
 
-/// All tests share the file of this state machine, which stays empty.
-fn open_machine(boot: &Boot) -> Arc<Storage> {
-    static OPENING: Mutex<()> = Mutex::new(());
-    let _alone = OPENING.lock().unwrap();
-    env::set_current_dir(env!("CARGO_TARGET_TMPDIR")).unwrap();
-    Arc::new(Storage::open(boot).unwrap())
+fn voter(id: u32) -> NodeMeta {
+    NodeMeta { id, role: NodeRole::Follower.into(), status: NodeStatus::Active.into(), ..NodeMeta::default() }
+}
+
+fn three_voters() -> Members {
+    // The library expects both lists without the server itself.
+    let peers = vec![voter(2), voter(3)];
+    let mut members = Members::new();
+    members.expect_voters().return_const(peers.clone());
+    members.expect_replication_peers().return_const(peers);
+    members.expect_is_single_node_cluster().return_const(false);
+    members
+}
+
+fn empty_state_machine() -> MockStateMachine {
+    let mut machine = MockStateMachine::new();
+    machine.expect_last_applied().return_const(LogId::default());
+    machine.expect_snapshot_metadata().return_const(None);
+    machine
 }
 
 /// What the library has given to its storage.

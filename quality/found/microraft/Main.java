@@ -1,5 +1,5 @@
 // Shows three bugs of MicroRaft with the library alone. It uses the public API, the default RaftConfig
-// and one clock for all servers. No server crashes. With Java 17:
+// and one clock for all servers. No server crashes. Version 0.9 shows only the first bug. With Java 17:
 //
 //     java -cp microraft.jar:slf4j-api.jar Main.java
 
@@ -72,7 +72,8 @@ public class Main {
         var second = read(1);
         time.pass(1);
         nodes.get(1).handle(lateReply.message);
-        return verdict(await(second));
+        until(second::isDone);
+        return second.isCompletedExceptionally() ? "not seen: the query fails" : verdict(await(second));
     }
 
     // A follower that finds its leader again keeps its pre-candidate state, which prevents it from

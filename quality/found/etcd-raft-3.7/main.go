@@ -1,6 +1,6 @@
 // Shows bugs of etcd's raft 3.7.0 with the library alone. With Go 1.26:
 //
-//	cd docs/found/etcd-raft-3.7; go run -mod=mod .
+//	cd quality/found/etcd-raft-3.7; go run -mod=mod .
 package main
 
 import (
