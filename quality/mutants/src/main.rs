@@ -25,7 +25,7 @@ mod shrinking;
 mod pairs;
 mod exam;
 
-use std::{fs, process::ExitCode, time::Instant};
+use std::{process::ExitCode, time::Instant};
 
 use clap::Parser;
 
@@ -33,7 +33,7 @@ use bug::{Bug, Expected};
 use exploration::Broken;
 use others::Mutant;
 use report::{Examined, Report, Row};
-use scratch::{Scratch, at, sources, workspace};
+use scratch::{Scratch, sources, workspace};
 use shrinking::Goal;
 
 /// Test the checks against known bugs from Raft implementations
@@ -82,28 +82,28 @@ struct Arguments {
     only: Vec<String>,
     /// Test only one shard of the bugs. For example, 2/3 selects every third bug, starting with the
     /// second
-    #[arg(long, value_name = "K/N", default_value = "1/1", value_parser = Shard::parse, conflicts_with = "write")]
+    #[arg(long, value_name = "K/N", default_value = "1/1", value_parser = Shard::parse)]
     shard: Shard,
     /// Maximum number of seeds to run
     #[arg(long, value_name = "N", default_value_t = 4_000, value_parser = clap::value_parser!(u64).range(1..))]
     seeds: u64,
     /// Seed to start from
-    #[arg(long, value_name = "N", default_value_t = 0, conflicts_with = "write")]
+    #[arg(long, value_name = "N", default_value_t = 0)]
     first_seed: u64,
     /// Number of failing seeds to find. The table shows the total runs and events needed to find
     /// them
-    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..), conflicts_with = "write")]
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..))]
     finds: u64,
     /// Write the scratch copy with all bugs applied and print its path, without building or running
     /// it
     #[arg(long)]
     lay_out: bool,
     /// Model-check the scope named in each bug's file instead of running seeds
-    #[arg(long, conflicts_with_all = ["lay_out", "write"])]
+    #[arg(long, conflicts_with = "lay_out")]
     scopes: bool,
     /// Shrink the first failing run of each bug and print the number of remaining steps, instead of
     /// the usual table
-    #[arg(long, conflicts_with_all = ["lay_out", "scopes", "write"])]
+    #[arg(long, conflicts_with_all = ["lay_out", "scopes"])]
     shrink: bool,
     /// Stop shrinking once a failure is down to 15 steps
     #[arg(long, requires = "shrink")]
@@ -114,7 +114,7 @@ struct Arguments {
     tokio: bool,
     /// Check that each `wavetank exam` question detects its bug, instead of running seeds. If a bug
     /// selected with --only has no question, draft one from its shrunk run
-    #[arg(long, conflicts_with_all = ["lay_out", "scopes", "shrink", "write"])]
+    #[arg(long, conflicts_with_all = ["lay_out", "scopes", "shrink"])]
     exam: bool,
     /// Check that `wavetank exam` detects the mutants in quality/mutants/others, instead of testing
     /// the raft-core bugs. With --shrink, shrink the failures of the mutants that run as
@@ -127,11 +127,8 @@ struct Arguments {
     automatic: bool,
     /// Give a JavaScript Raft each pair of bugs in quality/mutants/pairs.txt, and check that a shrunk
     /// scenario fails because of the same bug as its seed
-    #[arg(long, conflicts_with_all = ["lay_out", "scopes", "shrink", "exam", "others", "automatic", "only", "write"])]
+    #[arg(long, conflicts_with_all = ["lay_out", "scopes", "shrink", "exam", "others", "automatic", "only"])]
     pairs: bool,
-    /// Write the table to the corresponding Markdown file in quality/mutants
-    #[arg(long, conflicts_with_all = ["lay_out", "only"])]
-    write: bool,
 }
 
 /// One of several equal shares of the bugs.
@@ -206,8 +203,7 @@ fn examine(arguments: &Arguments) -> Result<bool, String> {
         return shrinking::shrink(&broken, &scratch, arguments.seeds, arguments.quick, goal);
     }
     if measures {
-        let page = if arguments.others { "others.md" } else { "automatic.md" };
-        return measure::measure(&mutants, arguments.write.then_some(page), &scratch);
+        return measure::measure(&mutants, &scratch);
     }
     if arguments.scopes {
         return search(&selected, &scratch);
@@ -225,10 +221,6 @@ fn examine(arguments: &Arguments) -> Result<bool, String> {
     }
     for bug in selected {
         report.add(row(Some(bug), &scratch, arguments));
-    }
-    if arguments.write {
-        let path = workspace().join("quality/mutants/README.md");
-        fs::write(&path, report.page(arguments.seeds)).map_err(at(&path))?;
     }
     Ok(report.finish())
 }

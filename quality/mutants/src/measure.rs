@@ -1,11 +1,8 @@
-//! Measures which mutants of other Raft implementations `wavetank exam` detects, and writes the
-//! result tables.
-
-use std::{fmt::Write as _, fs};
+//! Measures which mutants of other Raft implementations `wavetank exam` detects.
 
 use crate::{
-    others::{JAVASCRIPT, JOINT, Mutant, Origin, PYTHON},
-    scratch::{Scratch, at, workspace},
+    others::{Mutant, Origin},
+    scratch::Scratch,
 };
 
 /// How the exam finds a mutant.
@@ -48,19 +45,19 @@ impl Found {
             (Self::Missed, Origin::Automatic { harmless: Some(why) }) => {
                 format!("missed, but harmless: {why}")
             }
-            (Self::Missed, _) => "**missed**".to_owned(),
+            (Self::Missed, _) => "missed".to_owned(),
         }
     }
 }
 
 type Row<'m> = (&'m Mutant, Found);
 
-/// Takes each mutant through the exam, and prints how it is found. With a `page`, replaces its
-/// tables. Returns whether each is found as its file says.
+/// Takes each mutant through the exam, and prints how it is found. Returns whether each is found
+/// as its file says.
 ///
 /// # Errors
-/// When the exam cannot be run, or the page cannot be written.
-pub(crate) fn measure(mutants: &[&Mutant], page: Option<&str>, scratch: &Scratch) -> Result<bool, String> {
+/// When the exam cannot be run.
+pub(crate) fn measure(mutants: &[&Mutant], scratch: &Scratch) -> Result<bool, String> {
     let mut rows = Vec::new();
     let mut as_expected = true;
     for &mutant in mutants {
@@ -83,37 +80,12 @@ pub(crate) fn measure(mutants: &[&Mutant], page: Option<&str>, scratch: &Scratch
         as_expected &= is_expected;
         rows.push((mutant, found));
     }
-    if let Some(page) = page {
-        let path = workspace().join("quality/mutants").join(page);
-        let old = fs::read_to_string(&path).map_err(at(&path))?;
-        let introduction = old.split("\n## ").next().unwrap_or_default();
-        fs::write(&path, introduction.to_owned() + &tables(&rows)).map_err(at(&path))?;
+    println!("{}", sum(&rows));
+    rows.retain(|(mutant, _)| mutant.origin == Origin::SetAside);
+    if !rows.is_empty() {
+        println!("Of these, held out: {}", sum(&rows));
     }
     Ok(as_expected)
-}
-
-/// A section for each origin that has rows. It lists the mutants that no question finds, and counts the others.
-fn tables(rows: &[Row<'_>]) -> String {
-    let heading = |(mutant, _): &Row<'_>| match mutant.origin {
-        Origin::SetAside => "Set aside",
-        Origin::Known => "Known while the exam was written",
-        Origin::Automatic { .. } => "Results",
-    };
-    let mut rows = rows.to_vec();
-    rows.sort_by_key(|(mutant, _)| mutant.origin != Origin::SetAside);
-    let mut page = String::new();
-    for section in rows.chunk_by(|one, next| heading(one) == heading(next)) {
-        _ = write!(
-            page,
-            "\n## {}\n\n{}\n\n| mutant | found by |\n|---|---|\n",
-            heading(&section[0]),
-            sum(section)
-        );
-        for (mutant, found) in section.iter().filter(|row| matches!(row.1, Found::ByRun(_) | Found::Missed)) {
-            _ = writeln!(page, "| {} | {} |", title(mutant), found.words(&mutant.origin));
-        }
-    }
-    page
 }
 
 fn sum(rows: &[Row<'_>]) -> String {
@@ -127,17 +99,4 @@ fn sum(rows: &[Row<'_>]) -> String {
     ];
     let counts = counts.iter().filter(|(_, count)| 0 < *count).map(|(how, count)| format!("{count} {how}"));
     format!("{} mutants: {}.", rows.len(), counts.collect::<Vec<_>>().join(", "))
-}
-
-fn title(Mutant { name, file, origin, .. }: &Mutant) -> String {
-    let raft = match *file {
-        JAVASCRIPT => "JavaScript",
-        JOINT => "`joint-raft.js`",
-        PYTHON => "Python",
-        _ => "`tiny-raft`",
-    };
-    match origin {
-        Origin::Automatic { .. } => format!("`{name}`"),
-        Origin::SetAside | Origin::Known => format!("[{name}](others/{name}.patch), {raft}"),
-    }
 }

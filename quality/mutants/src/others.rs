@@ -16,9 +16,9 @@ use crate::{
     subject::Subject,
 };
 
-pub(crate) const JAVASCRIPT: &str = "examples/js-raft/raft.js";
+const JAVASCRIPT: &str = "examples/js-raft/raft.js";
 pub(crate) const JOINT: &str = "quality/rafts/joint-raft.js";
-pub(crate) const PYTHON: &str = "examples/python-raft/raft.py";
+const PYTHON: &str = "examples/python-raft/raft.py";
 pub(crate) const TINY: &str = "examples/tiny-raft/src/lib.rs";
 
 /// Where a mutant comes from.

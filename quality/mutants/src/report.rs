@@ -76,10 +76,6 @@ impl Row {
         }
     }
 
-    fn is_found(&self) -> bool {
-        matches!(&self.outcome, Examined::Explored(explored) if explored.found.is_some())
-    }
-
     fn verdict(&self) -> &'static str {
         match (self.failure(), &self.bug) {
             (Some(_), _) => "FAILED",
@@ -111,19 +107,6 @@ impl Row {
         let (name, verdict, explored) = (self.name(), self.verdict(), self.exploration.as_secs_f64());
         format!("{verdict:<8} {name:<width$} {check:<18} {seeds:>6} {events:>11} {made:>11} {explored:>7.1}")
     }
-
-    /// Its line in the README.
-    fn markdown(&self) -> Option<String> {
-        let bug = self.bug.as_ref()?;
-        let [check, seeds, events, _] = self.figures();
-        let outcome = match &bug.expected {
-            Expected::Impossible(why) => format!("impossible here: {why} | |"),
-            _ if self.is_found() => format!("`{check}` | {seeds} | {events}"),
-            Expected::NotFound(why) => format!("**missed**: {why} | {seeds} | {events}"),
-            Expected::FoundBy(_) => format!("**missed** | {seeds} | {events}"),
-        };
-        Some(format!("| [{}](bugs/{}.patch) | {outcome} |\n", bug.name, bug.name))
-    }
 }
 
 /// All rows so far.
@@ -147,35 +130,14 @@ impl Report {
     /// Adds a row, and prints it at once.
     pub(crate) fn add(&mut self, row: Row) {
         println!("{}", row.line(self.width));
+        if let Some(Bug { expected: Expected::NotFound(why) | Expected::Impossible(why), .. }) = &row.bug {
+            println!("         {why}");
+        }
         if let Some(failure) = row.failure() {
             let description = row.bug.iter().map(|bug| format!("         {}\n", bug.description));
             println!("{}         {failure}", description.collect::<String>());
         }
         self.rows.push(row);
-    }
-
-    /// The table as the page `quality/mutants/README.md`.
-    pub(crate) fn page(&self, seeds: u64) -> String {
-        let lines: Vec<String> = self.rows.iter().filter_map(Row::markdown).collect();
-        let found = self.rows.iter().filter(|row| row.bug.is_some() && row.is_found()).count();
-        let impossible = self.rows.iter().filter(|row| matches!(row.outcome, Examined::Impossible)).count();
-        let missed = lines.len() - found - impossible;
-        format!(
-            "# Known bugs that the checks find\n\n\
-             This table covers {} bugs that occurred in Raft implementations or that papers warn about.\n\
-             Each was injected into wavetank's own Raft. Found: {found}. Missed: {missed}. \
-             Impossible here: {impossible}.\n\
-             Each file describes the bug, its source, and the check that must detect it. Most of these\n\
-             bugs were known while wavetank was being developed, so the table is a test of the checks.\n\
-             [Other bugs](../../docs/found.md) were found in published libraries.\n\n\
-             `cargo run --release -p mutants -- --write` generates this table, using up to {} random\n\
-             runs per bug, starting at seed 0. To compare two fault models, search for each bug several\n\
-             times using fresh seeds: `--finds 12 --first-seed 200000000`.\n\n\
-             | bug | first found by | runs | events |\n|---|---|--:|--:|\n{}",
-            lines.len(),
-            number(seeds),
-            lines.concat()
-        )
     }
 
     /// Ends the table. Returns whether all results are as expected.
