@@ -116,27 +116,23 @@ pub(crate) fn other_addresses(files: &[File]) -> Vec<String> {
     complaints
 }
 
-const TABLE_OF_CHECKS: &str =
-    "| check | invariant | rules that a Raft may break on purpose |\n|---|---|---|\n";
+const TABLE_OF_CHECKS: &str = "| check | invariant |\n|---|---|\n";
+const TABLE_OF_RULES: &str = "| check | rule | meaning |\n|---|---|---|\n";
 
 /// The page that lists the checks, unless it says of each what the check says of itself. `UPDATE_GOLDEN=1` rewrites it.
 pub(crate) fn unlisted_checks(files: &[File]) -> Vec<String> {
     let page = files.iter().find(|file| file.path == "docs/checks.md").expect("it is there");
-    let (before, rest) = page.text.split_once(TABLE_OF_CHECKS).expect("it has a table of checks");
-    let (_, after) = rest.split_once("\n\n").expect("something follows the table");
-    let line = |check: &str| {
-        let rules = RULES.iter().filter(|rule| rule.check == check);
-        let rules = rules.map(|rule| format!("`{}`: {}", rule.name, rule.text)).collect::<Vec<_>>();
+    let mut checks = Vec::new();
+    let mut rules = Vec::new();
+    for check in invariants::checks() {
         let invariant = invariants::of(check).expect("it is built in");
-        format!(
-            "| `{check}` | {}{} | {} |",
-            invariant[..1].to_uppercase(),
-            &invariant[1..],
-            rules.join("<br>")
-        )
-    };
-    let lines = invariants::checks().map(line).collect::<Vec<_>>().join("\n");
-    let expected = [before, TABLE_OF_CHECKS, &lines, "\n\n", after].concat();
+        checks.push(format!("| `{check}` | {}{} |", invariant[..1].to_uppercase(), &invariant[1..]));
+        for rule in RULES.iter().filter(|rule| rule.check == check) {
+            rules.push(format!("| `{check}` | `{}` | {} |", rule.name, rule.text));
+        }
+    }
+    let with_checks = with_rows(&page.text, TABLE_OF_CHECKS, &checks);
+    let expected = with_rows(&with_checks, TABLE_OF_RULES, &rules);
     if expected == page.text {
         return Vec::new();
     }
@@ -146,6 +142,13 @@ pub(crate) fn unlisted_checks(files: &[File]) -> Vec<String> {
         return Vec::new();
     }
     vec![format!("{}: UPDATE_GOLDEN=1 writes the present checks into its table", page.path)]
+}
+
+/// Replaces the rows of the table that begins with `head`.
+fn with_rows(page: &str, head: &str, rows: &[String]) -> String {
+    let (before, rest) = page.split_once(head).expect("the page has this table");
+    let (_, after) = rest.split_once("\n\n").expect("something follows the table");
+    [before, head, &rows.join("\n"), "\n\n", after].concat()
 }
 
 /// Whether there is such a file or directory, seen from the document or from the root.

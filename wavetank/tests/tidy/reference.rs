@@ -1,4 +1,4 @@
-//! The tables of `docs/reference.md` say what the doc comments in the code say.
+//! The tables and lists of `docs/reference.md` say what the doc comments in the code say.
 //!
 //! A running program cannot see its doc comments, so they are read from the source files. These are
 //! formatted, and so the indentation shows what belongs to a type. A source that is not understood
@@ -17,9 +17,9 @@ const SEMANTICS: &str = "process/src/semantics.rs";
 /// One level of indentation.
 const LEVEL: &str = "    ";
 
-/// A table of the page, and the block of code that it lists.
+/// A table or list of the page, and the block of code that it lists.
 struct Table {
-    /// The first line of the table, by which it is found on the page.
+    /// Its first line, by which it is found on the page. For a list, this is a comment.
     head: &'static str,
     path: &'static str,
     /// The line that opens the block.
@@ -29,25 +29,15 @@ struct Table {
 }
 
 const TABLES: &[Table] = &[
+    Table { head: "<!-- Generated list of faults -->", path: MODEL, block: "faults {", rows: amount },
+    Table { head: "<!-- Generated list of rates -->", path: MODEL, block: "rates {", rows: amount },
     Table {
-        head: "| fault | name in reports | default | what happens |",
-        path: MODEL,
-        block: "faults {",
-        rows: amount,
-    },
-    Table {
-        head: "| rate | name in reports | default | meaning |",
-        path: MODEL,
-        block: "rates {",
-        rows: amount,
-    },
-    Table {
-        head: "| lasting fault | meaning |",
+        head: "<!-- Generated list of lasting faults -->",
         path: SEMANTICS,
         block: "pub enum LastingFault {",
         rows: variant,
     },
-    Table { head: "| step | meaning |", path: STEPS, block: "pub enum Step {", rows: variant },
+    Table { head: "<!-- Generated list of steps -->", path: STEPS, block: "pub enum Step {", rows: variant },
     Table {
         head: "| argument for messages | meaning |",
         path: "sim/engine/src/language/names.rs",
@@ -67,7 +57,7 @@ const TABLES: &[Table] = &[
         rows: argument,
     },
     Table {
-        head: "| condition | meaning |",
+        head: "<!-- Generated list of conditions -->",
         path: "sim/engine/src/language/condition.rs",
         block: "pub enum Condition {",
         rows: variant,
@@ -97,7 +87,7 @@ const TABLES: &[Table] = &[
         rows: argument,
     },
     Table {
-        head: "| field | in Rust | value in JSON | meaning |",
+        head: "<!-- Generated list of semantics -->",
         path: SEMANTICS,
         block: "pub struct Semantics {",
         rows: field_with_values,
@@ -128,12 +118,15 @@ fn page_with(tables: &[Table], files: &[File]) -> String {
         let members = members.unwrap_or_else(|| panic!("{} has no `{}`", table.path, table.block));
         assert!(!members.is_empty(), "{}: `{}` is empty", table.path, table.block);
         let rows = members.iter().map(|member| (table.rows)(member, source)).collect::<String>();
-        let rule = "|---".repeat(head.matches(" |").count());
+        let rule = match head.matches(" |").count() {
+            0 => String::new(),
+            columns => "|---".repeat(columns) + "|\n",
+        };
 
         let (before, rest) = page.split_once(head).unwrap_or_else(|| panic!("{PAGE} has no `{head}`"));
         // A table ends at an empty line, or with the page.
         let after = rest.find("\n\n").map_or("", |end| &rest[end + 1..]);
-        page = format!("{before}{head}\n{rule}|\n{rows}{after}");
+        page = format!("{before}{head}\n{rule}{rows}{after}");
     }
     page
 }
@@ -175,21 +168,33 @@ impl Member<'_> {
         name
     }
 
-    /// The doc comment as a cell of a table, which has to be a single line.
+    /// The doc comment in Markdown, with a line for each paragraph or list item.
     fn meaning(&self) -> String {
         assert!(!self.comment.is_empty(), "`{}` has no doc comment", self.code);
-        let mut cell = String::new();
+        let mut text = String::new();
         let mut separator = "";
         for line in &self.comment {
             if line.is_empty() {
-                separator = "<br>";
+                separator = "\n";
                 continue;
             }
-            cell += if line.starts_with("- ") { "<br>" } else { separator };
-            cell += line;
+            text += if line.starts_with("- ") { "\n" } else { separator };
+            text += line;
             separator = " ";
         }
-        without_links_to_items(&cell).replace('|', "\\|")
+        without_links_to_items(&text)
+    }
+
+    /// The doc comment as a cell of a table, which has to be a single line.
+    fn cell(&self) -> String {
+        self.meaning().replace('\n', "<br>").replace('|', "\\|")
+    }
+
+    /// The doc comment as a list item at this depth. Further paragraphs become items below it.
+    fn item(&self, depth: usize, title: &str) -> String {
+        let indent = "  ".repeat(depth);
+        let text = self.meaning().replace("\n- ", "\n").replace('\n', &format!("\n{indent}  - "));
+        format!("{indent}- {title}: {text}\n")
     }
 }
 
@@ -244,32 +249,32 @@ fn without_links_to_items(text: &str) -> String {
     plain + &without_brackets(rest)
 }
 
-/// The row for `clients[17] = Within(2..=8);`, or for `crashes[22] = Within(1..=4), Crash "crash",`.
+/// The item for `clients[17] = Within(2..=8);`, or for `crashes[22] = Within(1..=4), Crash "crash",`.
 fn amount(member: &Member<'_>, _source: &str) -> String {
     let value = member.code.split_once(" = ").and_then(|(_, value)| value.strip_suffix([';', ',']));
     let value = value.unwrap_or_else(|| panic!("`{}` is no whole line of the fault model", member.code));
-    let cells = match value.rsplit_once("), ") {
+    let details = match value.rsplit_once("), ") {
         Some((default, kind)) => {
             let reported = kind.split('"').nth(1).expect("a fault has a name in quotes");
-            format!("`{reported}` | `{default})`")
+            format!("`{reported}` in reports, default `{default})`")
         }
-        None => format!("`{value}`"),
+        None => format!("default `{value}`"),
     };
-    format!("| `{}` | {cells} | {} |\n", member.name(), member.meaning())
+    member.item(0, &format!("**`{}`** ({details})", member.name()))
 }
 
-/// The row for a variant, with its named fields.
+/// The item for a variant, with its named fields.
 fn variant(member: &Member<'_>, _source: &str) -> String {
-    let mut meaning = member.meaning();
+    let mut items = member.item(0, &format!("**`{}`**", member.name()));
     for field in &member.fields {
-        meaning += &format!("<br>`{}`: {}", field.name(), field.meaning());
+        items += &field.item(1, &format!("`{}`", field.name()));
     }
-    format!("| `{}` | {meaning} |\n", member.name())
+    items
 }
 
 /// The row for a field that a scenario can set.
 fn argument(member: &Member<'_>, _source: &str) -> String {
-    format!("| `{}` | {} |\n", member.name(), member.meaning())
+    format!("| `{}` | {} |\n", member.name(), member.cell())
 }
 
 /// The row for a cluster setting, with its default. `group` is a JSON pointer.
@@ -281,21 +286,21 @@ fn setting(member: &Member<'_>, group: &str) -> String {
         None if member.code.ends_with("bool,") => "`false`".to_owned(),
         _ => "none".to_owned(),
     };
-    format!("| `{}` | {default} | {} |\n", member.name(), member.meaning())
+    format!("| `{}` | {default} | {} |\n", member.name(), member.cell())
 }
 
-/// The row for a field. If its type is an enum of the same file, or a set of one, a row for each
+/// The item for a field. If its type is an enum of the same file, or a set of one, an item for each
 /// variant follows.
 fn field_with_values(member: &Member<'_>, source: &str) -> String {
     let (_, rust_type) = member.code.trim_end_matches(',').split_once(": ").expect("a field has a type");
-    let mut rows = format!("| `{}` | `{rust_type}` | | {} |\n", member.name(), member.meaning());
+    let mut items = member.item(0, &format!("**`{}`** (`{rust_type}`)", member.name()));
     let element = rust_type.trim_start_matches("BTreeSet<").trim_end_matches('>');
     for value in block(source, &format!("pub enum {element} {{")).unwrap_or_default() {
         let remark = if value.attributes.contains(&"#[default]") { " (default)" } else { "" };
         let in_rust = format!("{element}::{}", value.rust_name());
-        rows += &format!("| | `{in_rust}` | `\"{}\"`{remark} | {} |\n", value.name(), value.meaning());
+        items += &value.item(1, &format!("`{in_rust}`, or `\"{}\"` in JSON{remark}", value.name()));
     }
-    rows
+    items
 }
 
 #[cfg(test)]
@@ -353,22 +358,22 @@ pub enum Renamed {
 }
 "#;
 
-    /// What becomes of a page with an outdated table.
+    /// What becomes of a page with an outdated list.
     fn rewritten(block: &'static str, rows: fn(&Member<'_>, &str) -> String) -> String {
-        let page = "Before.\n\n| a | b |\n|---|---|\n| outdated | row |\n\nAfter.\n";
+        let page = "Before.\n\n<!-- a -->\n- outdated\n\nAfter.\n";
         let files = [File::new(PAGE, page), File::new("a.rs", SOURCE)];
-        page_with(&[Table { head: "| a | b |", path: "a.rs", block, rows }], &files)
+        page_with(&[Table { head: "<!-- a -->", path: "a.rs", block, rows }], &files)
     }
 
     fn page_of(rows: &[&str]) -> String {
-        format!("Before.\n\n| a | b |\n|---|---|\n{}\n\nAfter.\n", rows.join("\n"))
+        format!("Before.\n\n<!-- a -->\n{}\n\nAfter.\n", rows.join("\n"))
     }
 
     #[test]
     fn amounts_have_their_defaults() {
         let rows = [
-            "| `crashes` | `crash` | `OneOf(vec![1, 4])` | A process is killed. |",
-            "| `keys` | `Within(1..=5)` | The number of keys, see `Kv` and [`std`](https://example.com). |",
+            "- **`crashes`** (`crash` in reports, default `OneOf(vec![1, 4])`): A process is killed.",
+            "- **`keys`** (default `Within(1..=5)`): The number of keys, see `Kv` and [`std`](https://example.com).",
         ];
         assert_eq!(rewritten("faults {", amount), page_of(&rows));
     }
@@ -376,18 +381,27 @@ pub enum Renamed {
     #[test]
     fn variants_have_their_whole_comments_and_their_fields() {
         let rows = [
-            "| `lose_power` | Cuts the power:<br>- of one server, `[a \\| b]`.<br>Data is lost. |",
-            "| `cut` | Cuts a link.<br>`from`: The sender. |",
+            "- **`lose_power`**: Cuts the power:",
+            "  - of one server, `[a | b]`.",
+            "  - Data is lost.",
+            "- **`cut`**: Cuts a link.",
+            "  - `from`: The sender.",
         ];
         assert_eq!(rewritten("pub enum Step {", variant), page_of(&rows));
     }
 
     #[test]
+    fn a_cell_is_one_line() {
+        let steps = block(SOURCE, "pub enum Step {").unwrap();
+        assert_eq!(steps[0].cell(), "Cuts the power:<br>- of one server, `[a \\| b]`.<br>Data is lost.");
+    }
+
+    #[test]
     fn fields_have_their_values_and_hidden_ones_are_left_out() {
         let rows = [
-            "| `links` | `Links` | | What links guarantee. |",
-            "| | `Links::AnyOrder` | `\"any_order\"` (default) | Nothing. |",
-            "| `stays` | `bool` | | Whether it stays. |",
+            "- **`links`** (`Links`): What links guarantee.",
+            "  - `Links::AnyOrder`, or `\"any_order\"` in JSON (default): Nothing.",
+            "- **`stays`** (`bool`): Whether it stays.",
         ];
         assert_eq!(rewritten("pub struct Semantics {", field_with_values), page_of(&rows));
     }
