@@ -221,6 +221,7 @@ fn three_voters() -> Members {
     members.expect_voters().return_const(peers.clone());
     members.expect_replication_peers().return_const(peers);
     members.expect_is_single_node_cluster().return_const(false);
+    members.expect_get_peers_id_with_condition().return_const(vec![1, 2, 3]);
     members
 }
 
