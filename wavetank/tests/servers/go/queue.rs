@@ -111,3 +111,14 @@ fn the_result_of_a_slow_setup_reaches_each_start_and_the_check() {
         [1, 2, 3].map(|server| report.passes().log_of(server).matches("unsealed with sesame").count());
     assert_eq!(unsealed, [1, 2, 1]);
 }
+
+#[test]
+fn a_slow_final_needs_its_factor() {
+    operate("sealed no-FinalFactor", &[]).violates("Liveness", &["Final keeps failing", "FinalFactor"]);
+}
+
+#[test]
+fn only_a_minority_may_lose_its_memory() {
+    let report = queue("InMemory").play(&[WAIT, "crash(n2)", "crash(n3)"]);
+    assert_contains(&report.to_string(), &["only a minority"]);
+}
