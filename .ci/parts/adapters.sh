@@ -4,7 +4,8 @@
 part_tokio() {
     need python3 nodejs:node gcc
     local packages=(--package={features,wavetank-tokio,on-tonic,doctests,compat,mutants,mistakes})
-    local ignored=(--include-ignored)
+    # The part `workspace` runs the services of releases.
+    local ignored=(--include-ignored --skip services::)
     if ! has_fuse; then
         ignored+=(--skip a_mounted_disk)
         not_tested "what real disks keep. This needs FUSE"
@@ -40,6 +41,7 @@ part_coverage() {
 
 part_workspace() {
     need python3 nodejs:node curl gcc openssl
+    need_go
     local programs ignored=()
     programs=$(test_programs_of "${other_packages[@]}")
     if has_fuse; then
@@ -47,7 +49,8 @@ part_workspace() {
     else
         programs=$(grep -vx -- --test=power_loss <<< "$programs")
         not_tested "power losses on real files, and other ignored tests. This needs FUSE"
-        step "programs of releases" tests_named programs_of_releases cargo_wide test --test stored_data -- --ignored
+        step "programs of releases" tests_named "programs_of_releases services::" \
+            cargo_wide test --test stored_data -- --ignored
     fi
     mapfile -t programs <<< "$programs"
     # The part `server` runs torture.

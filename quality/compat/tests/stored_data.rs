@@ -3,9 +3,12 @@
 
 #[path = "stored_data/replica.rs"]
 mod replica;
+#[path = "stored_data/json.rs"]
+mod json;
+#[path = "stored_data/services.rs"]
+mod services;
 
 use std::{
-    cell::Cell,
     env, fs,
     path::Path,
     process::{Command, Stdio},
@@ -13,20 +16,36 @@ use std::{
 
 use tempfile::TempDir;
 
-/// Calls `open` with the unpacked archive of each release.
-fn for_each_release(open: impl Fn(&Path)) {
-    let archives = fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/released")).unwrap();
-    let archives = archives.map(|file| file.unwrap().path());
+const RELEASED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/released");
+
+fn succeed(command: &mut Command) {
+    let output = command.output().unwrap();
+    assert!(output.status.success(), "{command:?}: {}", String::from_utf8_lossy(&output.stderr));
+}
+
+fn unpack(release: &str) -> TempDir {
+    let folder = TempDir::new().unwrap();
+    succeed(Command::new("tar").args(["-xzf", &format!("{RELEASED}/{release}.tar.gz")]).current_dir(&folder));
+    folder
+}
+
+/// Calls `open` with the unpacked archive of each release that has this file.
+fn for_each_release_with(file: &str, open: impl Fn(&Path)) {
+    let mut is_found = false;
     let mut count = 0;
-    for archive in archives.filter(|archive| archive.to_str().unwrap().ends_with(".tar.gz")) {
-        println!("opening {}", archive.display());
-        let folder = TempDir::new().unwrap();
-        let unpacks = Command::new("tar").arg("-xzf").arg(&archive).arg("-C").arg(folder.path()).status();
-        assert!(unpacks.unwrap().success());
-        open(folder.path());
+    for archive in fs::read_dir(RELEASED).unwrap() {
+        let name = archive.unwrap().file_name().into_string().unwrap();
+        let Some(release) = name.strip_suffix(".tar.gz") else { continue };
+        let folder = unpack(release);
         count += 1;
+        if folder.path().join(file).exists() {
+            println!("opening {release}");
+            open(folder.path());
+            is_found = true;
+        }
     }
-    assert!(4 <= count, "only {count} releases have data");
+    assert!(7 <= count, "only {count} releases have data");
+    assert!(is_found, "no release has {file}");
 }
 
 /// Runs the command in a folder. It has to end with one of these exit codes. Returns all
@@ -41,7 +60,7 @@ fn wavetank(folder: &Path, arguments: &[&str], codes: &[i32]) -> String {
 
 #[test]
 fn files_of_the_command_are_read() {
-    for_each_release(|folder| {
+    for_each_release_with("run.ron", |folder| {
         // 3: the run differs now, because the core or the simulator has changed since.
         wavetank(folder, &["replay", "run.ron"], &[0, 3]);
         wavetank(folder, &["run", "scenarios"], &[0]);
@@ -57,18 +76,6 @@ fn files_of_the_command_are_read() {
             assert!(is_outdated || said.contains("every run in this scope passed"), "{said}");
         }
     });
-}
-
-/// Calls `open` with each release that has this file. The first releases have fewer kinds of files.
-fn for_each_release_with(file: &str, open: impl Fn(&Path)) {
-    let is_found = Cell::new(false);
-    for_each_release(|folder| {
-        if folder.join(file).exists() {
-            open(folder);
-            is_found.set(true);
-        }
-    });
-    assert!(is_found.get(), "no release has {file}");
 }
 
 #[test]
@@ -98,13 +105,33 @@ fn programs_of_releases_pass_and_their_bugs_are_still_found() {
 }
 
 #[test]
+fn a_scenario_with_exact_steps_passes() {
+    for_each_release_with("by_hand.ron", |folder| {
+        wavetank(folder, &["run", "by_hand.ron"], &[0]);
+    });
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn programs_of_releases_keep_their_stores_and_traces() {
+    for_each_release_with("store.ron", |folder| {
+        wavetank(folder, &["run", "store.ron", "python3 ./declares.py"], &[0]);
+    });
+    for_each_release_with("trace", |release| {
+        let folder = release.join("trace");
+        let said = wavetank(&folder, &["run", "failover.ron", "python3 ./raft.py", "--trace"], &[0]);
+        assert!(said.starts_with(&fs::read_to_string(folder.join("failover.trace")).unwrap()), "{said}");
+    });
+}
+
+#[test]
 fn logs_and_snapshots_are_recovered() {
-    for_each_release(replica::recover);
+    for_each_release_with("log", replica::recover);
 }
 
 #[test]
 fn messages_and_snapshots_are_received() {
-    for_each_release(replica::receive);
+    for_each_release_with("messages.txt", replica::receive);
 }
 
 /// `quality/compat/record` names a folder, and keeps what is written there.

@@ -273,9 +273,9 @@ fn a_cluster_does_not_begin_while_founders_begin_with_different_data() {
     wait("it says why", || fs::read_to_string(&log).unwrap().contains("restore the same backup"));
 }
 
-/// `quality/compat/released` has an archive for each release, with the folder of a killed member.
+/// Archives in `quality/compat/released` have the folder of a killed member, and its dump.
 #[test]
-fn folders_of_released_versions_are_opened() {
+fn folders_and_dumps_of_released_versions_are_opened() {
     let released = concat!(env!("CARGO_MANIFEST_DIR"), "/../quality/compat/released");
     let archives = fs::read_dir(released).unwrap().map(|file| file.unwrap().path());
     let mut count = 0;
@@ -284,12 +284,24 @@ fn folders_of_released_versions_are_opened() {
         let unpacks = Command::new("tar").arg("-xzf").arg(&archive).arg("-C").arg(data.path()).status();
         assert!(unpacks.unwrap().success());
         let mut member = Place::new(data.path(), 1);
-        member.folder = data.path().join("server");
-        let _running = member.start(&peers(&[&member]));
-        for key in 1..=9 {
-            assert_eq!(member.get(&key.to_string()), format!("value {key}"), "{}", archive.display());
+        let peers = peers(&[&member]);
+        if data.path().join("dump.jsonl").exists() {
+            let mut restore = Command::new(env!("CARGO_BIN_EXE_wavetank-kv"));
+            restore.args(["restore", "dump.jsonl", "--id", "1", "--peers", &peers, "--data"]);
+            restore.arg(data.path().join("restored")).current_dir(&data);
+            assert!(restore.stdout(Stdio::null()).status().unwrap().success());
         }
-        count += 1;
+        for name in ["server", "restored"] {
+            member.folder = data.path().join(name);
+            if !member.folder.exists() {
+                continue;
+            }
+            let _running = member.start(&peers);
+            for key in 1..=9 {
+                assert_eq!(member.get(&key.to_string()), format!("value {key}"), "{}", archive.display());
+            }
+            count += 1;
+        }
     }
-    assert!(4 <= count, "only {count} releases have data");
+    assert!(7 <= count, "only {count} folders and dumps were opened");
 }
