@@ -28,7 +28,7 @@ fn main() -> io::Result<()> {
     fs::write(Path::new(&folder).join("go_module.rs"), format!("&{files:?}"))
 }
 
-/// Adds the path and the text of each file below a folder that a build needs.
+/// Adds the path and the text of each file below a folder that a build needs, and of the licences.
 fn collect(folder: &Path, prefix: &str, files: &mut Vec<(String, String)>) -> io::Result<()> {
     for entry in fs::read_dir(folder)? {
         let path = entry?.path();
@@ -39,7 +39,7 @@ fn collect(folder: &Path, prefix: &str, files: &mut Vec<(String, String)>) -> io
         let is_source = name.ends_with(".go") || name.ends_with(".go.txt");
         if path.is_dir() {
             collect(&path, &format!("{prefix}{name}/"), files)?;
-        } else if is_source || name == "go.mod" || name == "wavetank-go" {
+        } else if is_source || name == "go.mod" || name == "wavetank-go" || name.starts_with("LICENSE") {
             files.push((format!("{prefix}{name}"), fs::read_to_string(&path)?));
         }
     }

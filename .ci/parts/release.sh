@@ -2,7 +2,7 @@
 # The parts that only .ci/prepare_release runs: packaging, and the frozen components.
 
 part_packages() {
-    need git
+    need git python3
     step "as they are published" .ci/test_packages
     step "by the address of this repository" .ci/test_git_dependency
 }
@@ -13,6 +13,7 @@ part_wheel() {
     need_go
     local wheels=$CARGO_TARGET_DIR/quick-wheel
     rm -rf "$wheels"
+    step "the notices" .ci/write_notices wavetank .
     # This profile shortens the build.
     step "building it" env MATURIN_PEP517_ARGS="--profile dev" python3 -m pip wheel --quiet --wheel-dir "$wheels" .
     step "without Rust and a clone" .ci/test_wheel "$wheels"/*.whl

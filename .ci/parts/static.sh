@@ -4,8 +4,18 @@
 # `--all-targets` would miss the test binaries with `test = false`. `--benches` includes the unit tests.
 all_targets=(--lib --bins --benches --examples --test '*')
 
+# With any other version of Go, CI could not compare the hashes of services.
+workflows_pin_go() {
+    local workflow version
+    for workflow in .github/workflows/*.yml; do
+        version=$(sed -n 's/.*go-version: "\([^"]*\)".*/\1/p' "$workflow")
+        grep -q "^go$version " quality/services/hashes.txt ||
+            { echo "error: $workflow must install a Go that is in quality/services/hashes.txt" >&2; return 1; }
+    done
+}
+
 part_lints() {
-    need shellcheck nodejs:node npm gcc
+    need shellcheck nodejs:node npm gcc python3
     step "formatting" cargo fmt --all --check
     # With `--all`, this would check the main workspace again.
     step "formatting of the examples" env --chdir examples cargo fmt --check
@@ -33,6 +43,8 @@ part_lints() {
     scripts+=(examples/*/install examples/restate/reproduce quality/binaries/runtimes/{build,test})
     step "scripts" shellcheck --external-sources --check-sourced "${scripts[@]}"
     step "the CI script" .ci/test_run
+    step "pins and docs.rs" .ci/list_packages
+    step "the Go of the workflows" workflows_pin_go
     if has_micromamba; then
         need_from_conda actionlint actionlint
         step "workflows" "$tools/actionlint/bin/actionlint" .github/workflows/*.yml docs/explore.yml
@@ -44,6 +56,7 @@ part_lints() {
     local python=(docs/found/pysyncobj docs/found/raftexample/bugs.py quality/rafts quality/mutants/automatic.py)
     python+=(examples/hashicorp-raft/benchmark benches/services/{run,*.py} benches/seed_cost.py)
     python+=(wavetank/embedded/service/wavetank_client.py quality/binaries/{test_client,runtimes/server}.py)
+    python+=(.ci/list_packages)
     local client clients=({examples/*,quality/binaries/*,quality/mutants/services/*/plain}/client.py)
     clients+=(wavetank/embedded/service/client.py)
     step "Python" python3 -m ruff check --no-cache "${python[@]}" "${clients[@]}"
@@ -71,15 +84,30 @@ part_documentation() {
     step "rustdoc" env RUSTDOCFLAGS="-D warnings" cargo doc --keep-going --workspace --no-deps --locked
 }
 
+part_licences() {
+    # Go leaves links out of a module, so this is a copy.
+    step "the Go module" cmp LICENSE adapters/go/LICENSE
+    if ! has_micromamba; then
+        not_tested "the licences of dependencies. This needs micromamba"
+        return
+    fi
+    need_from_conda cargo-deny cargo-deny=0.19
+    local manifest
+    for manifest in Cargo.toml adapters/openraft-tokio/Cargo.toml; do
+        step "the dependencies in $manifest" "$tools/cargo-deny/bin/cargo-deny" --manifest-path "$manifest" \
+            --locked --all-features check --config "$PWD/.ci/licences/deny.toml" licenses
+    done
+}
+
 part_interface() {
     need git xz-utils:xz
     export PATH=$PATH:$tools/bin
     if ! command -v cargo-semver-checks > /dev/null; then
         # Optimising its 300 dependencies would take longer than all its checks.
         step "installing cargo-semver-checks" cargo install --locked --root "$tools" \
-            --profile dev --config 'profile.dev.package."*".opt-level=0' cargo-semver-checks
+            --profile dev --config 'profile.dev.package."*".opt-level=0' cargo-semver-checks@0.51.0
     fi
-    step "against the last release" quality/compat/api ${SMALL:+--package wavetank-raft}
+    step "against the last release" quality/compat/api ${SMALL:+wavetank-raft}
 }
 
 part_oldest_rust() {

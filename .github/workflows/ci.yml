@@ -6,6 +6,8 @@ on:
   push: { branches: [main] }
   schedule: [{ cron: "17 2 * * *" }]
   workflow_dispatch:
+  # A release waits for this workflow.
+  workflow_call:
 permissions: { contents: read }
 env:
   CARGO_TERM_COLOR: always
@@ -53,7 +55,10 @@ jobs:
             /usr/local/cargo/registry
             ~/.cache/go-build
             ~/go/pkg/mod
-      # For Go, the oldest Rust and the linter of workflows.
+      # The version that quality/services/hashes.txt has hashes for.
+      - uses: actions/setup-go@v6
+        with: { go-version: "1.26.8", cache: false }
+      # For other versions of Go, the oldest Rust and two linters.
       - uses: mamba-org/setup-micromamba@v3
         with: { init-shell: none }
       - run: rustup component add clippy rustfmt

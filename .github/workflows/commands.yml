@@ -1,15 +1,18 @@
 # Builds the commands for a tag, so that people can use them without Rust. The archives go to the
 # release of this repository, and the wheels to PyPI, which must know this workflow as a trusted
-# publisher, with the environment `pypi`. Started by hand, it publishes nothing.
+# publisher, with the environment `pypi`. Nothing is published unless CI and all builds pass, or if
+# the workflow is started by hand.
 name: Commands
 on:
   push: { tags: ["v*"] }
   workflow_dispatch:
 permissions: { contents: read }
 jobs:
+  ci:
+    if: github.event_name == 'push'
+    uses: ./.github/workflows/ci.yml
   build:
     strategy:
-      fail-fast: false
       matrix:
         runner: [ubuntu-24.04, ubuntu-24.04-arm, macos-15-intel, macos-15]
     runs-on: ${{ matrix.runner }}
@@ -20,7 +23,7 @@ jobs:
         if: github.event_name == 'push'
         run: grep -Fx "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
       - uses: actions/setup-go@v6
-        with: { go-version: "1.27", cache: false }
+        with: { go-version: "1.26.8", cache: false }
       - uses: actions/setup-node@v6
         with: { node-version: lts/* }
       - run: .ci/set_address "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
@@ -31,7 +34,7 @@ jobs:
         with: { name: "${{ matrix.runner }}", path: target/files, if-no-files-found: error }
   archives:
     if: github.event_name == 'push'
-    needs: build
+    needs: [ci, build]
     runs-on: ubuntu-latest
     permissions: { contents: write }
     env:
@@ -44,7 +47,8 @@ jobs:
       - run: gh release upload "$GITHUB_REF_NAME" files/* --clobber
   wheels:
     if: github.event_name == 'push'
-    needs: build
+    # This comes last, because a wheel cannot be replaced.
+    needs: archives
     runs-on: ubuntu-latest
     environment: pypi
     permissions: { id-token: write }
