@@ -129,13 +129,13 @@ fn a_leader_that_commits_slowly_is_overloaded_and_not_stuck() {
         r#"(story: "Slow.", cluster: (voters: 1, election_timeout_ticks: 25), script: [elect(n1), recover])"#,
     )
     .unwrap();
-    for (ticks_per_entry, code, words) in
-        [(90, 3, "commits more slowly than its clients retry"), (30_000, 1, "Liveness violated")]
-    {
+    for (committable, code, words) in [
+        ("Math.floor(this.age / 200)", 3, "commits more slowly than its clients retry"),
+        ("Math.max(1, this.last() - 30)", 1, "Liveness violated"),
+        ("1", 1, "Liveness violated"),
+    ] {
         let counts_ticks = ("if ('ticks' in line) return", COUNTS_TICKS);
-        let limit = format!(
-            "let index = Math.min(this.last(), Math.floor(this.age / {ticks_per_entry})); index > this.commit"
-        );
+        let limit = format!("let index = Math.min(this.last(), {committable}); index > this.commit");
         let commits_slowly = ("let index = this.last(); index > this.commit", &*limit);
         let raft = program("slow", &edited(&read(RAFTS[0]), &[counts_ticks, commits_slowly]), "");
         let (exit, told) = wavetank(&["run", "overloaded.ron", "--implementation", &raft]);

@@ -5,37 +5,53 @@
 
 use wavetank_process::raft_core::{LogIndex, Term};
 
-use crate::{cluster::Cluster, environment::time::Time};
+use crate::{
+    cluster::{Cluster, action::Demand},
+    environment::time::Time,
+};
 
-/// An overloaded leader commits an entry within this many election timeouts before the deadline.
-const WINDOW: u64 = 4;
-
-/// Watches the leader shortly before a deadline.
+/// Watches the leader in the last quarter of a time limit.
 #[derive(Debug, Default)]
 pub(super) struct OverloadWatch {
-    /// The leader's term and commit index when the window began.
-    before: Option<(Term, LogIndex)>,
+    before: Option<Progress>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Progress {
+    term: Term,
+    commit: LogIndex,
+    /// The number of uncommitted entries.
+    backlog: u64,
+}
+
+impl Progress {
+    fn of_leader(cluster: &Cluster) -> Option<Self> {
+        let leader = cluster.leading_server()?.observation?;
+        let backlog = leader.last.index.0.saturating_sub(leader.commit.0);
+        Some(Self { term: leader.term, commit: leader.commit, backlog })
+    }
 }
 
 impl OverloadWatch {
-    /// Call this before each event.
-    pub(super) fn observe(&mut self, cluster: &Cluster, deadline: Time) {
-        if cluster.now() + cluster.election_timeout() * WINDOW < deadline {
+    /// Call this before each event of a step that `began` at this time.
+    pub(super) fn observe(&mut self, cluster: &Cluster, began: Time, deadline: Time) {
+        let window = deadline.since(began.min(deadline)) / 4;
+        if cluster.now() + window < deadline {
             self.before = None;
         } else if self.before.is_none() {
-            let leader = cluster.leading_server().and_then(|leader| leader.observation);
-            self.before = leader.map(|leader| (leader.term, leader.commit));
+            self.before = Progress::of_leader(cluster);
         }
     }
 
-    /// Returns the number of uncommitted entries, if the leader is overloaded.
-    pub(super) fn backlog(&self, cluster: &Cluster) -> Option<u64> {
-        let (term, commit) = self.before?;
-        let leader = cluster.leading_server()?.observation?;
-        let keeps_committing = leader.term == term && commit < leader.commit;
-        let backlog = leader.last.index.0.saturating_sub(leader.commit.0);
-        // Without retries, each client has at most one entry in the backlog.
-        let has_retries = (cluster.clients() as u64) < backlog;
-        (keeps_committing && has_retries).then_some(backlog)
+    /// Returns the number of uncommitted entries, if overload explains why the demand is not met.
+    pub(super) fn backlog(&self, cluster: &Cluster, demand: Demand) -> Option<u64> {
+        let before = self.before?;
+        let now = Progress::of_leader(cluster)?;
+        let keeps_committing = now.term == before.term && before.commit < now.commit;
+        // A leader that never commits its last entries also advances with each retry, but its backlog is constant.
+        let falls_behind = before.backlog + (cluster.clients() as u64) < now.backlog;
+        let awaits_client =
+            matches!(demand, Demand::Answers | Demand::Service) && !cluster.meets(Demand::Answers);
+        (keeps_committing && falls_behind && awaits_client).then_some(now.backlog)
     }
 }

@@ -186,7 +186,7 @@ impl Run {
             return self.begin_next_step();
         }
         if self.is_due(until) {
-            self.recovery.overload.observe(&self.cluster, until);
+            self.recovery.overload.observe(&self.cluster, self.recovery.step_began, until);
             let waiting = Demands::of(&self.cluster).waits_for_command(demand);
             if let Some(term) = waiting.filter(|term| self.recovery.last_command < *term) {
                 self.recovery.last_command = term;
@@ -256,7 +256,7 @@ impl Run {
             self.stage = Stage::Unrecovered { server };
             return;
         }
-        if let Some(backlog) = self.recovery.overload.backlog(&self.cluster) {
+        if let Some(backlog) = self.recovery.overload.backlog(&self.cluster, demand) {
             self.stage = Stage::Overloaded { backlog };
             return;
         }
