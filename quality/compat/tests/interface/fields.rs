@@ -16,6 +16,9 @@ use tempfile::TempDir;
 /// Marks an item that was only public for another crate of this workspace.
 const INTERNAL: &str = "#[doc(hidden)] // Internal.\n";
 
+/// A crate whose released documentation says this has offered users nothing.
+const UNSTABLE: &str = "its interface may change in any version";
+
 /// Published packages that are workspaces of their own.
 const OTHER_WORKSPACES: [&str; 1] = ["adapters/openraft-tokio"];
 
@@ -132,6 +135,10 @@ fn is_published(manifest: &Path) -> bool {
     has("[package]") && !has("publish = false")
 }
 
+fn is_unstable(package: &Path) -> bool {
+    fs::read_to_string(package.join("src/lib.rs")).is_ok_and(|source| source.contains(UNSTABLE))
+}
+
 #[test]
 fn structs_without_a_default_keep_their_fields() {
     let here = Path::new(env!("CARGO_MANIFEST_DIR"));
@@ -151,6 +158,7 @@ fn structs_without_a_default_keep_their_fields() {
     manifests.retain(|path| path.ends_with("Cargo.toml") && is_published(path));
     assert!(10 < manifests.len(), "only {} packages were released", manifests.len());
     let packages = manifests.iter().map(|manifest| manifest.parent().unwrap());
+    let packages = packages.filter(|package| !is_unstable(package));
 
     // All packages together, because a struct may move to another one and be exported from there.
     let mut present = Declared::default();
