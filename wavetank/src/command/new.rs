@@ -80,10 +80,8 @@ fn new_raft(folder: &Path, interpreter: &str, file: Starter, output: &mut Output
     let program = format!("{interpreter} {}", quoted(&path));
     output.line(format_args!("wrote {path}. Test it now and after each change:"));
     output.line(format_args!("  {} exam {}", invocation::command(), quoted(&program)));
-    output.line(format_args!(
-        "For a description of its input and output, see {}",
-        manual::page("any-language.md")
-    ));
+    output
+        .line(format_args!("For a description of its input and output, see {}", manual::page("protocol.md")));
     Ok(())
 }
 

@@ -16,7 +16,7 @@ fn in_clone(path: &str) -> String {
 fn new_writes_the_example_and_says_how_to_test_it() {
     let sandbox = Sandbox::new("new");
     let told = sandbox.wavetank(&["new", "python", "a/b"]).exited(0);
-    told.says("wavetank exam 'python3 ./a/b/raft.py'").says("any-language.md");
+    told.says("wavetank exam 'python3 ./a/b/raft.py'").says("protocol.md");
     assert_eq!(sandbox.read("a/b/raft.py"), in_clone("examples/python-raft/raft.py"));
     sandbox.wavetank(&["new", "js", "."]).exited(0).says("wavetank exam 'node ./raft.js'");
     assert_eq!(sandbox.read("raft.js"), in_clone("examples/js-raft/raft.js"));

@@ -121,11 +121,8 @@ impl Gaps {
             ));
         }
         if !unplanned.is_empty() {
-            let kinds = render::count(unplanned.len() as u64, "kind");
-            items.push(explained(
-                format!("{kinds} of faults for which these runs had no occasion"),
-                &unplanned,
-            ));
+            let kinds = render::count(unplanned.len() as u64, "other kind");
+            items.push(explained(format!("{kinds} of faults that did not apply to these runs"), &unplanned));
         }
         items
     }
