@@ -19,8 +19,7 @@ const LEVEL: &str = "    ";
 
 /// A table or list of the page, and the block of code that it lists.
 struct Table {
-    /// Its first line, by which it is found on the page. For a list, this is a comment.
-    head: &'static str,
+    head: Head,
     path: &'static str,
     /// The line that opens the block.
     block: &'static str,
@@ -28,66 +27,82 @@ struct Table {
     rows: fn(&Member<'_>, &str) -> String,
 }
 
+/// What stands above the rows, by which they are found on the page.
+enum Head {
+    /// A comment that says what the list contains.
+    List(&'static str),
+    Columns(&'static [&'static str]),
+}
+
+impl Head {
+    fn markdown(&self) -> String {
+        match self {
+            Self::List(content) => format!("<!-- Generated list of {content} -->"),
+            Self::Columns(names) => format!("| {} |\n{}|", names.join(" | "), "|---".repeat(names.len())),
+        }
+    }
+}
+
 const TABLES: &[Table] = &[
-    Table { head: "<!-- Generated list of faults -->", path: MODEL, block: "faults {", rows: amount },
-    Table { head: "<!-- Generated list of rates -->", path: MODEL, block: "rates {", rows: amount },
+    Table { head: Head::List("faults"), path: MODEL, block: "faults {", rows: amount },
+    Table { head: Head::List("rates"), path: MODEL, block: "rates {", rows: amount },
     Table {
-        head: "<!-- Generated list of lasting faults -->",
+        head: Head::List("lasting faults"),
         path: SEMANTICS,
         block: "pub enum LastingFault {",
         rows: variant,
     },
-    Table { head: "<!-- Generated list of steps -->", path: STEPS, block: "pub enum Step {", rows: variant },
+    Table { head: Head::List("steps"), path: STEPS, block: "pub enum Step {", rows: variant },
     Table {
-        head: "| argument for messages | meaning |",
+        head: Head::Columns(&["argument for messages", "meaning"]),
         path: "sim/engine/src/language/names.rs",
         block: "pub struct Messages {",
         rows: argument,
     },
     Table {
-        head: "| argument of `change` | meaning |",
+        head: Head::Columns(&["argument of `change`", "meaning"]),
         path: STEPS,
         block: "pub struct Change {",
         rows: argument,
     },
     Table {
-        head: "| argument for clients | meaning |",
+        head: Head::Columns(&["argument for clients", "meaning"]),
         path: STEPS,
         block: "pub struct ClientOperation {",
         rows: argument,
     },
     Table {
-        head: "<!-- Generated list of conditions -->",
+        head: Head::List("conditions"),
         path: "sim/engine/src/language/condition.rs",
         block: "pub enum Condition {",
         rows: variant,
     },
     Table {
-        head: "| in `cluster` | default | meaning |",
+        head: Head::Columns(&["in `cluster`", "default", "meaning"]),
         path: "sim/engine/src/script/settings.rs",
         block: "pub struct ScenarioCluster {",
         rows: |member, _| setting(member, ""),
     },
     Table {
-        head: "| in `environment` | default | meaning |",
+        head: Head::Columns(&["in `environment`", "default", "meaning"]),
         path: "sim/engine/src/script/settings.rs",
         block: "pub struct Environment {",
         rows: |member, _| setting(member, "/environment"),
     },
     Table {
-        head: "| in `given` | meaning |",
+        head: Head::Columns(&["in `given`", "meaning"]),
         path: "wavetank/src/files/scenario/given.rs",
         block: "pub struct Given {",
         rows: argument,
     },
     Table {
-        head: "| in `may` | what can happen |",
+        head: Head::Columns(&["in `may`", "what can happen"]),
         path: "wavetank/src/files/scenario/may.rs",
         block: "pub(super) struct May {",
         rows: argument,
     },
     Table {
-        head: "<!-- Generated list of semantics -->",
+        head: Head::List("semantics"),
         path: SEMANTICS,
         block: "pub struct Semantics {",
         rows: field_with_values,
@@ -112,21 +127,17 @@ pub(crate) fn outdated_tables(files: &[File]) -> Vec<String> {
 fn page_with(tables: &[Table], files: &[File]) -> String {
     let mut page = text_of(PAGE, files).to_owned();
     for table in tables {
-        let head = table.head;
+        let head = table.head.markdown();
         let source = text_of(table.path, files);
         let members = block(source, table.block);
         let members = members.unwrap_or_else(|| panic!("{} has no `{}`", table.path, table.block));
         assert!(!members.is_empty(), "{}: `{}` is empty", table.path, table.block);
         let rows = members.iter().map(|member| (table.rows)(member, source)).collect::<String>();
-        let rule = match head.matches(" |").count() {
-            0 => String::new(),
-            columns => "|---".repeat(columns) + "|\n",
-        };
 
-        let (before, rest) = page.split_once(head).unwrap_or_else(|| panic!("{PAGE} has no `{head}`"));
+        let (before, rest) = page.split_once(&head).unwrap_or_else(|| panic!("{PAGE} has no `{head}`"));
         // A table ends at an empty line, or with the page.
         let after = rest.find("\n\n").map_or("", |end| &rest[end + 1..]);
-        page = format!("{before}{head}\n{rule}{rows}{after}");
+        page = format!("{before}{head}\n{rows}{after}");
     }
     page
 }
@@ -360,13 +371,13 @@ pub enum Renamed {
 
     /// What becomes of a page with an outdated list.
     fn rewritten(block: &'static str, rows: fn(&Member<'_>, &str) -> String) -> String {
-        let page = "Before.\n\n<!-- a -->\n- outdated\n\nAfter.\n";
+        let page = "Before.\n\n<!-- Generated list of a -->\n- outdated\n\nAfter.\n";
         let files = [File::new(PAGE, page), File::new("a.rs", SOURCE)];
-        page_with(&[Table { head: "<!-- a -->", path: "a.rs", block, rows }], &files)
+        page_with(&[Table { head: Head::List("a"), path: "a.rs", block, rows }], &files)
     }
 
     fn page_of(rows: &[&str]) -> String {
-        format!("Before.\n\n<!-- a -->\n{}\n\nAfter.\n", rows.join("\n"))
+        format!("Before.\n\n<!-- Generated list of a -->\n{}\n\nAfter.\n", rows.join("\n"))
     }
 
     #[test]
