@@ -182,10 +182,12 @@ pub(super) fn shrink(arguments: &Arguments, output: &mut Output) -> Result<Exit,
         output.json(&line);
     } else {
         let run = written.as_ref().unwrap_or(&arguments.given.target);
+        let has_scenario = found.scenario.is_some() && written.is_ok();
+        let subcommand = if has_scenario { "run" } else { "replay" };
         print(
             &shrunk_failure,
             &longer_command(run, &target.implementation(), Effort::of(arguments.until)),
-            &implementations::to_play("replay", run, &target.implementation()),
+            &implementations::to_play(subcommand, run, &target.implementation()),
             output,
         );
         print_file(&shrunk_failure, &target, &whole, written.as_ref().ok(), output);

@@ -26,7 +26,10 @@ fn a_long_shrink_report_is_narrow_and_ends_with_its_command() {
     let told = sandbox.wavetank(&["shrink", "long.ron", &program, "--runs", "1"]).exited(1);
     told.says("the run still has 60 steps");
     assert!(
-        told.stdout.lines().take(30).any(|line| line.starts_with("to replay: wavetank replay ")),
+        told.stdout
+            .lines()
+            .take(30)
+            .any(|line| line == "to replay: wavetank run found/panic-long.ron --trace"),
         "{told:?}"
     );
     assert!(told.stdout.ends_with("\nto reproduce: wavetank run found/panic-long.ron --trace\n"), "{told:?}");
