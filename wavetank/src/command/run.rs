@@ -200,6 +200,7 @@ fn draw<'p>(path: &Path, all: &'p [PlayedFile], implementation: &str) -> Result<
             let row = |drawing: Drawing<'p>| Row {
                 chapter: "scenarios",
                 result: render::word(&drawing.verdict).1,
+                reason: None,
                 drawing,
             };
             page::with_table(&title, &drawings.into_iter().map(row).collect::<Vec<_>>())

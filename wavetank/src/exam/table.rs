@@ -82,6 +82,10 @@ impl<'a> Table<'a> {
         let rows = self.answers.iter().map(|answer| Row {
             chapter: answer.question.chapter,
             result: self.result(answer),
+            reason: match &answer.grade {
+                Grade::Open(_, why) => Some(why),
+                _ => None,
+            },
             drawing: Drawing {
                 name: answer.question.rule().to_owned(),
                 verdict: answer.verdict(),

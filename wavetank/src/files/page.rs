@@ -55,6 +55,8 @@ pub(crate) struct Row<'a> {
     pub(crate) chapter: &'a str,
     /// How it came out, in a word or two.
     pub(crate) result: &'a str,
+    /// What the table shows instead of the verdict's message, if that would repeat the result.
+    pub(crate) reason: Option<&'a str>,
     pub(crate) drawing: Drawing<'a>,
 }
 
@@ -210,9 +212,10 @@ pub(crate) fn drawn(drawing: &Drawing<'_>) -> Box<serde_json::value::RawValue> {
 /// A page that opens with the data for `report.js`, and then has a table of these runs.
 #[cfg(feature = "cli")]
 pub(crate) fn with_report(title: &str, report: &impl Serialize, rows: &[Row<'_>]) -> String {
-    let runs = rows.iter().map(|Row { chapter, result, drawing }| {
+    let runs = rows.iter().map(|Row { chapter, result, reason, drawing }| {
         let mut run = DrawnRun::from(drawing);
-        run.facts.row = Some(serde_json::json!({ "chapter": chapter, "result": result }));
+        let reason = reason.or(run.facts.message).and_then(|text| text.lines().next()).unwrap_or_default();
+        run.facts.row = Some(serde_json::json!({ "chapter": chapter, "result": result, "reason": reason }));
         run
     });
     fill(title, report, &runs.collect::<Vec<_>>())

@@ -110,7 +110,7 @@ function makeReport({ headline, origin, findings }, runs) {
   ].filter(([, , content]) => content.length);
   return [
     make("p", { id: "headline" }, tag(verdict.tone, verdict.marked), capitalised(headline)),
-    make("p", {}, verdict.rest.replace(/^: /, "")),
+    make("p", {}, capitalised(verdict.marked + verdict.rest)),
     make("p", {}, capitalised(findings.scope.join("; "))),
     make("p", { class: "meaning" }, origin ? `From ${origin}` : ""),
     make("p", { class: "cause" }, objection ?? ""),

@@ -5,8 +5,7 @@
  * @typedef {object} Listed
  * @property {string} name
  * @property {"pass" | "fail" | "inconclusive"} verdict
- * @property {string | null} message
- * @property {{chapter: string, result: string}} row
+ * @property {{chapter: string, result: string, reason: string}} row
  * @property {object[]} trace
  */
 
@@ -18,9 +17,8 @@
  */
 function tableRow(run, number) {
   const name = run.trace.length ? make("a", { href: `#run=${number}` }, run.name) : run.name;
-  const [reason] = (run.message || "").replace(`${run.row.result}: `, "").split("\n");
   const result = make("span", { class: `verdict ${run.verdict}` }, run.row.result);
-  return make("tr", {}, make("td", {}, result), make("td", {}, name, make("div", { class: "reason" }, reason)));
+  return make("tr", {}, make("td", {}, result), make("td", {}, name, make("div", { class: "reason" }, run.row.reason)));
 }
 
 /**
