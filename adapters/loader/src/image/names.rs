@@ -77,10 +77,18 @@ fn former_cpp_name(mangled: &str) -> Option<String> {
     (!names.is_empty()).then(|| names.join("::"))
 }
 
+/// Rust's v0 mangling gives `<Log>::append` where its legacy mangling gives `Log::append`. A scenario that
+/// names the method must work with both.
+fn rust_method(name: &str) -> Option<String> {
+    let (owner, method) = name.strip_prefix('<')?.split_once(">::")?;
+    let is_plain_type = !owner.contains([' ', '<']);
+    is_plain_type.then(|| format!("{owner}::{method}"))
+}
+
 /// `library` is the name of the symbol's file, if that belongs to the system.
 pub(super) fn function(symbol: &str, library: &str) -> Function {
     let symbol = format!("{:#}", rustc_demangle::demangle(symbol));
-    let name = cpp_name(&symbol).unwrap_or_else(|| symbol.clone());
+    let name = cpp_name(&symbol).or_else(|| rust_method(&symbol)).unwrap_or_else(|| symbol.clone());
     let former = former_cpp_name(&symbol).unwrap_or(symbol);
 
     let begins = |name: &str, prefixes: &[&str]| prefixes.iter().any(|prefix| name.starts_with(prefix));
@@ -113,6 +121,8 @@ mod tests {
             ("_ZN3LogIiE6appendEi", "Log::append", true, Some("Log")),
             ("_ZN3LogD2Ev", "Log::~Log", true, Some("Log")),
             ("_ZNSt6vectorIiSaIiEE9push_backERKi", "std::vector::push_back", false, None),
+            ("_ZN4main3Log6append17h0123456789abcdefE", "main::Log::append", true, Some("main::Log::append")),
+            ("_RNvMC4mainNtC4main3Log6append", "main::Log::append", true, Some("<main::Log>::append")),
             ("_Z99short", "_Z99short", true, Some("_Z99short")),
             ("f", "f", true, Some("f")),
             ("abort", "abort", false, None),
