@@ -30,6 +30,9 @@ const KEPT_LINES: usize = 2_000;
 /// An exit must have been announced within this many messages. A report quotes as many lines.
 const LAST_MESSAGES: usize = 5;
 
+/// The report of an exit at startup also quotes this many lines from the beginning.
+const FIRST_LINES: usize = 2;
+
 /// Warnings and errors with the same first words are of one kind.
 const PROBLEM_WORDS: usize = 17;
 
@@ -255,8 +258,16 @@ impl Log {
         }
         crash.report.extend(end.notes.iter().flat_map(|note| ["\n  ", note]));
         if !recent.is_empty() && crash.cause != CrashCause::Host {
+            let earlier = recent.len().saturating_sub(LAST_MESSAGES);
+            // A program that rejects its arguments prints the reason first, and then its usage.
+            let exits_at_start = end.exit.is_some() && self.uptime < LAST_MOMENT;
+            if exits_at_start && 0 < earlier && recent.len() < KEPT_LINES {
+                crash.report += "\n  first log lines:";
+                let first = recent.iter().take(earlier.min(FIRST_LINES));
+                crash.report.extend(first.flat_map(|line| ["\n    ", &line.text]));
+            }
             crash.report += "\n  last log lines:";
-            let last = recent.iter().skip(recent.len().saturating_sub(LAST_MESSAGES));
+            let last = recent.iter().skip(earlier);
             crash.report.extend(last.flat_map(|line| ["\n    ", &line.text]));
         }
     }

@@ -85,6 +85,12 @@ fn an_exit_at_the_start_is_shown_with_the_log() {
 }
 
 #[test]
+fn a_usage_text_does_not_hide_the_reason_for_an_exit() {
+    program(r#"void run(void) { puts("no flag -x"); for (int i = 0; i < 60; i++) puts("usage"); exit(2); }"#)
+        .is_diagnosed(&["first log lines:\n    no flag -x\n"]);
+}
+
+#[test]
 fn a_go_service_that_never_starts_is_diagnosed() {
     service("store", "never-starts").is_diagnosed(&[]);
 }
