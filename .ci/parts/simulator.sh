@@ -71,6 +71,17 @@ part_units() {
     step "doctests" cargo test --locked --no-fail-fast "${small[@]}" "${large[@]}" --doc
 }
 
+part_smoke() {
+    need python3 nodejs:node chromium
+    need_go
+    start_interpreters_quickly
+    local tests=(
+        a_run_can_be_walked_through the_page_of_an_exam
+        snapshots_need_no_changes_of_members a_leader_that_commits_slowly
+    )
+    step "one test of each kind" tests_named "${tests[*]}" cargo test --locked --test command --test programs -- --ignored
+}
+
 part_ignored() {
     need git python3 nodejs:node chromium elvish fish zsh "$etcd_in_go"
     need_go
