@@ -59,10 +59,9 @@ pub struct ScenarioCluster {
     /// The rules that do not end this run, such as `["answer-current"]`. Use this to see what a
     /// broken rule does to clients.
     pub allow: Vec<String>,
-    /// Enables manual scheduling. Time stands still, so disks respond and timers fire only in the
-    /// steps `complete`, `wake`, `settle` and `settle_among`. This allows any run to be written as
-    /// a script. The value is a list of initial random [choices](super::Step::Choose), such as
-    /// `[]`.
+    /// Stops time, so that a script can express any run: disks respond and timers fire only in the
+    /// steps `complete`, `wake`, `settle` and `settle_among`. The value lists the initial random
+    /// [choices](super::Step::Choose), such as `[]`.
     pub by_hand: Option<Vec<u64>>,
     /// The seed for election timeouts, a Raft's random numbers and the order of goroutines. With 0,
     /// these depend only on each server's id.
