@@ -42,6 +42,8 @@ enum Detail<'t> {
 /// A message, with the state of its sender when it left and of its receiver when it arrived or was lost.
 struct Transit<'t> {
     message: &'t Message,
+    /// The event in which it was sent.
+    sent: u64,
     sender: State,
     receiver: State,
 }
@@ -62,21 +64,30 @@ impl State {
     }
 }
 
+/// The states of each server so far, with the events that led to them.
+#[derive(Default)]
+struct States(BTreeMap<NodeId, Vec<(u64, State)>>);
+
+impl States {
+    fn after(&self, end: Endpoint, event: u64) -> State {
+        let states = end.server().and_then(|server| self.0.get(&server));
+        let latest = states.and_then(|states| states.iter().rfind(|(changed, _)| *changed <= event));
+        latest.map_or_else(State::default, |(_, state)| *state)
+    }
+}
+
 /// Returns the arrivals, losses and state changes in a trace, in order.
 pub(super) fn of<'t>(trace: &'t [Event], declared: &Declaration) -> Vec<Occurrence<'t>> {
-    let mut states = BTreeMap::<NodeId, Vec<(u64, State)>>::new();
+    let mut states = States::default();
     let mut vote_requests = Vec::<&Message>::new();
     let mut occurrences = Vec::new();
     for Event { event, cause, what, .. } in trace {
-        let state_after = |end: Endpoint, event: u64| {
-            let states = end.server().and_then(|server| states.get(&server));
-            let latest = states.and_then(|states| states.iter().rfind(|(changed, _)| *changed <= event));
-            latest.map_or_else(State::default, |(_, state)| *state)
-        };
+        let sent = cause.unwrap_or(*event);
         let transit = |message| Transit {
             message,
-            sender: state_after(message.from, cause.unwrap_or(*event)),
-            receiver: state_after(message.to, *event),
+            sent,
+            sender: states.after(message.from, sent),
+            receiver: states.after(message.to, *event),
         };
         let detail = match what {
             What::Message(message) => {
@@ -88,7 +99,7 @@ pub(super) fn of<'t>(trace: &'t [Event], declared: &Declaration) -> Vec<Occurren
             }
             What::Lost { message, .. } => Detail::Lost(transit(message)),
             &What::State { server, now, .. } => {
-                let before = state_after(server.into(), *event);
+                let before = states.after(server.into(), *event);
                 let requests = vote_requests.iter().filter(|request| {
                     request.to == server.into() && request.term.is_none_or(|term| term == now.term)
                 });
@@ -96,7 +107,7 @@ pub(super) fn of<'t>(trace: &'t [Event], declared: &Declaration) -> Vec<Occurren
                 Detail::Changed { server, before, now: State { shown: Some(now), ..before }, candidates }
             }
             &What::Durable { server, base, last, .. } => {
-                let before = state_after(server.into(), *event);
+                let before = states.after(server.into(), *event);
                 Detail::Changed {
                     server,
                     before,
@@ -111,9 +122,15 @@ pub(super) fn of<'t>(trace: &'t [Event], declared: &Declaration) -> Vec<Occurren
             _ => continue,
         };
         if let Detail::Changed { server, now, .. } = detail {
-            states.entry(server).or_default().push((*event, now));
+            states.0.entry(server).or_default().push((*event, now));
         }
         occurrences.push(Occurrence { event: *event, detail });
+    }
+    // A cut link loses a message at once, before the trace shows how that event has changed its sender.
+    for occurrence in &mut occurrences {
+        if let Detail::Lost(transit) = &mut occurrence.detail {
+            transit.sender = states.after(transit.message.from, transit.sent);
+        }
     }
     occurrences
 }
