@@ -145,6 +145,29 @@ fn a_request_that_hangs_on_a_candidate_breaks_a_rule() {
     assert_eq!(broken_rule::<Hangs>(&to_the_leader), None);
 }
 
+/// A candidate's requests are lost on a cut link before the trace shows its new term.
+#[test]
+fn a_lost_vote_request_is_not_taken_for_a_pre_vote() {
+    let _shared = HOOK.read();
+    let question = include_str!("../../../wavetank/exam/pre-vote-never-repeated.ron");
+    let question = question.replace("script:", "cluster: (pre_vote: false), script:");
+    let question = scenario::parse("question.ron", &question).unwrap();
+    let raft = implementation::server::<Tokio<Server<Plain>>>();
+    let reason = scenario::examine(&question, Subject::new(&[raft])).verdict.unwrap_err().to_string();
+    assert!(reason.contains("no pre-vote request was lost"), "{reason}");
+}
+
+/// A server that waits for its disk refuses only later, and the target may win the next election by chance.
+#[test]
+fn a_transfer_that_is_refused_late_has_no_effect() {
+    let _shared = HOOK.read();
+    let model =
+        FaultModel { transfers: Amount::exactly(20), short_terms: Amount::NONE, ..FaultModel::default() };
+    let summary = correct::<Plain>().faults(model).seeds(0..20).run();
+    let transfers = summary.faults["transfer"];
+    assert!(0 < transfers.fired && transfers.effective == 0, "{transfers:?}");
+}
+
 #[test]
 fn a_test_takes_steps_and_replays_a_seed() {
     let _shared = HOOK.read();

@@ -196,7 +196,6 @@ impl Cluster {
             }
             Action::Skew { .. } | Action::Terminate(_) => server.reschedule(world),
             Action::Order { control, .. } => {
-                let accepted = branches::accepted(&control);
                 let shown = world.observed[id].observation.filter(|shown| shown.role != Role::Leader);
                 if let Some(branch) = shown.and_then(|shown| branches::asked(&control, shown.role)) {
                     world.statistics.count(branch);
@@ -204,7 +203,6 @@ impl Cluster {
                 if let Some(reason) = server.handle_request(world, control.clone()) {
                     return Ok(Effect::Refused(reason));
                 }
-                world.statistics.count(accepted);
                 if let (Control::Transfer(_), Some(shown)) = (&control, shown) {
                     // The server may pass the request on to its leader.
                     for other in world.observed.iter_mut() {

@@ -6,7 +6,7 @@
 //!
 //! Other faults wait meanwhile, because a restart would remove what the transfer has left behind.
 
-use wavetank_process::{Control, raft_core::NodeId};
+use wavetank_process::{Control, branches, raft_core::NodeId};
 
 use super::{Fault, FaultKind, FaultTimer, Phase, Proof, QuietPeriod, Strike, Turn, Watch, partition};
 use crate::{
@@ -79,7 +79,10 @@ impl Fault for Transfers {
     }
 
     fn after_election(&mut self, turn: &mut Turn<'_>) {
-        if self.transferee.take().is_some_and(|transferee| Some(transferee) == turn.leader()) {
+        let Some(transferee) = self.transferee.take() else { return };
+        // A busy server refuses only later, and the target may then win by chance.
+        let accepted = branches::accepted(&Control::Transfer(transferee));
+        if Some(transferee) == turn.leader() && turn.cluster.branches().contains_key(accepted) {
             turn.counters.of(KIND).effective += 1;
         }
     }
