@@ -90,16 +90,21 @@ impl Place {
 
     /// The name of the file for a script of this test.
     pub(super) fn script_file_name(&self) -> String {
-        format!("{}-{}.ron", self.plain_package(), self.plain_name())
+        format!("{}.ron", self.full_name())
     }
 
-    fn plain_package(&self) -> String {
-        plain(self.package.as_deref().unwrap_or("unknown"))
+    /// Includes the test program, because two programs of a package may have tests with the same name.
+    fn full_name(&self) -> String {
+        let package = self.package.as_deref().unwrap_or("unknown");
+        let executable = env::current_exe().unwrap_or_default();
+        let stem = executable.file_stem().unwrap_or_default().to_string_lossy();
+        let program = stem.rsplit_once('-').map_or(&*stem, |(name, _hash)| name);
+        plain(&format!("{package}-{program}-{}", self.plain_name()))
     }
 
     /// A file name for this test and seed, without an extension.
     pub(super) fn file_name(&self, seed: u64) -> String {
-        format!("{}-{}-seed-{seed}", self.plain_package(), self.plain_name())
+        format!("{}-seed-{seed}", self.full_name())
     }
 }
 
@@ -151,7 +156,8 @@ mod tests {
         let command = place.replay_command(7);
         assert!(command.starts_with("WAVETANK_SEED=7 "), "{command}");
         assert!(command.ends_with(&format!(" --lib {name} -- --exact{ignored} --nocapture")), "{command}");
-        let file = "wavetank-harness-place-tests-a_test_is_named_as_the_runner_and_cargo_name_it-seed-7";
+        let file =
+            "wavetank-wavetank-harness-place-tests-a_test_is_named_as_the_runner_and_cargo_name_it-seed-7";
         assert_eq!(place.file_name(7), file);
         let unnamed = Place { test: None, package: None, ..place };
         let executable = env::current_exe().unwrap();
@@ -164,7 +170,7 @@ mod tests {
                 .scenario_command(Path::new("my raft/a.ron"))
                 .starts_with("WAVETANK_SCENARIO='my raft/a.ron' ")
         );
-        assert_eq!(unnamed.file_name(7), "unknown-test-seed-7");
+        assert_eq!(unnamed.file_name(7), "unknown-wavetank-test-seed-7");
     }
 
     #[test]
