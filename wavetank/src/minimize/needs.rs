@@ -157,7 +157,10 @@ fn words(steps: &[Step], account: &Account) -> Vec<String> {
 fn fault_in(step: &Step) -> Option<String> {
     let listed = |servers: &[Server]| {
         let names = servers.iter().map(|server| ron::to_string(server).expect("a server has a name"));
-        Vec::from_iter(names).join(" and ")
+        let mut names = Vec::from_iter(names);
+        // The same fault must get the same words, or it would be listed twice.
+        names.sort();
+        names.join(" and ")
     };
     Some(match step {
         Step::SettleAmong(servers) if servers.len() < 2 => {
