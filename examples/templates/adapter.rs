@@ -9,6 +9,9 @@ use wavetank::{
     },
 };
 
+/// Replace this with the type of your messages.
+type Message = String;
+
 pub struct MyRaft {
     // Your Raft.
 }
@@ -62,7 +65,7 @@ impl Adapter for MyRaft {
     fn drain(&mut self, outputs: &mut Outputs) {
         // `send` for messages that may leave now. `promises` for those that rest on a write below:
         // they wait until it is durable.
-        let (to, message): (NodeId, String) = todo!();
+        let (to, message): (NodeId, Message) = todo!();
         outputs.send(to, message::encode(&message));
         outputs.promises.push((to, message::encode(&message)));
         // Each write once, with the commit index of that moment. Entries replace the log from the
@@ -106,12 +109,12 @@ impl Adapter for MyRaft {
 
     /// A message in words, for traces.
     fn render(bytes: &[u8], command: &dyn Fn(&[u8]) -> String) -> String {
-        message::render::<String>(bytes, command)
+        message::render::<Message>(bytes, command)
     }
 
     /// The name of a message, and what its sender promises with it. `your-raft.md` lists the names.
     fn describe(bytes: &[u8]) -> Option<Description> {
-        let message: String = message::decode(bytes).ok()?;
+        let message: Message = message::decode(bytes).ok()?;
         let promise = match &*message {
             // A candidate has voted for itself.
             "RequestVote" => Promise::VOTE_FOR_SENDER,
