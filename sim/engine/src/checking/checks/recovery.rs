@@ -174,7 +174,8 @@ mod tests {
         let mut cluster = cluster(1);
         durable(&mut cluster[0], 2, None, &[2, 2]);
         let now = Observation { last: EntryId::new(2, 2), ..observation(Role::Follower, 2) };
-        let fact = Fact::Recovered { now: &now, log: Some(&LogSlice::empty(now.last)) };
+        let log = LogSlice::empty(now.last);
+        let fact = Fact::Recovered { now: &now, log: Some(&log) };
         assert!(matches!(Recovery.check(&fact, 0, &cluster), Finding::Violated(_)));
     }
 }
