@@ -79,7 +79,7 @@ part_smoke() {
         a_run_can_be_walked_through the_page_of_an_exam
         snapshots_need_no_changes_of_members a_leader_that_commits_slowly
     )
-    step "one test of each kind" tests_named "${tests[*]}" cargo test --locked --test command --test programs -- --ignored
+    step "a few ignored tests" tests_named "${tests[*]}" cargo test --locked --test command --test programs -- --ignored
 }
 
 part_ignored() {

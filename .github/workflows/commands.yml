@@ -1,7 +1,7 @@
 # Builds the commands for a tag, so that people can use them without Rust. The archives go to the
 # release of this repository, and the wheels to PyPI, which must know this workflow as a trusted
-# publisher, with the environment `pypi`. Nothing is published unless CI and all builds pass, or if
-# the workflow is started by hand.
+# publisher, with the environment `pypi`. Nothing is published unless CI and all builds pass. A manual
+# run publishes nothing.
 name: Commands
 on:
   push: { tags: ["v*"] }
@@ -22,6 +22,8 @@ jobs:
       - name: The tag is the version in Cargo.toml
         if: github.event_name == 'push'
         run: grep -Fx "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
+      - name: The Rust that CI has tested
+        run: rustup default 1.95
       - uses: actions/setup-go@v6
         with: { go-version: "1.26.8", cache: false }
       - uses: actions/setup-node@v6
