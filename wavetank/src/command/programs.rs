@@ -137,10 +137,14 @@ fn is_switch(word: &str) -> bool {
 
 /// Whether a file begins with `#!`, as scripts do.
 fn is_marked(script: &Path) -> bool {
-    let mut start = [0; 2];
-    script.is_file()
-        && fs::File::open(script).and_then(|mut file| file.read_exact(&mut start)).is_ok()
-        && start == *b"#!"
+    begins_with(script, b"#!")
+}
+
+fn begins_with(path: &Path, expected: &[u8]) -> bool {
+    let mut start = vec![0; expected.len()];
+    path.is_file()
+        && fs::File::open(path).and_then(|mut file| file.read_exact(&mut start)).is_ok()
+        && start == expected
 }
 
 /// Whether a file is neither a script nor a binary, which has a zero among its first bytes.
@@ -229,6 +233,9 @@ pub(super) fn advice(line: &str) -> String {
         _ if lacks_right && Path::new(&first).extension().is_some_and(|ending| ending == "go") => {
             let command = super::invocation::command();
             format!("this is Go source. Build its package with `{command} go build`, and pass the executable")
+        }
+        _ if begins_with(Path::new(&first), b"!<arch>") => {
+            "this is a compiled library. Build a program instead, such as a `main` package in Go".to_owned()
         }
         _ if lacks_right && is_plain_text(Path::new(&first)) => {
             "this is a text file without a `#!` line. Pass an executable, or an interpreter followed by a \

@@ -178,6 +178,7 @@ fn a_program_that_is_named_wrongly_gets_a_hint_that_works() {
     sandbox.write("wrapper", "#!/bin/sh\nexec python3 raft.py\n");
     sandbox.write_executable("ready", "#!/bin/sh\n");
     sandbox.write("README.md", "# My Raft\n");
+    sandbox.write("package", "!<arch>\n__.PKGDEF");
     sandbox.write("main.go", "package main\n");
     for (words, hint) in [
         (&["exam", "python3", "./raft.py"][..], "wavetank exam 'python3 ./raft.py'\n"),
@@ -201,6 +202,7 @@ fn a_program_that_is_named_wrongly_gets_a_hint_that_works() {
         (&["exam", "./wrapper"], "chmod +x ./wrapper\n"),
         (&["exam", "./README.md"], "a text file without a `#!` line. Pass an executable"),
         (&["exam", "./main.go"], "Build its package with `wavetank go build`"),
+        (&["exam", "./package"], "this is a compiled library"),
         (&["replay", "./ready", "--seed", "48"], "Try: wavetank replay 48 ./ready\n"),
         (&["replay", "--seed=48", "./ready", "--trace"], "Try: wavetank replay 48 ./ready --trace\n"),
         (&["replay", "./README.md", "--seed", "48"], "unexpected argument '--seed'"),

@@ -110,7 +110,8 @@ func find(root string) (string, error) {
 		return "", fmt.Errorf("looking for a solution: %w", err)
 	case len(folders) == 0:
 		return "", fmt.Errorf("no file below %s defines the lab's Make function. Only the Raft is tested, "+
-			"not the later labs. Pass the folder src/raft or src/raft1", root)
+			"not the later labs. Pass the folder src/raft or src/raft1. "+
+			"For any other Raft in Go, run `wavetank go build`, and pass the executable", root)
 	case len(folders) > 1:
 		return "", fmt.Errorf("found several solutions. Pass one of them:\n  %s", strings.Join(folders, "\n  "))
 	}
