@@ -68,7 +68,7 @@ impl ShrunkFailure {
     /// A note if the required faults may have nothing to do with the cause.
     fn timing_note(&self) -> Vec<Line> {
         let note = "note: in a run this long, a fault may be required only because it changes the timing of \
-                    later steps.";
+                    later steps, and the list may be incomplete.";
         let is_doubtful = self.found.is_long() && !self.account.needs.is_empty();
         if is_doubtful { paragraph(note) } else { Vec::new() }
     }

@@ -78,7 +78,7 @@ fn former_cpp_name(mangled: &str) -> Option<String> {
 }
 
 /// Rust's v0 mangling gives `<Log>::append` where its legacy mangling gives `Log::append`. A scenario that
-/// names the method must work with both.
+/// names the method must work with both. Generic types still differ, since only v0 has their actual arguments.
 fn rust_method(name: &str) -> Option<String> {
     let (owner, method) = name.strip_prefix('<')?.split_once(">::")?;
     let is_plain_type = !owner.contains([' ', '<']);
