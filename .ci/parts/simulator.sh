@@ -75,11 +75,12 @@ part_smoke() {
     need python3 nodejs:node chromium
     need_go
     start_interpreters_quickly
-    local tests=(
+    local chosen_tests=(
         a_run_can_be_walked_through the_page_of_an_exam
         snapshots_need_no_changes_of_members a_leader_that_commits_slowly
     )
-    step "a few ignored tests" tests_named "${tests[*]}" cargo test --locked --test command --test programs -- --ignored
+    step "a few ignored tests" tests_named "${chosen_tests[*]}" \
+        cargo test --locked --test command --test programs -- --ignored
 }
 
 part_ignored() {
