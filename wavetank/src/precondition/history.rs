@@ -126,7 +126,7 @@ pub(super) fn of<'t>(trace: &'t [Event], declared: &Declaration) -> Vec<Occurren
         }
         occurrences.push(Occurrence { event: *event, detail });
     }
-    // A cut link loses a message at once, before the trace shows how that event has changed its sender.
+    // A partition drops a message as it is sent, so the trace has the drop before the sender's new state.
     for occurrence in &mut occurrences {
         if let Detail::Lost(transit) = &mut occurrence.detail {
             transit.sender = states.after(transit.message.from, transit.sent);

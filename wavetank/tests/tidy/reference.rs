@@ -27,7 +27,7 @@ struct Table {
     rows: fn(&Member<'_>, &str) -> String,
 }
 
-/// What stands above the rows, by which they are found on the page.
+/// The header of a table or list, which is used to locate it on the page.
 enum Head {
     /// A comment that says what the list contains.
     List(&'static str),
