@@ -10,6 +10,9 @@ use std::{fs, path::Path};
 
 use serde::Deserialize;
 
+/// The length of the hash that Cargo appends to the name of a test program.
+const HASH_DIGITS: usize = 16;
+
 /// What Cargo has recorded about a build. The lists are JSON within a string.
 #[derive(Deserialize)]
 struct Fingerprint {
@@ -19,9 +22,14 @@ struct Fingerprint {
     compile_kind: u64,
 }
 
+/// Splits an executable's file stem into its name and Cargo's hash, if it ends with one.
+pub(super) fn split_hash(stem: &str) -> Option<(&str, &str)> {
+    stem.rsplit_once('-').filter(|(_, hash)| hash.len() == HASH_DIGITS)
+}
+
 /// Returns the `cargo test` or `cargo run` command for an executable whose name ends with Cargo's hash.
 pub(super) fn command(executable: &Path, package: &str) -> Option<String> {
-    let (_, hash) = executable.file_stem()?.to_str()?.rsplit_once('-')?;
+    let (_, hash) = split_hash(executable.file_stem()?.to_str()?)?;
     let profile = executable.parent()?.parent()?;
     let files = fs::read_dir(profile.join(format!(".fingerprint/{package}-{hash}"))).ok()?;
     let ((subcommand, target), file) =
@@ -76,9 +84,9 @@ mod tests {
     fn the_command_repeats_the_build_or_is_missing() {
         let folder = tempfile::tempdir().unwrap();
         let profile = folder.path().join("triple/release");
-        let command = || command(&profile.join("deps/my_test-1f"), "my-raft");
+        let command = || command(&profile.join("deps/my_test-0123456789abcdef"), "my-raft");
         assert_eq!(command(), None);
-        let file = profile.join(".fingerprint/my-raft-1f/test-integration-test-my-test.json");
+        let file = profile.join(".fingerprint/my-raft-0123456789abcdef/test-integration-test-my-test.json");
         fs::create_dir_all(file.parent().unwrap()).unwrap();
         fs::write(&file, "{}").unwrap();
         assert_eq!(command(), None);

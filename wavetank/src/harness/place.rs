@@ -12,9 +12,6 @@ use std::{
 use super::directions::{COMMAND, SCENARIO, SEED};
 use crate::cargo;
 
-/// The length of the hash that Cargo appends to the name of a test program.
-const HASH_DIGITS: usize = 16;
-
 /// The source location of a test, and its name if known.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Place {
@@ -101,10 +98,7 @@ impl Place {
         let package = self.package.as_deref().unwrap_or("unknown");
         let executable = env::current_exe().unwrap_or_default();
         let stem = executable.file_stem().unwrap_or_default().to_string_lossy();
-        let program = match stem.rsplit_once('-') {
-            Some((name, hash)) if hash.len() == HASH_DIGITS => name,
-            _ => &stem,
-        };
+        let program = cargo::split_hash(&stem).map_or(&*stem, |(name, _)| name);
         plain(&format!("{package}-{program}-{}", self.plain_name()))
     }
 
