@@ -10,7 +10,10 @@ use wavetank_process::{Control, branches, raft_core::NodeId};
 
 use super::{Fault, FaultKind, FaultTimer, Phase, Proof, QuietPeriod, Strike, Turn, Watch, partition};
 use crate::{
-    cluster::action::{Action, Effect},
+    cluster::{
+        Cluster,
+        action::{Action, Effect},
+    },
     environment::{
         choices::{Site, labels},
         time::Time,
@@ -46,10 +49,34 @@ struct StalledTransfer {
     next_request: Time,
 }
 
+/// The target of a transfer that was not refused at once. A busy server may still refuse it later.
+struct Transferee {
+    id: NodeId,
+    /// How many transfers the cluster had accepted before this one was requested.
+    accepted_before: u64,
+}
+
+impl Transferee {
+    /// Call this before making the request.
+    fn new(id: NodeId, cluster: &Cluster) -> Self {
+        Self { id, accepted_before: accepted_transfers(id, cluster) }
+    }
+
+    /// If the request was refused, the target can only have won by chance.
+    fn has_taken_over(&self, turn: &Turn<'_>) -> bool {
+        turn.leader() == Some(self.id) && self.accepted_before < accepted_transfers(self.id, turn.cluster)
+    }
+}
+
+/// Transfers to all targets share one count.
+fn accepted_transfers(target: NodeId, cluster: &Cluster) -> u64 {
+    cluster.branches().get(branches::accepted(&Control::Transfer(target))).copied().unwrap_or(0)
+}
+
 #[derive(Default)]
 pub(super) struct Transfers {
-    /// The target of the last accepted transfer, until the next election.
-    transferee: Option<NodeId>,
+    /// The target of the last transfer, until the next election.
+    transferee: Option<Transferee>,
     has_stalled: bool,
     stalled: Option<StalledTransfer>,
 }
@@ -60,9 +87,10 @@ impl Fault for Transfers {
         // Sometimes the leader does not hear that it is deposed.
         let is_deaf = !turn.cluster.options().is_without(FaultKind::OneWayCut.name())
             && turn.choices.chance(Site::of(labels::FAULT_PARTITION, server.number()), 1, 4);
+        let transferee = Transferee::new(target, turn.cluster);
         let answer = turn.inject(KIND, Action::Order { server, control: Control::Transfer(target) });
         if answer == Some(Effect::Done) {
-            self.transferee = Some(target);
+            self.transferee = Some(transferee);
             self.try_to_stall(turn, target);
         }
         let mut inbound = partition::links_of(server, turn.cluster);
@@ -79,10 +107,7 @@ impl Fault for Transfers {
     }
 
     fn after_election(&mut self, turn: &mut Turn<'_>) {
-        let Some(transferee) = self.transferee.take() else { return };
-        // A busy server refuses only later, and the target may then win by chance.
-        let accepted = branches::accepted(&Control::Transfer(transferee));
-        if Some(transferee) == turn.leader() && turn.cluster.branches().contains_key(accepted) {
+        if self.transferee.take().is_some_and(|transferee| transferee.has_taken_over(turn)) {
             turn.counters.of(KIND).effective += 1;
         }
     }
@@ -99,8 +124,10 @@ impl Fault for Transfers {
         if let Some(server) = leader.filter(|_| stalled.next_request <= turn.cluster.now()) {
             // The leader may refuse while an earlier transfer is in progress.
             let request = Action::Order { server, control: Control::Transfer(to) };
-            if turn.cluster.apply(request) == Ok(Effect::Done) {
-                self.transferee = Some(to);
+            let transferee = Transferee::new(to, turn.cluster);
+            let is_repeated = self.transferee.as_ref().is_some_and(|earlier| earlier.id == to);
+            if turn.cluster.apply(request) == Ok(Effect::Done) && !is_repeated {
+                self.transferee = Some(transferee);
             }
             stalled.next_request = turn.cluster.now() + turn.duration(KIND, 1);
         }
