@@ -16,7 +16,8 @@
 //! The search descends from the whole run. Until it has a *readable* script, of at most 15 steps,
 //! it spends at least half of its events on new scripts, and descends from each one that fails.
 //! A descent that ends without a readable script is continued, and then also accepts edits that keep
-//! the length of the script.
+//! the length of the script. When that stops helping, the search starts again from the whole run, with
+//! other random edits.
 //!
 //! Methods return [`ControlFlow::Break`] when the budget is exhausted, so `?` can end the search
 //! from anywhere. `benches/README.md` shows what each way contributes.
@@ -84,7 +85,7 @@ pub(super) fn simplest(whole: &Failing, oracle: &Oracle<'_, '_>, budget: &mut Bu
         budget,
         rng: Rng::new(),
     };
-    _ = walk.search();
+    _ = walk.search(whole);
     walk.prove();
     walk.best.proven().clone()
 }
@@ -104,7 +105,7 @@ struct Walk<'w, 'a, 'b> {
     /// What has happened in the whole run.
     outline: Option<Outline>,
     sketches: Sketches,
-    /// Whether the first descent has ended, which it does at a local minimum.
+    /// Whether the latest descent from the whole run has ended, which it does at a local minimum.
     is_stuck: bool,
     budget: &'w mut Budget<'b>,
     rng: Rng,
@@ -140,12 +141,29 @@ struct Descent {
 }
 
 impl Walk<'_, '_, '_> {
-    fn search(&mut self) -> ControlFlow<()> {
-        self.descend()?;
+    fn search(&mut self, whole: &Failing) -> ControlFlow<()> {
+        loop {
+            self.descend()?;
+            self.leave_local_minimum()?;
+            if self.best.is_readable() {
+                return ControlFlow::Continue(());
+            }
+            // An early edit may have removed what a shorter script needs, and no edit brings that back.
+            self.here = whole.clone();
+        }
+    }
+
+    /// Also accepts edits of equal length, for as long as that leads to shorter scripts.
+    fn leave_local_minimum(&mut self) -> ControlFlow<()> {
         self.is_stuck = true;
         while !self.best.is_readable() {
+            let length_before = length(&self.here.script);
             self.descend()?;
+            if length_before <= length(&self.here.script) {
+                break;
+            }
         }
+        self.is_stuck = false;
         ControlFlow::Continue(())
     }
 
