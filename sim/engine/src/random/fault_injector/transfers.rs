@@ -41,7 +41,7 @@ enum Stage {
 }
 
 struct StalledTransfer {
-    /// The server that accepted the transfer.
+    /// The server that was asked for the transfer.
     server: NodeId,
     target: NodeId,
     stage: Stage,
@@ -62,7 +62,14 @@ impl Transferee {
         Self { id, accepted_before: accepted_transfers(id, cluster) }
     }
 
-    /// If the request was refused, the target can only have won by chance.
+    /// A repeated request keeps the count of the first one, because only the first may be accepted.
+    fn note_in(self, latest: &mut Option<Self>) {
+        if latest.as_ref().is_none_or(|earlier| earlier.id != self.id) {
+            *latest = Some(self);
+        }
+    }
+
+    /// Whether the target leads, and a transfer was accepted since the request. Without one, it won by chance.
     fn has_taken_over(&self, turn: &Turn<'_>) -> bool {
         turn.leader() == Some(self.id) && self.accepted_before < accepted_transfers(self.id, turn.cluster)
     }
@@ -90,7 +97,7 @@ impl Fault for Transfers {
         let transferee = Transferee::new(target, turn.cluster);
         let answer = turn.inject(KIND, Action::Order { server, control: Control::Transfer(target) });
         if answer == Some(Effect::Done) {
-            self.transferee = Some(transferee);
+            transferee.note_in(&mut self.transferee);
             self.try_to_stall(turn, target);
         }
         let mut inbound = partition::links_of(server, turn.cluster);
@@ -125,9 +132,8 @@ impl Fault for Transfers {
             // The leader may refuse while an earlier transfer is in progress.
             let request = Action::Order { server, control: Control::Transfer(to) };
             let transferee = Transferee::new(to, turn.cluster);
-            let is_repeated = self.transferee.as_ref().is_some_and(|earlier| earlier.id == to);
-            if turn.cluster.apply(request) == Ok(Effect::Done) && !is_repeated {
-                self.transferee = Some(transferee);
+            if turn.cluster.apply(request) == Ok(Effect::Done) {
+                transferee.note_in(&mut self.transferee);
             }
             stalled.next_request = turn.cluster.now() + turn.duration(KIND, 1);
         }
