@@ -105,6 +105,8 @@ pub(crate) struct Budget<'b> {
     /// The fewest steps so far, and after how many events the search had them.
     fewest_steps: usize,
     events_at_gain: u64,
+    /// After a restart, the search waits for its next gain at least until this many events.
+    patient_until: u64,
     /// Scripts that fail in another way than the run, the simplest for each signature.
     others: Vec<Failing>,
     go_on: &'b mut dyn FnMut(Progress<'_>) -> ControlFlow<()>,
@@ -121,6 +123,7 @@ impl<'b> Budget<'b> {
             hangs: 0,
             fewest_steps: usize::MAX,
             events_at_gain: 0,
+            patient_until: 0,
             others: Vec::new(),
             go_on,
             ending: None,
@@ -181,18 +184,33 @@ impl<'b> Budget<'b> {
             Work::Runs(most) => return (most <= self.runs).then_some(Ending::Early),
             Work::Events(most) => most,
         };
-        let events = self.events / self.events_for_one;
+        if self.is_out_of_patience(steps) {
+            return Some(Ending::NoGain);
+        }
+        (most_events <= self.weighted_events() || MOST_HANGS <= self.hangs).then_some(Ending::Early)
+    }
+
+    fn weighted_events(&self) -> u64 {
+        self.events / self.events_for_one
+    }
+
+    /// Notes that the result has this many steps, and returns whether it has had them for too long.
+    pub(super) fn is_out_of_patience(&mut self, steps: usize) -> bool {
+        let events = self.weighted_events();
         if steps < self.fewest_steps {
             self.fewest_steps = steps;
             self.events_at_gain = events;
+            self.patient_until = 0;
         }
         // The longer a script is, the more a shorter one is worth.
         let steps = LEAST_STEPS_TO_WAIT_FOR.max(steps as u64);
         let patience = PATIENCE_PER_SQUARED_STEP.saturating_mul(steps.saturating_mul(steps));
-        if patience < events - self.events_at_gain {
-            return Some(Ending::NoGain);
-        }
-        (most_events <= events || MOST_HANGS <= self.hangs).then_some(Ending::Early)
+        patience < events - self.events_at_gain && self.patient_until <= events
+    }
+
+    /// Gives a restarted search as many events to catch up as have been used so far, within the budget.
+    pub(super) fn extend_patience(&mut self) {
+        self.patient_until = 2 * self.weighted_events();
     }
 
     /// Like [`first`], but breaks if the search has to end. `best` is its result so far.

@@ -336,3 +336,27 @@ fn a_cluster_that_only_recovers_late_never_becomes_the_best_script() {
     );
     assert_eq!(best.proven().script, longer);
 }
+
+#[test]
+fn a_restarted_search_gets_time_to_catch_up() {
+    const LONG_TIME: u64 = 1_000_000;
+    // A time limit is a budget of runs. It has to restart too, or more time could give a longer result.
+    for work in [Work::Events(u64::MAX), Work::Runs(u64::MAX)] {
+        let go_on = &mut |_: Progress<'_>| ControlFlow::Continue(());
+        let mut budget = Budget::new(work, go_on);
+        assert!(!budget.is_out_of_patience(17));
+        budget.count_events(LONG_TIME);
+        assert!(budget.is_out_of_patience(17));
+
+        budget.extend_patience();
+        budget.count_events(LONG_TIME - 1);
+        assert!(!budget.is_out_of_patience(17));
+        budget.count_events(1);
+        assert!(budget.is_out_of_patience(17));
+
+        budget.extend_patience();
+        assert!(!budget.is_out_of_patience(16));
+        budget.count_events(LONG_TIME);
+        assert!(budget.is_out_of_patience(16), "a gain ends the extension");
+    }
+}

@@ -16,11 +16,11 @@
 //! The search descends from the whole run. Until it has a *readable* script, of at most 15 steps,
 //! it spends at least half of its events on new scripts, and descends from each one that fails.
 //! A descent that ends without a readable script is continued, and then also accepts edits that keep
-//! the length of the script. When that stops helping, the search starts again from the whole run, with
-//! other random edits.
+//! the length of the script. If that has not helped for a long time, the search restarts from the whole
+//! run with other random edits. It keeps its best script.
 //!
-//! Methods return [`ControlFlow::Break`] when the budget is exhausted, so `?` can end the search
-//! from anywhere. `benches/README.md` shows what each way contributes.
+//! Methods return [`ControlFlow::Break`] when the budget is exhausted or a restart is due, so `?` can
+//! end the search from anywhere. `benches/README.md` shows what each way contributes.
 
 use std::{mem, ops::ControlFlow};
 
@@ -85,9 +85,14 @@ pub(super) fn simplest(whole: &Failing, oracle: &Oracle<'_, '_>, budget: &mut Bu
         budget,
         rng: Rng::new(),
     };
-    _ = walk.search(whole);
-    walk.prove();
-    walk.best.proven().clone()
+    loop {
+        _ = walk.search();
+        walk.prove();
+        if walk.budget.is_over() || walk.best.is_readable() {
+            return walk.best.proven().clone();
+        }
+        walk.restart(whole);
+    }
 }
 
 /// The script without up to this many steps from `start` on.
@@ -105,7 +110,7 @@ struct Walk<'w, 'a, 'b> {
     /// What has happened in the whole run.
     outline: Option<Outline>,
     sketches: Sketches,
-    /// Whether the latest descent from the whole run has ended, which it does at a local minimum.
+    /// Whether the descent from the whole run has ended, which it does at a local minimum.
     is_stuck: bool,
     budget: &'w mut Budget<'b>,
     rng: Rng,
@@ -141,29 +146,30 @@ struct Descent {
 }
 
 impl Walk<'_, '_, '_> {
-    fn search(&mut self, whole: &Failing) -> ControlFlow<()> {
-        loop {
-            self.descend()?;
-            self.leave_local_minimum()?;
-            if self.best.is_readable() {
-                return ControlFlow::Continue(());
-            }
-            // An early edit may have removed what a shorter script needs, and no edit brings that back.
-            self.here = whole.clone();
-        }
-    }
-
-    /// Also accepts edits of equal length, for as long as that leads to shorter scripts.
-    fn leave_local_minimum(&mut self) -> ControlFlow<()> {
+    fn search(&mut self) -> ControlFlow<()> {
+        self.descend()?;
         self.is_stuck = true;
         while !self.best.is_readable() {
-            let length_before = length(&self.here.script);
             self.descend()?;
-            if length_before <= length(&self.here.script) {
-                break;
-            }
         }
+        ControlFlow::Continue(())
+    }
+
+    /// Goes back to the whole run. An early edit may have removed what a shorter script needs.
+    fn restart(&mut self, whole: &Failing) {
+        self.here = whole.clone();
         self.is_stuck = false;
+        self.sketches.is_descending = false;
+        self.budget.extend_patience();
+    }
+
+    /// Breaks just before the budget would give up on a script that is not readable. An earlier restart
+    /// loses as many short results as it gains.
+    fn break_for_restart(&mut self) -> ControlFlow<()> {
+        let steps = self.best.proven().script.steps.len();
+        if !self.best.is_readable() && self.budget.is_out_of_patience(steps) {
+            return ControlFlow::Break(());
+        }
         ControlFlow::Continue(())
     }
 
@@ -310,6 +316,7 @@ impl Walk<'_, '_, '_> {
 
     /// The first of a batch of sketches that fails.
     fn failing_sketch(&mut self) -> ControlFlow<(), Option<Failing>> {
+        self.break_for_restart()?;
         let batch = self.sketches.batches;
         self.sketches.batches += 1;
         let is_whole = batch.is_multiple_of(WHOLE_RECOVERY_ONE_IN);
@@ -344,6 +351,7 @@ impl Walk<'_, '_, '_> {
 
     /// Goes on to the first of these scripts that fails, and returns its position.
     fn go_to_first_failing(&mut self, scripts: &[Script]) -> ControlFlow<(), Option<usize>> {
+        self.break_for_restart()?;
         let oracle = self.best.quick_oracle(self.recovery_steps());
         let best = Progress::of_script(&self.best.proven().script);
         let found = self.budget.try_scripts(best, scripts, |script| oracle.attempt(script))?;
