@@ -164,7 +164,7 @@ impl Walk<'_, '_, '_> {
     }
 
     /// Breaks just before the budget would give up on a script that is not readable. An earlier restart
-    /// loses as many short results as it gains.
+    /// would abandon descents that can still succeed.
     fn break_for_restart(&mut self) -> ControlFlow<()> {
         let steps = self.best.proven().script.steps.len();
         if !self.best.is_readable() && self.budget.is_out_of_patience(steps) {

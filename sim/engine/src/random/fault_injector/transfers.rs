@@ -49,7 +49,7 @@ struct StalledTransfer {
     next_request: Time,
 }
 
-/// The target of a transfer that was not refused at once. A busy server may still refuse it later.
+/// The target of a transfer that was not refused immediately. A busy server may still refuse it later.
 struct Transferee {
     id: NodeId,
     /// How many transfers the cluster had accepted before this one was requested.
