@@ -12,7 +12,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde::{Deserialize, de::DeserializeOwned};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use crate::{
     options::Setup,
@@ -61,6 +61,32 @@ pub struct Declaration {
     /// Set if the implementation is a service, whose terms, log and messages the checks cannot read.
     #[doc(hidden)] // Internal.
     pub service: Option<&'static Service>,
+    /// How the implementation is connected to the simulator.
+    #[doc(hidden)] // Internal.
+    pub integration: Integration,
+}
+
+/// A way to connect an implementation. Each puts other parts of wavetank into its runs, so an update may change the
+/// runs of one and leave the others alone.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[doc(hidden)] // Internal.
+pub enum Integration {
+    /// A Raft in Rust, with the replica around it.
+    Adapter,
+    /// The reference Raft, which also drives a log store or a database under test.
+    ReferenceRaft,
+    /// A Raft behind the pipe.
+    Program,
+    /// A Raft behind the pipe, on the patched runtime of Go.
+    GoLibrary,
+    /// A whole server in Rust.
+    Server,
+    /// A whole server on tokio.
+    Tokio,
+    /// A service on the patched runtime of Go.
+    GoService,
+    /// A service in the loader.
+    Binary,
 }
 
 impl Default for Declaration {
@@ -80,6 +106,7 @@ impl Default for Declaration {
             untold_settings: Vec::new(),
             has_chosen_configuration: false,
             service: None,
+            integration: Integration::Adapter,
         }
     }
 }
@@ -146,6 +173,7 @@ impl Declaration {
             untold_settings: _,
             has_chosen_configuration: _,
             service: _,
+            integration: _,
         } = self;
         let Setup {
             election_ticks,

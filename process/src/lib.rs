@@ -60,9 +60,9 @@ pub use bytes::Bytes;
 #[doc(hidden)]
 pub use compat::Chance;
 pub use database::{Database, OnDisk};
-#[doc(hidden)] // Internal.
-pub use declaration::DeclaredFields;
 pub use declaration::{Declaration, DeclarationSyntax, Vocabulary};
+#[doc(hidden)] // Internal.
+pub use declaration::{DeclaredFields, Integration};
 pub use log_store::{DiskQueue, LogStore, StoreError, StoreEvent};
 pub use message_kind::MessageKind;
 pub use observation::{Description, Observation, Promise, Role};

@@ -4,7 +4,7 @@ use std::{num::NonZeroU64, ops::RangeInclusive, sync::LazyLock};
 
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::value::RawValue;
-use wavetank_process::{Declaration, DeclaredFields, InForce, Setup};
+use wavetank_process::{Declaration, DeclarationSyntax, DeclaredFields, InForce, Integration, Setup};
 
 /// What a program declares about itself. It is read once, before the first run.
 #[derive(Debug)]
@@ -24,6 +24,7 @@ impl Default for ProgramDeclaration {
         let mut common = Declaration::default();
         common.members_change = false;
         common.is_program = true;
+        common.integration = Integration::Program;
         common.shares_subprocess = true;
         common.is_asked_only_as_leader = true;
         let mut declaration =
@@ -159,6 +160,10 @@ impl ProgramDeclaration {
         declaration.common.untold_settings = declaration.untold_settings();
         declaration.common.is_preemptible = declaration.supports(Extra::Preempt);
         declaration.common.is_asked_only_as_leader = !declaration.supports(Extra::AnyRole);
+        // The module for Go chooses one of the other two.
+        if declaration.common.vocabulary.declarations != DeclarationSyntax::Json {
+            declaration.common.integration = Integration::GoLibrary;
+        }
         reader.first_error.map_or(Ok(declaration), Err)
     }
 

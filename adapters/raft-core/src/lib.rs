@@ -97,6 +97,7 @@ impl Adapter for RaftCore {
     }
 
     fn declare(_program: &str, declaration: &mut Declaration) {
+        declaration.integration = wavetank_process::Integration::ReferenceRaft;
         let rules = [
             "pre-vote-log-compared",
             "pre-vote-withheld",

@@ -102,6 +102,7 @@ impl BlackBox for BinaryService {
     }
 
     fn declare(&self, declaration: &mut Declaration) -> &'static Service {
+        declaration.integration = wavetank_process::Integration::Binary;
         declare(self.recipe.declared, declaration)
     }
 

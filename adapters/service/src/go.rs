@@ -166,6 +166,7 @@ impl BlackBox for GoService {
 
     fn declare(&self, declaration: &mut Declaration) -> &'static Service {
         declaration.vocabulary.declarations = DeclarationSyntax::Go;
+        declaration.integration = wavetank_process::Integration::GoService;
         declare(self.declared, declaration)
     }
 

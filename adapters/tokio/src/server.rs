@@ -313,6 +313,7 @@ impl<A: Application> Server for Tokio<A> {
     }
 
     fn declare(declaration: &mut Declaration) {
+        declaration.integration = wavetank_process::Integration::Tokio;
         A::declare(declaration);
     }
 

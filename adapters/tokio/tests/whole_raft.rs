@@ -11,6 +11,8 @@ mod raft;
 mod seeds;
 #[path = "whole_raft/own_commands.rs"]
 mod own_commands;
+#[path = "../../../wavetank/tests/common/golden.rs"]
+mod golden;
 
 use raft::{Design, Envelope, Envelopes, Restore, Server, Writer};
 use seeds::{correct, passes_and_repeats};
@@ -26,6 +28,11 @@ impl Design for Plain {}
 #[test]
 fn single_messages_and_strict_disks() {
     passes_and_repeats::<Plain>(correct::<Plain>().strict_disks());
+}
+
+#[test]
+fn the_golden_hashes_hold() {
+    golden::assert_runs_recorded("tokio", &wavetank::implementation::server::<Tokio<Server<Plain>>>(), 3);
 }
 
 #[test]

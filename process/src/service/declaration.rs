@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 
 use super::{FINAL, Operation, OperationKind, SETUP, STARTED};
 
@@ -38,7 +38,7 @@ macro_rules! named_fields {
 named_fields! {
     /// A service file has these fields as they are written here, and Go has them in Pascal case.
     /// `docs/service-reference.md` describes them.
-    #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Deserialize)]
+    #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
     #[serde(default, rename_all = "PascalCase")]
     pub struct Service {
         /// The default is `Get` and `Put`.
@@ -100,7 +100,7 @@ named_fields! {
 pub type Settings = BTreeMap<String, String>;
 
 /// A function of a Go service, or a request that the client of a binary answers.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Function {
     Get,

@@ -5,8 +5,11 @@
 
 #![expect(clippy::float_arithmetic, reason = "no run depends on these probabilities")]
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
-use wavetank_process::StateHasher;
+use serde_json::{Value, json};
+use wavetank_process::{Integration, StateHasher};
 use wavetank_sim::{cluster::implementation::Implementation, random::swarm::RunOptions};
 
 /// The accepted false alarm probability: that unchanged code exceeds any of the rates in a file.
@@ -15,11 +18,8 @@ const FALSE_ALARMS: f64 = 1e-4;
 /// With many runs, even a slight increase is significant. So the odds of a hit must also grow by this factor.
 const LEAST_FACTOR: f64 = 2.0;
 
-/// The hashes of a few runs. They change whenever wavetank changes what seeds do.
-const GOLDEN_HASHES: &str = include_str!("../../embedded/hashes.txt");
-
-/// Recorded fingerprints include this text. It does not follow the version, since a release may keep all seeds.
-const SALT: &str = "0.1.0";
+/// The [`Revision`] of each integration. `tests/tidy/revisions.rs` keeps this file up to date.
+const REVISIONS: &str = include_str!("../../embedded/revisions.ron");
 
 /// The fingerprint represents a search's settings by the configurations of this many seeds.
 const SAMPLED_SEEDS: u64 = 32;
@@ -34,6 +34,12 @@ pub(super) struct Rate {
     pub(super) search: String,
 }
 
+/// Counts the changes of wavetank that gave the seeds of an integration other runs.
+#[derive(Deserialize)]
+struct Revision {
+    number: u64,
+}
+
 /// Identifies a search and its settings. `name` tells apart the commands and tests that share a file.
 ///
 /// The code under test and its path are left out, since a rate exists to compare two versions of that code.
@@ -42,16 +48,47 @@ pub(crate) fn fingerprint(
     program: &dyn Implementation,
     options: &dyn Fn(u64) -> RunOptions,
 ) -> String {
-    let mut hasher = StateHasher::default();
+    fingerprint_at(REVISIONS, name, program, options)
+}
+
+fn fingerprint_at(
+    revisions: &str,
+    name: &str,
+    program: &dyn Implementation,
+    options: &dyn Fn(u64) -> RunOptions,
+) -> String {
     let declared = program.declared();
-    hasher.add(&(SALT, name, declared.setup.recovery_factor));
-    GOLDEN_HASHES.lines().for_each(|line| _ = hasher.add(&line));
-    for seed in 0..SAMPLED_SEEDS {
-        let RunOptions { tank, faults, programs: _ } = options(seed);
-        hasher.add(&ron::to_string(&(tank, faults)).expect("saved runs contain these"));
-    }
-    hasher.add(&(declared.service, declared.enforces, Vec::from_iter(declared.semantics.deviations.keys())));
+    let revisions: BTreeMap<Integration, Revision> = ron::from_str(revisions).expect("a test writes them");
+    let sampled = (0..SAMPLED_SEEDS).map(options).map(|options| (options.tank, options.faults));
+    let search = json!({
+        "name": name,
+        "revision": revisions[&declared.integration].number,
+        "runs": Vec::from_iter(sampled),
+        "recovery_factor": declared.setup.recovery_factor,
+        "service": declared.service,
+        "enforces": declared.enforces,
+        "deviations": Vec::from_iter(declared.semantics.deviations.keys()),
+    });
+    let mut hasher = StateHasher::default();
+    hasher.add(&without_unused(search).to_string().as_str());
     format!("{:016x}", hasher.digest() as u64)
+}
+
+/// Removes the fields that are zero, off or empty. Otherwise a new fault or setting would end the rates of the
+/// implementations that do not use it.
+fn without_unused(value: Value) -> Value {
+    let is_unused =
+        |value: &Value| [json!(null), json!(0), json!(false), json!([]), json!({})].contains(value);
+    match value {
+        Value::Array(items) => items.into_iter().map(without_unused).collect(),
+        Value::Object(fields) => {
+            let fields = fields.into_iter().map(|(name, value)| (name, without_unused(value)));
+            // Sorted, since a feature of `serde_json` makes its maps keep their order.
+            let used = BTreeMap::from_iter(fields.filter(|(_, value)| !is_unused(value)));
+            used.into_iter().collect()
+        }
+        plain => plain,
+    }
 }
 
 impl Rate {
@@ -95,7 +132,33 @@ impl Rate {
 
 #[cfg(test)]
 mod tests {
+    use wavetank_sim::{
+        cluster::implementation,
+        environment::choices::{Choices, Random},
+    };
+
     use super::*;
+
+    #[test]
+    fn only_the_revision_of_its_own_integration_ends_a_rate() {
+        let core = implementation::built_in().remove(0);
+        let options = |seed| RunOptions::choose(&*core, &mut Choices::new(Random::new(seed)));
+        let at = |own: u64, other: u64| {
+            let revisions = format!("{{ReferenceRaft: (number: {own}), Binary: (number: {other})}}");
+            fingerprint_at(&revisions, "explore", &*core, &options)
+        };
+        assert_eq!(at(1, 1), at(1, 2));
+        assert_ne!(at(1, 1), at(2, 1));
+    }
+
+    #[test]
+    fn a_fault_counts_only_where_it_is_used() {
+        let before = json!([{"faults": {"crashes": 2}}]);
+        let unused = json!([{"faults": {"crashes": 2, "new": 0}, "disk": {"new": false}}]);
+        let used = json!([{"faults": {"crashes": 2, "new": 1}}]);
+        assert_eq!(without_unused(unused), before);
+        assert_ne!(without_unused(used), before);
+    }
 
     fn rate(hits: u64, runs: u64) -> Rate {
         Rate { hits, runs, search: String::new() }

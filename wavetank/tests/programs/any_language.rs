@@ -21,7 +21,7 @@ use crate::{
     examples, found, needs,
     operations::{
         self,
-        Proof::{self, Branch, EachRun, Trace, Unused},
+        Proof::{self, Branch, Trace},
     },
 };
 
@@ -251,8 +251,7 @@ fn etcds_own_raft_passes_with_members_that_change_and_snapshots() {
     for branch in reached {
         assert!(summary.branches.contains_key(branch), "{branch} is not in {:?}", summary.branches);
     }
-    let questions = operations::names("adapters/pipe/src/input.rs", "pub(crate) enum ProgramInput", "    ");
-    operations::assert_used(QUESTIONS, &questions, &summary, &implementation::piped(&program));
+    operations::assert_used(OPTIONAL_INPUTS, &summary, &implementation::piped(&program));
 }
 
 /// A program may support snapshots alone.
@@ -271,20 +270,12 @@ fn snapshots_need_no_changes_of_members() {
     assert!(summary.branches.contains_key("snapshot_installed"), "{:?}", summary.branches);
 }
 
-const IN_GO: Proof = Unused("only the module for Go supports it: see `.ci/test_go`");
-
-/// What a program is asked.
-const QUESTIONS: &[(&str, Proof)] = &[
-    ("Start", EachRun),
-    ("Ticks", EachRun),
-    ("Receive", EachRun),
-    ("Propose", EachRun),
-    ("Durable", EachRun),
+/// The inputs that a program need not support.
+const OPTIONAL_INPUTS: &[(&str, Proof)] = &[
     ("Campaign", Branch("campaign_accepted")),
     ("Transfer", Branch("transfer_accepted")),
     ("Change", Branch("change_accepted")),
     ("Read", Trace("reads at index")),
-    ("Apply", Unused("etcd's library has no state machine: see the programs with one of their own")),
     ("Applied", Branch(branches::APPLIED_LATER)),
     ("ForgetLeader", Branch("leader_forgotten")),
     ("Unreachable", Branch("peer_taken_for_unreachable")),
@@ -293,11 +284,6 @@ const QUESTIONS: &[(&str, Proof)] = &[
     ("Sent", Branch(branches::SENT)),
     // Whoever waits for a newer snapshot is told so when there is one.
     ("Lost", Branch(branches::TAKEN_FOR_A_NEWCOMER)),
-    ("TakeSnapshot", IN_GO),
-    ("Preempt", IN_GO),
-    ("Threads", IN_GO),
-    ("Resume", IN_GO),
-    ("Stop", EachRun),
 ];
 
 /// What was found in it is still there, and the core survives it.

@@ -8,8 +8,11 @@ mod needs;
 mod examples;
 #[path = "../common/operations.rs"]
 mod operations;
+#[path = "../common/golden.rs"]
+mod golden;
 
 mod any_language;
+mod golden_hashes;
 mod libraries;
 mod mutants;
 mod designs;

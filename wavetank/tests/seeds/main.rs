@@ -7,6 +7,8 @@
 #[cfg(feature = "raft-rs")]
 #[path = "../common/richness.rs"]
 mod richness;
+#[path = "../common/golden.rs"]
+mod golden;
 
 mod aims;
 mod broken;

@@ -1,35 +1,26 @@
-//! The first runs of a service have a recorded hash, which must be the same on every computer.
+//! The first runs of a program in Go have a recorded hash, which must be the same on every computer.
 //!
-//! The hash depends on the exact version of Go. `UPDATE_GOLDEN=1` records it.
+//! The hash depends on the exact version of Go.
 
-use std::{collections::BTreeSet, env, fs, process::Command, sync::Mutex};
+use std::{env, process::Command};
 
 use crate::{
     go::service,
+    golden::assert_recorded,
     report::text,
     subject::{Subject, output_of, repository},
 };
 
 fn compare(name: &str, subject: &Subject) {
-    static FILE: Mutex<&str> = Mutex::new("quality/services/hashes.txt");
     let go = output_of(Command::new(env::var("GO").unwrap_or("go".into())).args(["env", "GOVERSION"]));
-    let key = format!("{} {name} ", go.trim());
     // A run that ends in a known failure has a hash too.
-    let line = format!("{key}{}\n", text(&subject.explore(3).summary()["hash"]));
-
-    let file = FILE.lock().unwrap();
-    let recorded = fs::read_to_string(repository(&file)).unwrap();
-    if env::var_os("UPDATE_GOLDEN").is_some() {
-        let others = recorded.split_inclusive('\n').filter(|old| !old.starts_with(&key));
-        let lines = BTreeSet::from_iter(others.chain([&*line]));
-        return fs::write(repository(&file), String::from_iter(lines)).unwrap();
-    }
-    assert!(recorded.contains(&line), "{file} lacks {line}If that is intended, set UPDATE_GOLDEN=1");
+    let hash = text(&subject.explore(3).summary()["hash"]).to_owned();
+    assert_recorded("quality/services/hashes.txt", &format!("{} {name}", go.trim()), &[hash]);
 }
 
 #[test]
-fn of_small_services() {
-    for name in ["store", "queue", "hashicorp-service"] {
+fn of_small_programs() {
+    for name in ["store", "queue", "hashicorp-service", "hashicorp-raft"] {
         compare(name, &service(name, ""));
     }
 }

@@ -9,6 +9,9 @@
 
 #![cfg(all(target_os = "linux", target_arch = "x86_64"))]
 
+#[path = "../common/golden.rs"]
+mod golden;
+
 mod report;
 mod subject;
 mod go;

@@ -10,6 +10,7 @@ mod services;
 mod scenarios;
 mod documents;
 mod reference;
+mod revisions;
 
 use tree::File;
 
@@ -114,4 +115,9 @@ fn the_reference_says_what_the_code_says() {
 #[test]
 fn documents_point_to_headings_that_exist() {
     assert_tidy(documents::dead_anchors);
+}
+
+#[test]
+fn revisions_follow_the_golden_hashes() {
+    assert_tidy(revisions::outdated);
 }

@@ -14,9 +14,9 @@ use std::{
 };
 
 use wavetank_process::{
-    Adapter, Blocking, Boot, Database, Declaration, Description, LastingFault, Links, LogStore, NoStorage,
-    OnDisk, Process, Recovered, Replica, Semantics, Server, Setup, StateMachine, Storage, WalStore, Writes,
-    disk::FileName, service, unframe_command,
+    Adapter, Blocking, Boot, Database, Declaration, Description, Integration, LastingFault, Links, LogStore,
+    NoStorage, OnDisk, Process, Recovered, Replica, Semantics, Server, Setup, StateMachine, Storage,
+    WalStore, Writes, disk::FileName, service, unframe_command,
 };
 use wavetank_raft_core::RaftCore;
 
@@ -435,6 +435,7 @@ impl<S: Server> Implementation for ServerImplementation<S> {
 /// Creates an implementation from a server that has its own storage, files and protocol.
 pub fn server<S: Server>() -> Arc<dyn Implementation> {
     let mut declaration = Declaration::default();
+    declaration.integration = Integration::Server;
     declaration.members_change = S::MEMBERS_CHANGE;
     declaration.semantics = S::semantics();
     declaration.setup = S::setup();
@@ -450,7 +451,7 @@ pub fn server<S: Server>() -> Arc<dyn Implementation> {
 ///
 /// - the crate as a member and a dependency in the workspace's `Cargo.toml`;
 /// - a feature in `sim/engine/Cargo.toml`, `sim/Cargo.toml` and `wavetank/Cargo.toml`;
-/// - its runs in `wavetank/tests/seeds/random.rs` and `wavetank/tests/golden/hashes.txt`;
+/// - its runs in `wavetank/tests/seeds/random.rs` and `wavetank/tests/seeds/golden_hashes.rs`;
 /// - any differences in its behavior in `wavetank/tests/scenarios.rs`.
 pub fn built_in() -> Vec<Arc<dyn Implementation>> {
     vec![

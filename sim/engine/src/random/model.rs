@@ -24,7 +24,7 @@
 //! They are defined in `cluster/implementation/capability.rs`.
 //!
 //! After such a change, each seed produces a different run. Record the new runs with
-//! `UPDATE_GOLDEN=1 cargo test --test seeds golden`.
+//! `.ci/update_seeds`.
 
 use std::ops::RangeInclusive;
 
