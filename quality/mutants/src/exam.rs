@@ -56,7 +56,7 @@ fn fails(name: &str, subject: &Subject, question: &str, scratch: &Scratch) -> Re
 /// When a bug cannot be explored, or a file cannot be written.
 pub(crate) fn write_drafts(bugs: &[&Bug], scratch: &Scratch, seeds: u64) -> Result<(), String> {
     for bug in bugs.iter().filter(|bug| !path(&bug.name).exists()) {
-        let shrunk = exploration::shrink(scratch, &Broken::Core(bug.name.clone()), seeds, 0)?;
+        let shrunk = exploration::shrink(scratch, &Broken::Core(bug.name.clone()), &(0..seeds), 0)?;
         let Some(draft) = shrunk.and_then(|shrunk| shrunk.scenario) else { continue };
         let path = path(&bug.name);
         fs::write(&path, draft).map_err(at(&path))?;

@@ -2,6 +2,7 @@
 
 use std::{
     fmt::Display,
+    ops::Range,
     process::{Command, Stdio},
 };
 
@@ -126,7 +127,7 @@ pub(crate) fn explore(
 pub(crate) fn shrink(
     scratch: &Scratch,
     broken: &Broken,
-    seeds: u64,
+    seeds: &Range<u64>,
     enough: u64,
 ) -> Result<Option<Shrunk>, String> {
     let mut explorer = scratch.program("explorer");
@@ -135,7 +136,8 @@ pub(crate) fn shrink(
         Broken::OnTokio(bug) => explorer.args(["shrink-on-tokio", bug]),
         Broken::Program { mutant, correct } => explorer.args(["shrink-program", mutant, correct]),
     };
-    read(explorer.current_dir(&scratch.programs).args([seeds.to_string(), enough.to_string()]))
+    let numbers = [seeds.start, seeds.end, enough].map(|number| number.to_string());
+    read(explorer.current_dir(&scratch.programs).args(numbers))
 }
 
 /// Shrinks the first run that fails because of only one of two bugs. `programs` are the command lines

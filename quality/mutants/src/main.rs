@@ -200,7 +200,8 @@ fn examine(arguments: &Arguments) -> Result<bool, String> {
             Arguments { tokio: true, .. } => Goal::TOKIO,
             _ => Goal::CORE,
         };
-        return shrinking::shrink(&broken, &scratch, arguments.seeds, arguments.quick, goal);
+        let seeds = arguments.first_seed..arguments.first_seed.saturating_add(arguments.seeds);
+        return shrinking::shrink(&broken, &scratch, &seeds, arguments.quick, goal);
     }
     if measures {
         return measure::measure(&mutants, &scratch);

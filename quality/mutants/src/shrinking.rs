@@ -5,6 +5,8 @@
 //! scenario must also pass on the unmodified sources, or it would demonstrate something other than
 //! the bug.
 
+use std::ops::Range;
+
 use crate::{
     exploration::{self, Broken, Shrunk},
     scratch::Scratch,
@@ -45,7 +47,7 @@ impl Goal {
 pub(crate) fn shrink(
     bugs: &[(&str, Broken)],
     scratch: &Scratch,
-    seeds: u64,
+    seeds: &Range<u64>,
     is_quick: bool,
     goal: Goal,
 ) -> Result<bool, String> {
@@ -63,7 +65,7 @@ pub(crate) fn shrink(
         let shrunk = exploration::shrink(scratch, broken, seeds, enough);
         let shrunk = shrunk.map_err(|error| format!("{name} {error}"))?;
         let Some(Shrunk { seed, check, actions, steps, runs, seconds, scenario, accusation }) = shrunk else {
-            println!("{progress:>9} {name:<width$} not found in {seeds} seeds");
+            println!("{progress:>9} {name:<width$} not found in the seeds {seeds:?}");
             continue;
         };
         found += 1;

@@ -4,12 +4,12 @@
 //! - `explorer BUG SEEDS FIRST FINDS` runs up to `SEEDS` seeds starting at `FIRST`, and stops after
 //!   `FINDS` failures. It prints one line of JSON with the number of seeds run and the first
 //!   violation found.
-//! - `explorer shrink BUG SEEDS ENOUGH` shrinks the first failing run among these seeds, until the
+//! - `explorer shrink BUG FIRST END ENOUGH` shrinks the first failing run among these seeds, until the
 //!   default budget is exhausted or only `ENOUGH` steps remain. It then replays the result with the
 //!   bug disabled.
-//! - `explorer shrink-on-tokio BUG SEEDS ENOUGH` does the same with the core running as a tokio
+//! - `explorer shrink-on-tokio BUG FIRST END ENOUGH` does the same with the core running as a tokio
 //!   task.
-//! - `explorer shrink-program MUTANT CORRECT SEEDS ENOUGH` does the same for an external
+//! - `explorer shrink-program MUTANT CORRECT FIRST END ENOUGH` does the same for an external
 //!   implementation, given the command lines of the mutant and the correct version.
 //! - `explorer shrink-pair BOTH FIRST SECOND SEEDS` shrinks a run of an external implementation with
 //!   two bugs, and replays the result with only the bug that caused the run to fail.
@@ -60,13 +60,13 @@ fn main() -> ExitCode {
     let arguments: Vec<String> = env::args().skip(1).collect();
     let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
     let result = match arguments[..] {
-        ["shrink", bug, seeds, enough] => shrink(&with_bug(bug), &with_bug(bug), seeds, enough),
+        ["shrink", bug, first, end, enough] => shrink(&with_bug(bug), &with_bug(bug), [first, end], enough),
         #[cfg(feature = "tokio")]
-        ["shrink-on-tokio", bug, seeds, enough] => {
-            shrink(&on_tokio_with_bug(bug), &on_tokio_with_bug(bug), seeds, enough)
+        ["shrink-on-tokio", bug, first, end, enough] => {
+            shrink(&on_tokio_with_bug(bug), &on_tokio_with_bug(bug), [first, end], enough)
         }
-        ["shrink-program", mutant, correct, seeds, enough] => {
-            shrink(&implementation::piped(mutant), &implementation::piped(correct), seeds, enough)
+        ["shrink-program", mutant, correct, first, end, enough] => {
+            shrink(&implementation::piped(mutant), &implementation::piped(correct), [first, end], enough)
         }
         ["shrink-pair", both, first, second, seeds] => {
             shrink_pair(&implementation::piped(both), &[first, second].map(implementation::piped), seeds)
@@ -98,7 +98,7 @@ fn explore(bug: &str, seeds: &str, first: &str, finds: &str) -> Result<Value, St
         true => ControlFlow::Continue(()),
         false => ControlFlow::Break(()),
     };
-    let summary = explore_implementation(&with_bug(bug), first..first + seeds, enough);
+    let summary = explore_implementation(&with_bug(bug), first..first + [first, end], enough);
     Ok(result(&summary, finds as usize, mistakes::count()))
 }
 
@@ -162,10 +162,10 @@ impl Failure {
 fn shrink(
     mutant: &Arc<dyn Implementation>,
     correct: &Arc<dyn Implementation>,
-    seeds: &str,
+    [first, end]: [&str; 2],
     enough: &str,
 ) -> Result<Value, String> {
-    let seeds = (0..number(seeds)?).collect::<Vec<_>>();
+    let seeds = (number(first)?..number(end)?).collect::<Vec<_>>();
     let enough = number(enough)? as usize;
     let Some((_, failure)) = shrink::first(&seeds, |seed| Failure::of(mutant, *seed)) else {
         return Ok(Value::Null);
