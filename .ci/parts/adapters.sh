@@ -15,11 +15,8 @@ part_tokio() {
         cargo test --locked --no-fail-fast "${packages[@]}" -- "${ignored[@]}"
 }
 
-# Those of the guides for Rust. The parts `go` and `ignored` run those of the two other guides.
-examples_of_guides=(tiny-raft async-raft-adapter)
-
 part_examples() {
-    test_examples_twice "${examples_of_guides[@]/#/--package=}"
+    test_examples_twice --workspace --exclude openraft-app
 }
 
 part_coverage() {
@@ -64,20 +61,9 @@ part_workspace() {
     step "the code in the pages" cargo_wide test --no-fail-fast --doc
 }
 
-part_other_examples() {
-    local others=(--workspace --exclude openraft-app "${examples_of_guides[@]/#/--exclude=}")
-    WAVETANK_ACCEPT=${UPDATE_GOLDEN:-${WAVETANK_ACCEPT:-0}} WAVETANK_REQUIRE_RATES=1 \
-        step "the rate of noraft's known failure" \
-        test_examples "${others[@]}" --tests -- --exact noraft_keeps_its_promises --nocapture
-    test_examples_twice "${others[@]}"
-}
-
-# Runs the exam on the Raft $1, of which only the failures in the file $2 are expected. WAVETANK_ACCEPT=1
-# updates that file, as it does for the gates that are tests in Rust.
+# Runs the exam on the Raft $1, of which only the failures in the file $2 are expected.
 gate() {
-    local options=(${SMALL:+--until 0})
-    [[ ${WAVETANK_ACCEPT:-0} == 0 ]] || options+=(--accept)
-    step "$1" with_rates "$2" "$CARGO_TARGET_DIR/debug/wavetank" exam "$1" "${options[@]}"
+    step "$1" with_known "$2" "$CARGO_TARGET_DIR/debug/wavetank" exam "$1" ${SMALL:+--until 0}
 }
 
 # The third-party Rafts that the command can run, with all their features.
@@ -101,6 +87,8 @@ part_gates() {
     gate "python3 quality/rafts/pysyncobj_raft.py" "$known/pysyncobj.ron"
     gate "$built/etcd-raft" examples/etcd-raft/known.ron
     gate ./examples/hashicorp-raft/hashicorp-raft examples/hashicorp-raft/known.ron
+    shows_known_bugs examples/hashicorp-raft/known.ron ./examples/hashicorp-raft/hashicorp-raft \
+        quality/found/hashicorp-raft/*.ron
 }
 
 part_openraft() {

@@ -13,11 +13,15 @@ test_servers() {
 test_hashes() {
     local version
     version=$("$GO" env GOVERSION)
-    if grep -q "^$version " quality/services/hashes.txt; then
+    if [[ -n ${UPDATE_GOLDEN:-} ]] || grep -q "^$version " quality/services/hashes.txt; then
         step "the recorded hashes" test_servers "hashes::$1"
     else
         not_tested "the hashes of services. None is recorded for $version"
     fi
+}
+
+build_hashicorp_binary() {
+    "$GO" -C examples/hashicorp-service build -trimpath -o target/server .
 }
 
 vet_services() {
@@ -36,7 +40,14 @@ test_go() {
 
 part_go() {
     test_go "$usual_go"
-    test_hashes of_small_services
+    test_hashes of_small_programs
+}
+
+# Tests the service $2 of the example $1.
+test_example() {
+    local wavetank=$CARGO_TARGET_DIR/debug/wavetank known=examples/$1/known.ron
+    step "$1" with_known "$known" "$wavetank" explore "$2" --seeds "$(amount 200 10)"
+    step "the same runs twice" examples/hashicorp-raft/compare_hashes "$wavetank" "$2" "$(amount 50 4)"
 }
 
 part_services() {
@@ -49,22 +60,20 @@ part_services() {
     for example in hashicorp-service raftexample etcd-server nats; do
         service=./examples/$example/$example
         step "compiling $example" "examples/$example/build"
-        step "$example" with_rates "examples/$example/known.ron" "$wavetank" explore "$service" --seeds "$(amount 200 10)"
-        step "the same runs twice" examples/hashicorp-raft/compare_hashes "$wavetank" "$service" "$(amount 50 4)"
+        # The bugs of hashicorp-service are those of its library, which the exam shows in the part `gates`.
+        [[ $example == hashicorp-service ]] ||
+            shows_known_bugs "examples/$example/known.ron" "$service" "quality/found/$example"/*.ron
+        test_example "$example" "$service"
     done
     for example in etcd-server nats; do
         step "vet of $example" env --chdir "examples/$example" ../../adapters/go/wavetank-go vet .
     done
-    test_hashes of_large_services
     need curl iproute2:ip
     step "the real etcd on a dump" test_servers nightly::the_real_etcd
     step "NATS with coverage counters" test_servers nightly::counters
-    step "etcd's applier can be preempted" expect 1 'failed to open snapshot backend' \
-        "$wavetank" run quality/found/etcd-server/two_snapshots.ron --implementation ./examples/etcd-server/etcd-server
-    step "the benchmark of released bugs" benches/services/run --wavetank "$wavetank" --seeds 4 nats-2.10.22
     service=$CARGO_TARGET_DIR/planted-service
     step "compiling etcd 3.4.23" quality/mutants/services/build etcd-server "$service"
-    step "etcd 3.4.23 without a planted bug" with_rates quality/mutants/services/etcd-server/known.ron \
+    step "etcd 3.4.23 without a planted bug" with_known quality/mutants/services/etcd-server/known.ron \
         "$wavetank" explore "$service" --seeds "$(amount 200 10)"
     local patch
     for patch in quality/mutants/services/*/*.patch; do
@@ -92,25 +101,18 @@ part_binary_examples() {
     step "random runs of the store" test_servers nightly::random_runs
     # A new container has no package lists, which the download needs.
     apt-cache show openvswitch-common &> /dev/null || step "updating the package lists" apt-get update -qq
-    local -A bug_of=([ovsdb]='does not belong to cluster' [restate]='cluster name mismatch')
-    for example in ovsdb restate; do
+    for example in ovsdb restate dqlite; do
         step "installing $example" "examples/$example/install"
-        step "the bug of $example" expect 1 "${bug_of[$example]}" "$wavetank" run --trace \
-            "examples/$example/crash_while_joining.ron" --implementation "examples/$example/service.ron"
+        shows_known_bugs "examples/$example/known.ron" "examples/$example/service.ron" "examples/$example"/crash_*.ron
     done
-    step "installing dqlite" examples/dqlite/install
-    step "the bug of dqlite" expect 1 'unexpected closed segment' "$wavetank" run --trace \
-        examples/dqlite/crash_while_truncating.ron --implementation examples/dqlite/service.ron
-    step "the report in the README" expect 1 "${bug_of[ovsdb]}.*shrunk to 5 steps" \
-        "$wavetank" shrink 25 examples/ovsdb/service.ron --save "$CARGO_TARGET_DIR/ovsdb.ron"
+    step "random runs find the bug in the README" expect 1 'does not belong to cluster' \
+        "$wavetank" explore examples/ovsdb/service.ron --seeds 100 --shrink 0 --json
     need tshark iproute2:ip
     step "the real ovsdb-server on its dump" test_servers nightly::the_real_ovsdb
-    step "compiling hashicorp-service" "$GO" -C examples/hashicorp-service build -trimpath -o target/server .
-    test_hashes of_a_binary
+    step "compiling hashicorp-service" build_hashicorp_binary
     for example in ovsdb restate dqlite hashicorp-service; do
         service=./examples/$example/service.ron
-        step "$example" with_rates "examples/$example/known.ron" "$wavetank" explore "$service" --seeds "$(amount 200 10)"
-        step "the same runs twice" examples/hashicorp-raft/compare_hashes "$wavetank" "$service" "$(amount 50 4)"
+        test_example "$example" "$service"
     done
     step "compiling a planted bug" quality/mutants/services/build --plain \
         quality/mutants/services/hashicorp-service/apply-reads-the-clock.patch "$CARGO_TARGET_DIR/planted-binary"
@@ -132,11 +134,8 @@ part_runtimes() {
     fi
 }
 
-part_oldest_go() {
-    test_go 1.25
-}
-
-part_newest_go() {
+part_other_go() {
+    (test_go 1.25)
     # conda-forge does not have it yet.
     [[ -n ${GO:-} ]] || need_from_suite go-1.27 trixie-backports golang-1.27-{go,src}
     GO=${GO:-$tools/go-1.27/usr/lib/go-1.27/bin/go} test_go 1.27

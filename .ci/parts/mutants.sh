@@ -44,18 +44,11 @@ part_shrink() {
     step "failures get short" mutants "$quick_bugs" --shrink --quick
 }
 
-part_shrink_pairs() {
-    need nodejs:node
-    shard=$(amount 1/1 1/21) step "failures keep their bug" mutants "" --pairs --seeds 30
-}
-
-part_shrink_tokio() {
-    step "failures get short" mutants "$quick_bugs" --shrink --quick --tokio --seeds 16
-}
-
-part_shrink_programs() {
+part_shrink_others() {
     need python3 nodejs:node
     start_interpreters_quickly
-    step "failures get short" mutants "half-is-a-majority refusal-counted-as-a-vote no-election" \
+    step "failures on tokio get short" mutants "$quick_bugs" --shrink --quick --tokio --seeds 16
+    step "failures of programs get short" mutants "half-is-a-majority refusal-counted-as-a-vote no-election" \
         --shrink --quick --others --seeds 16
+    shard=$(amount 1/1 1/21) step "failures keep their bug" mutants "" --pairs --seeds 30
 }

@@ -29,8 +29,8 @@ part_other_seeds() {
     local explore=(cargo run --release --locked --features "wavetank/raft-rs,wavetank/openraft" -- explore)
     explore+=(--seeds "$(amount 2000 20)")
     # Not new seeds: some of its known bugs are too rare to have an entry in the file.
-    step "TiKV's raft" with_rates adapters/raft-rs/known.ron "${explore[@]}" raft-rs
-    step "openraft" with_rates adapters/openraft/known.ron "${explore[@]}" openraft "$(new_seeds)"
+    step "TiKV's raft" with_known adapters/raft-rs/known.ron "${explore[@]}" raft-rs
+    step "openraft" with_known adapters/openraft/known.ron "${explore[@]}" openraft "$(new_seeds)"
 }
 
 part_histories() {

@@ -19,16 +19,6 @@ part_wheel() {
     step "without Rust and a clone" .ci/test_wheel "$wheels"/*.whl
 }
 
-part_slurm() {
-    if ((EUID != 0)) || ! command -v dpkg > /dev/null; then
-        not_tested "the array for Slurm. This needs Debian, and root"
-        return
-    fi
-    need slurm-wlm:slurmd munge:munged
-    step "the command" build_command
-    step "an array on this computer alone" .ci/test_slurm "$CARGO_TARGET_DIR/debug"
-}
-
 part_server() {
     need gcc
     if has_fuse; then

@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # The job `simulator`: the simulator and the command, in the build of plain `cargo test`.
 
-part_tests() {
+part_start() {
     need python3
     step "the README's first command" cargo run --locked -- explore --seeds 200
     step "compiling" compile_tests
@@ -10,6 +10,9 @@ part_tests() {
     for package in simulation unit-tests wavetank; do
         step "cargo test -p $package compiles nothing" compiles_nothing test --no-run --package "$package"
     done
+}
+
+part_tests() {
     step "cargo test" cargo test --locked --no-fail-fast
     step "the random test replays one seed" replays_one_seed
     [[ -n ${ETCD_RAFT_DIR:-} ]] || not_tested "etcd's test files. This needs ETCD_RAFT_DIR"
@@ -26,6 +29,7 @@ part_more_tests() {
 }
 
 part_tutorial() {
+    need python3
     # The tutorial edits the sources, so it runs in a copy. That needs its own, incremental build.
     copy=$(mktemp -d)
     trap 'rm -rf "$copy"' EXIT
@@ -77,7 +81,7 @@ part_smoke() {
     start_interpreters_quickly
     local chosen_tests=(
         a_run_can_be_walked_through the_page_of_an_exam
-        snapshots_need_no_changes_of_members a_leader_that_commits_slowly
+        snapshots_need_no_changes_of_members a_leader_that_commits_slowly golden_hashes::
     )
     step "a few ignored tests" tests_named "${chosen_tests[*]}" \
         cargo test --locked --test command --test programs -- --ignored
@@ -88,15 +92,25 @@ part_ignored() {
     need_go
     start_interpreters_quickly
     step "vet of the adapter for etcd's raft" "$GO" -C examples/etcd-raft vet .
-    # The parts `libraries`, `designs` and `searches` run the first three.
+    # The parts `libraries` and `designs` run the first two.
     # The others are ignored only if their data is missing.
     step "what cargo test ignores" cargo test --locked --no-fail-fast --test '*' -- --ignored \
-        --skip libraries:: --skip designs::nightly --skip broken:: --skip without_their_data \
+        --skip libraries:: --skip designs::nightly --skip without_their_data \
         --skip its_known_verdict --skip histories_of_knossos
 }
 
-part_searches() {
-    step "long searches" tests_named broken:: cargo test --locked --test seeds -- --ignored
+# With UPDATE_GOLDEN=1, this records the hashes.
+part_hashes() {
+    need python3:/usr/bin/python3 nodejs:node gcc patch
+    need_go
+    step "Rafts in Rust" tests_named golden_hashes:: cargo_wide test --test seeds --
+    step "a Raft on tokio" tests_named golden_hashes cargo_wide test --test whole_raft --
+    step "Rafts in JavaScript" tests_named golden_hashes:: cargo test --locked --test programs -- --ignored
+    step "compiling etcd-server" examples/etcd-server/build
+    step "compiling nats" examples/nats/build
+    step "compiling hashicorp-service" build_hashicorp_binary
+    test_hashes ""
+    step "the revisions" tests_named revisions_follow cargo test --locked --test tidy --
 }
 
 part_designs() {

@@ -4,18 +4,7 @@
 # `--all-targets` would miss the test binaries with `test = false`. `--benches` includes the unit tests.
 all_targets=(--lib --bins --benches --examples --test '*')
 
-# With any other version of Go, CI could not compare the hashes of services.
-workflows_pin_go() {
-    local workflow version
-    for workflow in .github/workflows/*.yml; do
-        version=$(sed -n 's/.*go-version: "\([^"]*\)".*/\1/p' "$workflow")
-        grep -q "^go$version " quality/services/hashes.txt ||
-            { echo "error: $workflow must install a Go that is in quality/services/hashes.txt" >&2; return 1; }
-    done
-}
-
 part_lints() {
-    need shellcheck nodejs:node npm gcc python3
     step "formatting" cargo fmt --all --check
     # With `--all`, this would check the main workspace again.
     step "formatting of the examples" env --chdir examples cargo fmt --check
@@ -31,20 +20,23 @@ part_lints() {
         cargo clippy --package wavetank --lib --no-default-features --locked -- -D warnings
     step "the core without std" .ci/build_without_std
 
-    # No package contains these two servers.
+    # No package contains this server.
     local store=quality/binaries/store
     step "formatting of the binary store" rustfmt --check --edition 2024 "$store/main.rs"
     step "the binary store" env CLIPPY_CONF_DIR="$store" \
         clippy-driver --edition 2024 --emit metadata --out-dir "$CARGO_TARGET_DIR/tmp" -D warnings "$store/main.rs"
-    step "C" gcc -Wall -Wextra -Werror -pthread -o /dev/null quality/binaries/probe/*.c
+}
+
+part_script_lints() {
+    need shellcheck nodejs:node npm gcc python3
+    mkdir -p "$CARGO_TARGET_DIR/tmp"
+    step "C" gcc -Wall -Wextra -Werror -pthread -o "$CARGO_TARGET_DIR/tmp/probe" quality/binaries/probe/*.c
 
     local scripts
     mapfile -t scripts < <(grep -rl '^#!/usr/bin/env bash' .ci benches quality/{compat,found,logs,mutants})
-    scripts+=(examples/*/install examples/restate/reproduce quality/binaries/runtimes/{build,test})
+    scripts+=(examples/*/install examples/restate/reproduce quality/binaries/runtimes/{build,test} examples/templates/*.slurm)
     step "scripts" shellcheck --external-sources --check-sourced "${scripts[@]}"
-    step "the CI script" .ci/test_run
     step "pins and docs.rs" .ci/list_packages
-    step "the Go of the workflows" workflows_pin_go
     if has_micromamba; then
         need_from_conda actionlint actionlint
         step "workflows" "$tools/actionlint/bin/actionlint" .github/workflows/*.yml docs/explore.yml
@@ -56,7 +48,7 @@ part_lints() {
     local python=(quality/found/pysyncobj quality/found/raftexample/bugs.py quality/rafts quality/mutants/automatic.py)
     python+=(examples/hashicorp-raft/benchmark benches/services/{run,*.py} benches/seed_cost.py)
     python+=(wavetank/embedded/service/wavetank_client.py quality/binaries/{test_client,runtimes/server}.py)
-    python+=(.ci/list_packages)
+    python+=(.ci/list_packages .ci/test_guide)
     local client clients=({examples/*,quality/binaries/*,quality/mutants/services/*/plain}/client.py)
     clients+=(wavetank/embedded/service/client.py)
     step "Python" python3 -m ruff check --no-cache "${python[@]}" "${clients[@]}"

@@ -1,0 +1,48 @@
+# shellcheck shell=bash
+# Chooses the parts for `.ci/run --changed`.
+
+# Prints the parts that a change of this path needs, in addition to those that always run. The first match counts.
+parts_for_path() {
+    case $1 in
+        docs/any-language.md | examples/python-raft/*.py) echo python-guide more-tests ;;
+        # Their code is compiled.
+        README.md | docs/*.md) echo tokio ;;
+        *.md) ;;
+        adapters/go/* | examples/hashicorp-*/* | quality/services/*) echo go ;;
+        adapters/loader/* | quality/binaries/* | wavetank/embedded/service/*) echo binaries units ;;
+        adapters/service/* | adapters/linux/* | quality/linux/*) echo more-tests units go binaries ;;
+        wavetank/tests/servers/*) echo go binaries ;;
+        adapters/tokio/* | quality/tonic/* | quality/compat/* | quality/doctests/* | quality/mutants/*) echo tokio ;;
+        adapters/openraft-tokio/*) echo openraft ;;
+        adapters/raft-rs/* | adapters/openraft/* | driver/* | server/* | power-loss/*) echo workspace ;;
+        adapters/pipe/* | examples/js-raft/* | examples/etcd-raft/* | quality/rafts/*.js) echo more-tests smoke ;;
+        quality/rafts/*) echo gates:small ;;
+        examples/*.rs | examples/*.toml) echo examples ;;
+        examples/ovsdb/* | examples/restate/* | examples/dqlite/*) echo binary-examples:small ;;
+        examples/etcd-server/* | examples/nats/* | examples/raftexample/*) echo services:small ;;
+        wavetank/src/files/page* | wavetank/tests/command/pages*) echo more-tests smoke ;;
+        wavetank/tests/command/* | wavetank/tests/programs/* | wavetank/tests/services/*) echo more-tests ;;
+        wavetank/src/*) echo more-tests units python-guide ;;
+        # Their mutants must still apply.
+        raft-core/* | wal/*) echo tokio ;;
+        sim/engine/* | process/* | fs/* | store/* | quality/planted/*) echo more-tests ;;
+        sim/* | wire/* | adapters/raft-core/* | wavetank/examples/*) echo more-tests units ;;
+        linearizability/*) echo units known-histories ;;
+        Cargo.* | .cargo/* | wavetank/Cargo.toml | wavetank/build.rs) parts_for commit ;;
+    esac
+    case $1 in
+        *.md | *.rs | *.ron | *.go | *.txt | *.snap) ;;
+        *) echo script-lints ;;
+    esac
+}
+
+# Prints the parts for all that differs from the revision $1, whether or not it is committed.
+parts_for_changes() {
+    local paths path
+    paths=$(git diff --name-only --no-renames "$1" -- && git ls-files --others --exclude-standard)
+    # Their failures are the most likely, and the quickest to see.
+    printf '%s\n' lints tests
+    while read -r path; do
+        parts_for_path "$path"
+    done <<< "$paths" | xargs -r -n 1 | grep -vx -e lints -e tests | sort -u || true
+}
