@@ -45,7 +45,6 @@ pub(crate) fn assert_recorded(file: &str, subject: &str, results: &[String]) {
 
 /// Asserts that the first runs of an implementation that passes have their recorded hashes and lengths.
 #[track_caller]
-#[allow(dead_code, reason = "the tests of services run the command instead")]
 pub(crate) fn assert_runs_recorded(subject: &str, implementation: &Arc<dyn Implementation>, count: usize) {
     let runs = (0..MAX_SEEDS).map(|seed| (seed, run_seed_of(implementation, seed, Keep::default())));
     // A run that is cut short at a known failure would say little.

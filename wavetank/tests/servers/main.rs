@@ -10,6 +10,7 @@
 #![cfg(all(target_os = "linux", target_arch = "x86_64"))]
 
 #[path = "../common/golden.rs"]
+#[expect(dead_code, reason = "these tests run the command instead of an implementation")]
 mod golden;
 
 mod report;

@@ -98,7 +98,7 @@ fn explore(bug: &str, seeds: &str, first: &str, finds: &str) -> Result<Value, St
         true => ControlFlow::Continue(()),
         false => ControlFlow::Break(()),
     };
-    let summary = explore_implementation(&with_bug(bug), first..first + [first, end], enough);
+    let summary = explore_implementation(&with_bug(bug), first..first + seeds, enough);
     Ok(result(&summary, finds as usize, mistakes::count()))
 }
 
