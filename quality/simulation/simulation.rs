@@ -1,25 +1,24 @@
 //! Tests `raft-core` in the simulator, in the same way as you would test your own Raft.
 //!
-//! Run these tests with `cargo test --test simulation`. They take turns and stop at the first
-//! failure, so that one bug gives one report.
+//! Run these tests with `cargo test --test simulation`. They take turns, and those after a failure
+//! are skipped, so that one bug gives one report.
 
 mod support;
 
 use proptest::{prelude::*, test_runner::RngSeed};
 use support::{Turn, assert_rich};
-use wavetank::{Harness, implementation, strategies};
+use wavetank::{Harness, strategies};
 
 /// For your own Raft, write `Harness::adapter::<MyRaft>()`. This one is already compiled into the simulator.
 fn harness() -> Harness {
-    let raft_core = implementation::built_in().remove(0);
-    Harness::implementation(raft_core)
+    Harness::named("raft-core")
 }
 
 /// Each seed has its own cluster, clients and faults. A failure is shrunk, and saved as a scenario.
 /// `WAVETANK_SEED=32` replays one seed with its trace, and `WAVETANK_SEEDS=10000` runs more seeds.
 #[test]
 fn random_histories() {
-    let _turn = Turn::take();
+    let Some(_turn) = Turn::take() else { return };
     let summary = harness().seeds(0..100).run();
     assert_rich(&summary);
 }
@@ -27,7 +26,7 @@ fn random_histories() {
 /// A seed always produces the same run.
 #[test]
 fn replay_of_one_seed() {
-    let _turn = Turn::take();
+    let Some(_turn) = Turn::take() else { return };
     let first = harness().replay(17);
     let second = harness().replay(17);
     assert!(first.trace() == second.trace(), "seed 17 produced two different traces");
@@ -36,7 +35,7 @@ fn replay_of_one_seed() {
 /// proptest generates scripts of elections, requests, lost messages, partitions and crashes.
 #[test]
 fn scripts_from_proptest() {
-    let _turn = Turn::take();
+    let Some(_turn) = Turn::take() else { return };
     let config = ProptestConfig {
         cases: 100,
         rng_seed: RngSeed::Fixed(1),
@@ -51,7 +50,7 @@ fn scripts_from_proptest() {
 /// The exam has a scripted test for each bug that is known from other Rafts.
 #[test]
 fn the_exam() {
-    let _turn = Turn::take();
+    let Some(_turn) = Turn::take() else { return };
     harness().quiet().exam();
 }
 
@@ -59,6 +58,6 @@ fn the_exam() {
 /// new and changed traces.
 #[test]
 fn traces_of_scenarios() {
-    let _turn = Turn::take();
+    let Some(_turn) = Turn::take() else { return };
     wavetank::assert_golden_traces!(harness(), "../../scenarios", compact);
 }

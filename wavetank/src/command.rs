@@ -2,10 +2,10 @@
 //!
 //! A subcommand returns either an outcome or an error. `main` converts both to an exit code.
 //!
-//! Invariant: the command interacts with its environment in only five places.
+//! These modules hold the rules for the command's environment:
 //!
-//! - `files/io.rs` does file I/O. Reads have a size limit and writes are atomic. `files.rs` decides
-//!   which files may be overwritten.
+//! - `files/io.rs` limits the size of reads and makes writes atomic. `files/output.rs` decides which files may be
+//!   overwritten.
 //! - `programs.rs` decides which executables an input file may launch. `go_module.rs` runs Go
 //!   builds.
 //! - `output.rs` writes to the terminal and escapes control characters. Results go to stdout and
@@ -44,9 +44,13 @@ mod target;
 mod dump;
 mod diagnosis;
 mod shrink;
+mod build;
 mod journal;
 mod known;
 mod findings;
+mod stored;
+mod search;
+mod exploration;
 mod explore;
 mod exam;
 mod merge;
@@ -184,8 +188,12 @@ pub(crate) fn main_for(implementations: Implementations) -> ExitCode {
 /// Runs the command with these arguments. Returns whether it succeeded.
 pub(crate) fn run_words(implementations: Implementations, words: &str) -> bool {
     implementations::set(implementations);
-    let words = std::iter::once("wavetank").chain(words.split_whitespace());
-    let words = words.map(OsString::from).collect::<Vec<_>>();
+    let Some(words) = shlex::split(&format!("wavetank {words}")) else {
+        Mistake::with_advice("a quotation mark in WAVETANK is not closed", "quote its words as in a shell")
+            .report();
+        return false;
+    };
+    let words = words.into_iter().map(OsString::from).collect::<Vec<_>>();
     let json = words.iter().any(|word| word == "--json");
     match usage::read(&words) {
         Ok(arguments) => answer(&arguments, json) == ExitCode::SUCCESS,

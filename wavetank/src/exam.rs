@@ -11,14 +11,11 @@ mod blame;
 mod table;
 mod ending;
 
-#[cfg(feature = "cli")]
 pub(crate) use blame::{Directness, grouped_by};
 pub(crate) use ending::Ending;
 #[cfg(feature = "cli")]
 pub(crate) use ending::{Explanation, RandomRuns};
-#[cfg(feature = "cli")]
-pub(crate) use grading::Answer;
-pub(crate) use grading::{ExamLimits, ExamOutcome, UnderTest};
+pub(crate) use grading::{Answer, ExamLimits, SearchOutcome, UnderTest};
 #[cfg(feature = "cli")]
 pub(crate) use table::{Counts, row};
 pub(crate) use table::{Detail, Table};

@@ -9,4 +9,5 @@ pub(crate) mod generated;
 pub mod mistake;
 pub(crate) mod scenario;
 pub mod saved;
+pub(crate) mod output;
 pub mod page;

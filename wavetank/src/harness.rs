@@ -53,7 +53,8 @@
 //! test: the test runs its saved scenarios first, and fails immediately if any of them still
 //! violates an invariant. The full trace is written to the build directory.
 //!
-//! The following environment variables change the behavior of a test without editing its source:
+//! The following environment variables change the behavior of a test without editing its source. Those
+//! about seeds apply to [`run`](Harness::run), and the others to every method that runs something:
 //!
 //! | variable | effect |
 //! |---|---|
@@ -172,10 +173,7 @@ mod directions;
 mod place;
 mod notes;
 mod failure;
-mod known;
 mod reduce;
-mod coverage;
-mod overview;
 mod exploration;
 mod skipped;
 mod compact;
@@ -193,40 +191,36 @@ use std::{
     env,
     ops::Range,
     path::{Path, PathBuf},
-    slice,
     sync::{Arc, OnceLock},
 };
 
 use wavetank_process::{Adapter, Database, Server, StateMachine, Storage, WalStore};
 use wavetank_sim::{
-    checking::{
-        checks::{Check, MakeCheck},
-        names,
-    },
+    checking::{checks::Check, names},
     cluster::{
-        Keep, Subject,
+        Keep,
         event::Event,
         implementation::{self, Audit, Implementation, Upgrade},
     },
-    environment::{
-        choices::{Choices, Random},
-        client::{KvWorkload, MakeRecorder, Workload, recorder},
-    },
+    environment::client::{KvWorkload, Workload},
     limits::{cutoff::Cutoff, debugger::Breakpoint},
     random::{
         explore::Summary,
         run::{Report, Verdict},
-        swarm::{Amount, FaultModel, RunOptions},
+        swarm::{Amount, FaultModel},
+        trial::Feature,
     },
 };
 
 use crate::{
+    exam::catalogue,
     files::scenario,
-    known::{Gate, Source},
+    known::{self, Gate, Source},
     minimize::Account,
     play::{self, Outcome},
     report,
-    warning::Tested,
+    tested::Tested,
+    warning,
 };
 
 pub use cluster::TestCluster;
@@ -241,9 +235,6 @@ pub use wavetank_sim::limits::debugger::BreakError;
 #[doc(hidden)]
 pub use crate::compat::harness::*;
 
-/// Seconds between two progress messages of a test.
-const PROGRESS_SECONDS: u64 = 10;
-
 /// The number of seeds that a test runs by default.
 const SEEDS: u64 = 200;
 
@@ -251,19 +242,15 @@ const SEEDS: u64 = 200;
 #[must_use = "a harness does nothing unless you run it"]
 #[derive(Clone)]
 pub struct Harness {
-    pub(crate) program: Arc<dyn Implementation>,
+    tested: Tested,
     /// Other implementations that accept the same client operations.
     #[cfg_attr(not(feature = "cli"), expect(dead_code, reason = "the command has names for them"))]
     others: Vec<Arc<dyn Implementation>>,
-    recorder: MakeRecorder,
-    model: FaultModel,
     /// Limits a fault model to what the implementation supports.
     adapt: fn(FaultModel) -> FaultModel,
     /// Whether the implementation refuses every membership change, once a trial has shown it.
     has_fixed_members: OnceLock<bool>,
-    pub(crate) has_strict_disks: bool,
     seeds: Range<u64>,
-    checks: Vec<MakeCheck>,
     /// Accepted reasons for inconclusive runs; a part of the reason is enough.
     inconclusive: Vec<String>,
     /// Whether a run is accepted in which the linearizability checker has used up its budget.
@@ -317,9 +304,9 @@ fn print_trace(trace: &[Event]) {
 impl std::fmt::Debug for Harness {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Harness")
-            .field("program", &self.program.name())
+            .field("program", &self.tested.name())
             .field("seeds", &self.seeds)
-            .field("model", &self.model)
+            .field("model", &self.tested.model)
             .finish_non_exhaustive()
     }
 }
@@ -367,6 +354,19 @@ impl Harness {
         Self { others: implementation::built_in(), ..Self::new(program, KvWorkload::default()) }
     }
 
+    /// Creates a test for a [built-in](implementation::built_in) implementation such as `raft-core`, or for a Raft in
+    /// another language by its command line.
+    ///
+    /// # Panics
+    /// Panics if there is no such implementation.
+    #[track_caller]
+    pub fn named(name: &str) -> Self {
+        match implementation::find(&[name.to_owned()]) {
+            Ok(mut found) => Self::implementation(found.remove(0)),
+            Err(unknown) => panic!("{unknown}"),
+        }
+    }
+
     /// Creates a test for a Raft library, using your state machine and the simulator's log store.
     pub fn state_machine<A: Adapter, S: StateMachine>(workload: impl Workload) -> Self {
         Self::new(implementation::custom_replica::<A, WalStore, S>(Audit::of_log), workload)
@@ -376,15 +376,11 @@ impl Harness {
     /// implementation accepts.
     pub fn new<W: Workload>(program: Arc<dyn Implementation>, workload: W) -> Self {
         Self {
-            program,
+            tested: Tested::new(program, workload),
             others: Vec::new(),
-            recorder: Arc::new(move || recorder(workload.clone())),
-            model: FaultModel::default(),
             adapt: |model| model,
             has_fixed_members: OnceLock::new(),
-            has_strict_disks: false,
             seeds: 0..SEEDS,
-            checks: Vec::new(),
             inconclusive: Vec::new(),
             may_exceed_budget: false,
             is_application: false,
@@ -403,8 +399,9 @@ impl Harness {
     /// faults that the new version does not support, so call [`faults`](Self::faults) before
     /// calling it.
     pub fn upgraded_to(mut self, new: &Self, upgrade: Upgrade) -> Self {
-        self.program = implementation::upgrade(self.program, Arc::clone(&new.program), upgrade);
-        self.model = (new.adapt)(self.model);
+        self.tested.program =
+            implementation::upgrade(self.tested.program, Arc::clone(&new.tested.program), upgrade);
+        self.tested.model = (new.adapt)(self.tested.model);
         self.has_fixed_members = OnceLock::new();
         self
     }
@@ -417,21 +414,21 @@ impl Harness {
 
     /// Sets the fault model, which is used to choose the cluster, network and faults for each run.
     pub fn faults(mut self, model: FaultModel) -> Self {
-        self.model = (self.adapt)(model);
+        self.tested.model = (self.adapt)(model);
         self
     }
 
     /// Allows a power loss to leave a disk in nearly any state that the man pages permit. See
     /// [`crate::sim::disk::DiskOptions::strict`].
     pub fn strict_disks(mut self) -> Self {
-        self.has_strict_disks = true;
+        self.tested.has_strict_disks = true;
         self
     }
 
     /// Adds a custom check, which runs after the built-in checks. `make` is called to create a new
     /// instance for each run.
     pub fn check<C: Check + 'static>(mut self, make: impl Fn() -> C + Send + Sync + 'static) -> Self {
-        self.checks.push(Arc::new(move || Box::new(make())));
+        self.tested.checks.push(Arc::new(move || Box::new(make())));
         self
     }
 
@@ -456,7 +453,7 @@ impl Harness {
     /// # Panics
     /// Panics if the rule does not exist.
     pub fn allow_deviation(mut self, rule: &str, reason: &str) -> Self {
-        self.program = implementation::deviating(self.program, rule, reason)
+        self.tested.program = implementation::deviating(self.tested.program, rule, reason)
             .unwrap_or_else(|unknown| panic!("{unknown}"));
         self
     }
@@ -466,15 +463,15 @@ impl Harness {
     /// # Panics
     /// Panics if the rule does not exist.
     pub fn enforce(mut self, rule: &str) -> Self {
-        self.program =
-            implementation::enforcing(self.program, rule).unwrap_or_else(|unknown| panic!("{unknown}"));
+        self.tested.program = implementation::enforcing(self.tested.program, rule)
+            .unwrap_or_else(|unknown| panic!("{unknown}"));
         self
     }
 
     /// Multiplies the time that a cluster has to recover after its faults. Use this if a correct but slow
     /// implementation violates `Liveness`.
     pub fn recovery_factor(mut self, factor: u64) -> Self {
-        self.program = implementation::with_recovery_factor(self.program, factor);
+        self.tested.program = implementation::with_recovery_factor(self.tested.program, factor);
         self
     }
 
@@ -483,6 +480,17 @@ impl Harness {
     /// build directory. The HTML trace of a failed script always goes there.
     pub fn directory(mut self, directory: impl Into<PathBuf>) -> Self {
         self.directory = Some(directory.into());
+        self
+    }
+
+    /// Sets a file of known failures. [`run`](Self::run), [`try_run`](Self::try_run) and
+    /// [`exam`](Self::exam) then fail only for violations that are not listed in it. Methods that run a
+    /// single seed or script, such as [`replay`](Self::replay), still report every violation.
+    ///
+    /// To create or update the file, run the test with `WAVETANK_ACCEPT=1`. A relative path starts at the
+    /// test's package directory. The file is also the default for `--known` in [`command`](Self::command).
+    pub fn known_failures(mut self, path: impl Into<PathBuf>) -> Self {
+        self.known_failures = Some(path.into());
         self
     }
 
@@ -514,7 +522,7 @@ impl Harness {
     /// Plays the test's scenarios and then runs its seeds, or does what the environment variables
     /// ask for instead.
     fn test(&self, place: Place, kept: Option<&Path>) -> Result<Summary, Failure> {
-        self.model.validate()?;
+        self.tested.model.validate()?;
         directions::shrink_effort()?;
         match Directions::from_environment()? {
             Directions::Command(words) => self.run_subcommand(words, &place),
@@ -542,6 +550,12 @@ impl Harness {
         self.explore(seeds, place, kept, gate)
     }
 
+    fn open_gate(&self) -> Result<Gate, Failure> {
+        let Some(path) = &self.known_failures else { return Ok(Gate::default()) };
+        let gate = Gate::open(path, known::is_enabled(known::ACCEPT), catalogue::for_known_failures());
+        gate.map_err(|mistake| Failure::KnownFailures(Box::new(mistake)))
+    }
+
     /// Plays the scenarios beside the test.
     fn play_kept(&self, place: &Place, kept: Option<&Path>, gate: &Gate) -> Result<(), Failure> {
         let Some(folder) = kept.filter(|folder| folder.is_dir()) else { return Ok(()) };
@@ -562,7 +576,7 @@ impl Harness {
         let scenario = scenario::load(path).map_err(mistaken)?;
         let breakpoint = shows_trace.then(Breakpoint::from_environment).transpose()?;
         let (Outcome { verdict, trace, events, .. }, tally) =
-            play::play_warned(&scenario, self.subject(), play::TRACE.into());
+            play::play_warned(&scenario, self.tested.subject(), play::TRACE.into());
         if shows_trace {
             print_trace(&trace);
         }
@@ -602,57 +616,41 @@ impl Harness {
         kept: Option<&Path>,
         is_shown: bool,
     ) -> Result<(Report, Summary), Failure> {
-        let options = self.options(seed);
+        let tested = &self.supported();
+        let options = tested.options(seed);
         let breakpoint = is_shown.then(Breakpoint::from_environment).transpose()?;
-        let report = self.report(&options, seed, Keep { trace: true, ..Keep::default() });
+        let report = tested.run(seed, Keep { trace: true, ..Keep::default() });
         if let Some(breakpoint) = breakpoint {
             breakpoint.assert_reached(report.events)?;
             println!("seed {seed}: {}", report::describe(&options, &report).join("; "));
             print_trace(&report.trace);
         }
         if !self.is_accepted(&report.verdict, report.tally.is_over_budget) {
-            return Err(self.failure(options, seed, report, Origin::Replayed, place, kept));
+            return Err(
+                self.shrunk_failure(self.failed_run(options, seed, report, Origin::Replayed, place), kept)
+            );
         }
-        println!("seed {seed} of {}: {}, {} events", self.program.name(), report.verdict, report.events);
+        println!("seed {seed} of {}: {}, {} events", self.tested.name(), report.verdict, report.events);
         let mut summary = Summary::default();
         summary.add(seed, report.clone());
-        self.warn(&mut summary);
+        warning::keep_those_of_design(&mut summary, tested);
+        let warnings = warning::explain(&summary, tested, directions::shrink_effort()?, &Cutoff::NEVER);
+        warnings.iter().for_each(|warning| self.announce_lines(&warning.lines()));
         Ok((report, summary))
     }
 
-    /// Prints the warnings of these runs. Those that do not apply to the implementation are removed.
-    fn warn(&self, summary: &mut Summary) {
-        let tested = Tested {
-            program: &self.program,
-            recorder: &self.recorder,
-            checks: &self.checks,
-            options: &|seed| self.options(seed),
-        };
-        tested.keep_warnings(summary);
-        let effort = directions::shrink_effort().unwrap_or_default();
+    /// Whether the implementation has no membership changes.
+    fn has_fixed_members(&self) -> bool {
+        *self.has_fixed_members.get_or_init(|| self.tested.lacks(Feature::MembershipChanges))
+    }
+
+    /// The implementation with the faults of its random runs. These have no membership changes if it refuses them,
+    /// since it would take a spare server for a voter.
+    pub(crate) fn supported(&self) -> Tested {
+        let mut tested = self.tested.clone();
+        if tested.model.changes != Amount::NONE && self.has_fixed_members() {
+            tested.model.changes = Amount::NONE;
+        }
         tested
-            .explain(summary, effort, &Cutoff::NEVER)
-            .iter()
-            .for_each(|warning| self.announce_lines(&warning.lines()));
-    }
-
-    /// The configuration that a seed stands for.
-    fn options(&self, seed: u64) -> RunOptions {
-        self.options_from(&self.supported_model(), seed)
-    }
-
-    fn options_from(&self, model: &FaultModel, seed: u64) -> RunOptions {
-        let choices = &mut Choices::new(Random::new(seed));
-        let mut options = RunOptions::choose_from(model, &*self.program, choices);
-        options.tank.disk.strict = self.has_strict_disks.then(Default::default);
-        options
-    }
-
-    fn report(&self, options: &RunOptions, seed: u64, keep: Keep) -> Report {
-        wavetank_sim::random::run::run(options, self.subject(), seed, keep)
-    }
-
-    fn subject(&self) -> Subject<'_> {
-        Subject::of(slice::from_ref(&self.program), &self.recorder, &self.checks)
     }
 }

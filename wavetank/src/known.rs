@@ -48,6 +48,9 @@ use needs::RunWithout;
 pub(crate) use rate::fingerprint;
 use seen::Seen;
 
+/// The environment variable that makes a test update its file of known failures.
+pub(crate) const ACCEPT: &str = "WAVETANK_ACCEPT";
+
 /// Where a violation occurred.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Source<'a> {
@@ -149,7 +152,14 @@ impl Gate {
                 as u64
         };
         let known_or_new = unserved(summary);
-        retain_new(summary, |violation, source| self.admits(violation, source));
+        let all = summary.failed.len();
+        summary.failed.retain(|outcome| {
+            outcome
+                .verdict
+                .violation()
+                .is_none_or(|violation| !self.admits(violation, Source::Seed(outcome.seed)))
+        });
+        summary.known += (all - summary.failed.len()) as u64;
         let mut seen = self.seen();
         seen.unserved += known_or_new - unserved(summary);
         seen.inconclusive += summary.inconclusive.len() as u64;
@@ -158,17 +168,6 @@ impl Gate {
                 seen.new_failures.insert(StableSignature::of(violation));
             }
         }
-    }
-
-    /// Like [`set_aside`](Self::set_aside), for a copy of a summary that is still growing.
-    pub(crate) fn preview(&self, summary: &Summary) -> Summary {
-        let Summary { first_seed, passed, known, events, .. } = *summary;
-        let failed = summary.failed.clone();
-        let inconclusive = summary.inconclusive.clone();
-        let mut copy =
-            Summary { first_seed, passed, known, events, failed, inconclusive, ..Summary::default() };
-        retain_new(&mut copy, |violation, source| self.excuses(violation, source));
-        copy
     }
 
     /// Updates the file if the results are accepted. Returns the summary.
@@ -232,13 +231,4 @@ impl Gate {
 /// Returns `true` if this environment variable is set, and is neither empty nor 0.
 pub(crate) fn is_enabled(variable: &str) -> bool {
     env::var_os(variable).is_some_and(|value| !value.is_empty() && value != "0")
-}
-
-fn retain_new(summary: &mut Summary, is_known: impl Fn(&Violation, Source<'_>) -> bool) {
-    let all = summary.failed.len();
-    summary.failed.retain(|outcome| match &outcome.verdict {
-        Verdict::Fail(violation) => !is_known(violation, Source::Seed(outcome.seed)),
-        Verdict::Pass | Verdict::Inconclusive(_) => true,
-    });
-    summary.known += (all - summary.failed.len()) as u64;
 }

@@ -53,8 +53,9 @@ mod precondition;
 mod service_report;
 mod run_summary;
 mod files;
+mod tested;
 mod play;
-mod search;
+mod model_check;
 mod minimize;
 mod report;
 mod known;
@@ -62,6 +63,7 @@ mod warning;
 mod determinism;
 mod hangs;
 mod exam;
+mod search;
 #[cfg(feature = "cli")]
 mod export;
 pub mod scenario;

@@ -28,15 +28,21 @@ use std::{
     time::Duration,
 };
 
+use wavetank_process::Integration;
 use wavetank_sim::{
-    checking::checks::{About, Violation},
+    checking::{
+        checks::{About, Violation},
+        names,
+    },
     cluster::{
         Subject,
         event::{Event, What},
+        implementation::Implementation,
     },
     environment::time::Time,
-    failure::shrink::{self, OtherFailure, Progress, Reduced, Searched},
+    failure::shrink::{self, OtherFailure, Progress, Reduced, Searched, Work},
     limits::{cutoff::Cutoff, stopwatch::Stopwatch},
+    random::{run::Report, swarm::RunOptions},
     script::Script,
 };
 
@@ -58,6 +64,12 @@ const TIME_FOR_CORE: Duration = Duration::from_millis(300);
 /// A run in which a program hangs takes seconds. So the search for needed faults ends after this many.
 const MOST_HANGS: u64 = 3;
 
+/// A binary runs only about 1,000 events a second. With this part of the usual work, it gets at most 400 runs.
+const BINARY_WORK_DIVISOR: u64 = 2;
+
+/// A scenario with more steps is worth more time, if its shrinking has ended early.
+pub(crate) const MANY_STEPS: usize = 20;
+
 /// About how many [lines](Account::lines) an account has.
 pub(crate) const ACCOUNT_LINES: usize = 11;
 
@@ -72,7 +84,6 @@ pub(crate) struct ShrunkFailure {
     pub(crate) others: Vec<OtherFailure>,
 }
 
-#[cfg(feature = "cli")]
 impl ShrunkFailure {
     /// Describes a scenario that was shrunk earlier. `None` if it does not fail.
     pub(crate) fn of_scenario<'a>(mut scenario: Scenario, subject: impl Fn() -> Subject<'a>) -> Option<Self> {
@@ -85,6 +96,48 @@ impl ShrunkFailure {
         account.needs = found.needed_faults(&account, subject, || ControlFlow::Continue(()));
         Some(Self { found, account, is_rebuilt: false, others: Vec::new() })
     }
+}
+
+/// Shrinks a run that was made with these options and has a recording. A service is shrunk from its `seed`, and a
+/// scenario from its `script`. `None` if there is nothing to explain, or [`minimize`] has no result.
+pub(crate) fn of_report<'a>(
+    whole: &Report,
+    options: &RunOptions,
+    subject: &(dyn Fn() -> Subject<'a> + Sync),
+    seed: Option<u64>,
+    script: Option<&Script>,
+    limit: &Limit,
+    progress: &mut dyn FnMut(Progress<'_>),
+) -> Option<ShrunkFailure> {
+    let violation = whole.verdict.violation()?;
+    let programs = subject().programs;
+    if limit.cutoff.is_due() || is_wrong_from_the_start(whole, programs) {
+        return None;
+    }
+    let mut limit = limit.clone();
+    if let Work::Events(events) = &mut limit.work
+        && programs.iter().any(|program| is_binary(&**program))
+    {
+        *events /= BINARY_WORK_DIVISOR;
+    }
+    let run = FailingRun { options, subject, violation, recording: &whole.recording, script };
+    let of_service = seed.and_then(|seed| limit.cutoff.enter(|| shrink::script_of_seed(&run, seed)));
+    minimize(&FailingRun { script: script.or(of_service.as_ref()), ..run }, &limit, progress)
+}
+
+/// Whether this is a server binary, or an upgrade with one.
+pub(crate) fn is_binary(program: &dyn Implementation) -> bool {
+    let is_one = |version: &dyn Implementation| version.declaration().integration == Integration::Binary;
+    is_one(program) || program.version(2).is_some_and(|new| is_one(&*new))
+}
+
+/// Whether an implementation in another process crashes before there is a leader. Then its first
+/// answers are wrong. The violation already shows them, and shrinking would start the process anew
+/// for each of many runs.
+pub(crate) fn is_wrong_from_the_start(whole: &Report, programs: &[Arc<dyn Implementation>]) -> bool {
+    whole.verdict.violation().is_some_and(|violation| violation.check == names::PANIC)
+        && programs.iter().any(|program| program.declaration().shares_subprocess)
+        && whole.tally.elections == 0
 }
 
 /// Shrinks a run, and describes the result. `None` if its recording does not fail in the same way, or was

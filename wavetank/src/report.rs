@@ -59,6 +59,17 @@ const MAX_CRASH_LINE: usize = 2_000 + MAX_SENTENCE;
 const STORY_INDENT: &str = "  ";
 const CONTINUED_INDENT: &str = "          ";
 
+/// A line for each rule that the implementation may break, with how often these runs did.
+pub(crate) fn deviations(
+    program: &dyn wavetank_sim::cluster::implementation::Implementation,
+    summary: &wavetank_sim::random::explore::Summary,
+) -> impl Iterator<Item = String> {
+    program.declared().semantics.deviations.into_iter().map(|(rule, reason)| {
+        let times = counted(summary.allowed.get(&rule).copied().unwrap_or(0), "time");
+        format!("rule {rule} was broken {times}, which is allowed: {reason}")
+    })
+}
+
 impl ShrunkFailure {
     /// Returns the report of the failure.
     pub(crate) fn report(&self) -> Vec<Line> {

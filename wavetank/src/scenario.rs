@@ -98,6 +98,6 @@ pub use crate::{
         scenario::{Given, Scenario, files_in, load, parse},
     },
     minimize::{Account, Found, Stage, find},
+    model_check::{Unsearched, continue_search, search},
     play::{Outcome, examine, play, play_expecting, play_negated},
-    search::{Unsearched, continue_search, search},
 };

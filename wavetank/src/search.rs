@@ -1,71 +1,250 @@
-//! Model checks a scope by running its script and then trying every run that its `may` section
-//! allows.
+//! The search for bugs: asks questions, runs seeds, applies known failures, shrinks, and decides what was tested.
+//!
+//! `Harness`, `explore`, `exam` and `merge` all call [`Search::run`], so they agree on what they find. They differ in
+//! their limits, and in how they render the [`Findings`]. The search itself writes no file other than that of the
+//! known failures. An [`Observer`] shows its progress.
 
-use std::ops::ControlFlow;
+#![cfg_attr(
+    not(feature = "cli"),
+    expect(dead_code, reason = "only the command uses some limits and findings")
+)]
+
+pub(crate) mod gaps;
+mod earlier;
+pub(crate) mod groups;
+pub(crate) mod seeds;
+
+use std::{ops::ControlFlow, time::Duration};
 
 use wavetank_sim::{
-    cluster::{Keep, Subject},
-    exhaustive::{self, Begun, Searched, Unrecognised},
-    limits::cutoff::Cutoff,
-    random::run::Verdict,
+    checking::names,
+    cluster::Keep,
+    failure::shrink::Progress,
+    limits::{cutoff::Cutoff, stopwatch::Stopwatch},
+    random::{
+        explore::{Outcome, Summary},
+        run::Report,
+    },
 };
 
 use crate::{
-    files::{mistake::Mistake, scenario::Scenario},
-    play::set_up,
+    exam::{Answer, ExamLimits, SearchOutcome, UnderTest, catalogue::Question},
+    files::mistake::Mistake,
+    hangs::Hangs,
+    known::{Conclusion, Gate, Objection},
+    minimize::Effort,
+    tested::Tested,
+    warning::{self, Warning, blind_spot::BlindSpots},
 };
+use gaps::Gap;
+use groups::{Group, Shrinking, TIME_WITHOUT_SHRINKING};
+use seeds::{Runs, Seeds};
 
-/// The reason a scenario could not be model checked.
-#[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
-pub enum Unsearched {
-    /// The file has no `may` section.
-    #[error("the scenario has no `may` section, such as `may: (campaign: 2)`")]
-    NoScope,
-    /// A step in the script could not be executed.
-    #[error("{0}")]
-    Mistake(Box<Mistake>),
-    /// The run ended during the script, before the search could start.
-    #[error("the script failed before the search started: {0}")]
-    Failed(Box<Verdict>),
-    /// A component of the cluster does not report its state.
-    #[error(transparent)]
-    Unrecognised(#[from] Unrecognised),
+/// How long after a time limit or a signal trials may continue. Without them, some warnings are left out.
+const TIME_FOR_TRIALS: Duration = Duration::from_secs(1);
+
+pub(crate) struct Search<'a> {
+    pub(crate) tested: &'a Tested,
+    pub(crate) gate: &'a Gate,
+    pub(crate) questions: &'a [Question],
+    /// The seeds to run after the questions.
+    pub(crate) seeds: Option<Seeds>,
+    pub(crate) shrinking: Shrinking<'a>,
+    /// Ends all work. What was found until then is still returned.
+    pub(crate) interrupt: Cutoff,
 }
 
-/// Runs a scenario's script, and then tries [every run](wavetank_sim::exhaustive) that its `may`
-/// section allows. `go_on` is called periodically with the results so far, and can stop the search.
-///
-/// # Errors
-/// Returns an error if the search cannot be started.
-pub fn search<'a>(
-    scenario: &Scenario,
-    subject: impl Fn() -> Subject<'a> + Sync,
-    go_on: impl FnMut(&Searched) -> ControlFlow<String>,
-) -> Result<Searched, Unsearched> {
-    continue_search(Begun::default(), scenario, subject, go_on)
+/// Is told what a search finds while it runs. The methods with `&self` are called on any thread.
+pub(crate) trait Observer: Sync {
+    fn question_ended(&self, _question: &Question) {}
+
+    /// Returns `Break` if the seeds are not wanted after these answers.
+    fn questions_ended(&mut self, _asked: &Asked) -> ControlFlow<()> {
+        ControlFlow::Continue(())
+    }
+
+    /// Makes the first run of a seed. `None` if it is cut off.
+    fn run_seed(&self, _seed: u64, run: &dyn Fn() -> Option<Report>) -> Option<Report> {
+        run()
+    }
+
+    /// Gets consecutive seeds and their time, before known failures are set aside. `Break` ends the runs.
+    fn store(&mut self, _batch: &Summary, _wall: Duration) -> ControlFlow<()> {
+        ControlFlow::Continue(())
+    }
+
+    /// Gets all runs so far, after each batch.
+    fn seeds_ended(&mut self, runs: &Runs);
+
+    /// Returns `true` if as many seeds again are to be run, since these gaps may be bad luck.
+    fn wants_more_seeds(&self, _summary: &Summary, _gaps: &[Gap]) -> bool {
+        false
+    }
+
+    /// Gets the failures before they are shrunk, which can take minutes.
+    fn grouped(&mut self, _groups: &[Group], _summary: &Summary) {}
+
+    fn shrinking(&mut self, outcome: &Outcome, progress: Progress<'_>);
+
+    fn note(&self, text: &str);
 }
 
-/// Resumes a [`search`] from its [saved progress](Begun).
-///
-/// # Errors
-/// Returns an error in the same cases as [`search`].
-pub fn continue_search<'a>(
-    begun: Begun,
-    scenario: &Scenario,
-    subject: impl Fn() -> Subject<'a> + Sync,
-    go_on: impl FnMut(&Searched) -> ControlFlow<String>,
-) -> Result<Searched, Unsearched> {
-    let scope = scenario.scope().ok_or(Unsearched::NoScope)?;
-    // The search needs the same beginning each time, so the script is never cut off.
-    let begin = |keep| Cutoff::NEVER.enter(|| set_up(scenario, subject(), keep));
-    // The script goes the same way each time, so it can fail only now.
-    begin(Keep::default())
-        .map_err(|mistake| Unsearched::Mistake(Box::new(mistake)))?
-        .map_err(|verdict| Unsearched::Failed(Box::new(verdict)))?;
-    let make = |keep| match begin(keep) {
-        Ok(Ok(cluster)) => cluster,
-        Ok(Err(_)) | Err(_) => unreachable!("this script already ran successfully"),
-    };
-    Ok(exhaustive::continue_search(begun, make, scope, go_on)?)
+/// What the questions have found.
+#[derive(Default)]
+pub(crate) struct Asked {
+    pub(crate) answers: Vec<Answer>,
+    pub(crate) warnings: Vec<Warning>,
+    /// Whether the implementation is too broken for random runs to show anything else.
+    pub(crate) is_hopeless: bool,
+}
+
+/// All that a search has found.
+#[derive(Default)]
+pub(crate) struct Findings {
+    pub(crate) asked: Asked,
+    /// `None` if no seeds were wanted. Its summary has no known failures in `failed`.
+    pub(crate) runs: Option<Runs>,
+    /// The new failures of the runs. The most likely cause comes first.
+    pub(crate) groups: Vec<Group>,
+    /// The warnings of the runs.
+    pub(crate) warnings: Vec<Warning>,
+    pub(crate) blind_spots: BlindSpots,
+    /// The faults and checks that have tested nothing in the runs.
+    pub(crate) gaps: Vec<Gap>,
+    /// Whether a time limit or a signal has cut off the trials for warnings, blind spots and gaps.
+    pub(crate) lacks_trials: bool,
+    pub(crate) known: Conclusion,
+    /// Why the file of known failures could not be updated.
+    pub(crate) unaccepted: Option<Mistake>,
+}
+
+impl Search<'_> {
+    /// Runs the search. `stored` are runs that an earlier process has made, which the seeds continue.
+    pub(crate) fn run(&self, stored: Option<Runs>, observer: &mut dyn Observer) -> Findings {
+        let mut found = Findings::default();
+        let mut has_runs = self.seeds.is_some() || stored.is_some();
+        if !self.questions.is_empty() {
+            self.ask(&mut found, observer);
+            has_runs &= observer.questions_ended(&found.asked).is_continue();
+        }
+        if has_runs {
+            let mut runs = self.run_seeds(stored.unwrap_or_default(), observer);
+            self.examine(&mut runs.summary, &mut found, observer);
+            found.runs = Some(runs);
+        }
+        found.concluded(self.gate)
+    }
+
+    fn ask(&self, found: &mut Findings, observer: &dyn Observer) {
+        let under_test = UnderTest { tested: self.tested, gate: self.gate };
+        let progress = &|question: &Question| observer.question_ended(question);
+        let limits = ExamLimits { cutoff: self.interrupt.clone(), hangs: Hangs::default(), progress };
+        let answers = under_test.answer(self.questions, &limits);
+        let warnings = limits.end().enter(|| under_test.warnings(&answers));
+        found.blind_spots = limits.end().apply(|| under_test.blind_spots(&answers)).unwrap_or_default();
+        let is_hopeless = limits.hangs.are_too_many()
+            || answers.iter().any(|answer| answer.is_unrepeatable || answer.ends_exam());
+        found.asked = Asked { answers, warnings, is_hopeless };
+    }
+
+    fn run_seeds(&self, mut runs: Runs, observer: &mut dyn Observer) -> Runs {
+        self.gate.set_aside(&mut runs.summary);
+        observer.seeds_ended(&runs);
+        let Some(seeds) = &self.seeds else { return runs };
+        if self.gate.has_file() {
+            self.gate.note_search(&seeds.fingerprint(self.tested));
+        }
+        seeds.run(self, &mut runs, observer);
+        let is_clean = runs.summary.failed.is_empty() && self.gate.objection().is_none();
+        let has_judged = 0 < runs.summary.passed + runs.summary.known;
+        if is_clean
+            && has_judged
+            && seeds.may_double
+            && observer.wants_more_seeds(&runs.summary, &self.gaps_of(&runs.summary))
+        {
+            seeds.doubled().run(self, &mut runs, observer);
+        }
+        let run_without = |faults: &[String], seed| {
+            self.interrupt.apply(|| self.tested.without(faults).run(seed, Keep::default()).verdict)
+        };
+        self.gate.find_needs(&runs.summary, &run_without, &|text| observer.note(text));
+        runs
+    }
+
+    fn gaps_of(&self, summary: &Summary) -> Vec<Gap> {
+        gaps::of(summary, self.tested, &self.blind_spots(summary))
+    }
+
+    fn blind_spots(&self, summary: &Summary) -> BlindSpots {
+        BlindSpots::of(self.tested, &self.tested.options(summary.first_seed).tank)
+    }
+
+    /// Explains the failures and warnings of the runs, and finds out what they have not tested.
+    fn examine(&self, summary: &mut Summary, found: &mut Findings, observer: &mut dyn Observer) {
+        let Shrinking { effort, is_of_all, has_warnings, .. } = self.shrinking;
+        let stopwatch = Stopwatch::start();
+        // A failed question shows its bug more directly than a run does.
+        let has_cause = found.asked.answers.iter().any(|answer| answer.violation().is_some());
+        found.groups = self.groups(summary, has_cause, observer);
+
+        // Failures matter more, so warnings get the time that is left. Without shrinking, there are still trials.
+        let left = effort.after(stopwatch.elapsed());
+        let for_trials = if effort.is_none() { Some(TIME_WITHOUT_SHRINKING) } else { left.time() };
+        let trials = self.cutoff(for_trials).delayed(TIME_FOR_TRIALS);
+        // An implementation that has only crashed or hung is not tried.
+        let is_no_crash = |outcome: &Outcome| outcome.check() != Some(names::PANIC);
+        let has_worked = 0 < summary.passed + summary.known || summary.failed.iter().any(is_no_crash);
+        if has_worked && self.questions.is_empty() {
+            found.blind_spots = trials.apply(|| self.blind_spots(summary)).unwrap_or_default();
+        }
+        let for_gaps = if has_worked { trials.clone() } else { Cutoff::after(Duration::ZERO) };
+        found.gaps = for_gaps.enter(|| gaps::of(summary, self.tested, &found.blind_spots));
+        trials.enter(|| warning::keep_those_of_design(summary, self.tested));
+        found.lacks_trials = has_worked && trials.is_due();
+
+        let has_steps = has_warnings && (is_of_all || found.groups.is_empty());
+        let left = if has_steps { left } else { Effort::For(Duration::ZERO) };
+        found.warnings = warning::explain(summary, self.tested, left, &self.cutoff(left.time()));
+    }
+
+    /// Due at an interrupt, or when this time has passed from now on.
+    fn cutoff(&self, time: Option<Duration>) -> Cutoff {
+        time.map_or_else(|| self.interrupt.clone(), |time| self.interrupt.or(&Cutoff::after(time)))
+    }
+}
+
+impl Findings {
+    /// What stored runs show by themselves, if their implementation cannot be started here. `None` if they have new failures.
+    pub(crate) fn of_stored(mut runs: Runs, gate: &Gate) -> Option<Self> {
+        gate.set_aside(&mut runs.summary);
+        let gaps = gaps::counted(&runs.summary).collect();
+        runs.summary
+            .failed
+            .is_empty()
+            .then(|| Self { runs: Some(runs), gaps, ..Self::default() }.concluded(gate))
+    }
+
+    /// Updates the file of known failures, if the results are accepted.
+    fn concluded(self, gate: &Gate) -> Self {
+        match gate.finish() {
+            Ok(known) => Self { known, ..self },
+            Err(mistake) => Self { unaccepted: Some(mistake), ..self },
+        }
+    }
+
+    pub(crate) fn outcome_of_runs(&self) -> SearchOutcome {
+        let Some(Runs { summary, is_interrupted, .. }) = &self.runs else { return SearchOutcome::Passed };
+        let objection = &self.known.objection;
+        if !summary.failed.is_empty() || matches!(objection, Some(Objection::TooFrequent(_))) {
+            SearchOutcome::Failed
+        } else if objection.is_some()
+            || !summary.inconclusive.is_empty()
+            || *is_interrupted
+            || summary.runs() == 0
+        {
+            SearchOutcome::Inconclusive
+        } else {
+            SearchOutcome::Passed
+        }
+    }
 }

@@ -18,7 +18,7 @@
 //! wavetank also shrinks the first failure with its own shrinker and saves it as a scenario file.
 //! While proptest continues shrinking, later failures of the same check report that scenario.
 
-use std::{fmt, num::NonZeroUsize, sync::Arc};
+use std::{fmt, num::NonZeroUsize};
 
 use proptest::{collection::vec, prelude::*, sample::subsequence};
 pub use wavetank_sim::strategies::{run_options, run_options_for};
@@ -144,8 +144,8 @@ impl Harness {
     /// # Panics
     /// Panics if the fault model is invalid.
     pub fn run_options(&self) -> impl Strategy<Value = RunOptions> + use<> {
-        let has_strict_disks = self.has_strict_disks;
-        run_options_for(&self.supported_model(), Arc::clone(&self.program)).prop_map(move |mut options| {
+        let crate::tested::Tested { program, model, has_strict_disks, .. } = self.supported();
+        run_options_for(&model, program).prop_map(move |mut options| {
             options.tank.disk.strict = has_strict_disks.then(Default::default);
             options
         })

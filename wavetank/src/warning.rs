@@ -9,33 +9,29 @@
 
 pub(crate) mod blind_spot;
 
-use std::{collections::BTreeMap, slice, sync::Arc};
+use std::{collections::BTreeMap, sync::Arc};
 
 use serde::Serialize;
 use wavetank_process::DeclarationSyntax;
 use wavetank_sim::{
-    checking::{
-        checks::{MakeCheck, Violation},
-        invariants,
-    },
+    checking::{checks::Violation, invariants},
     cluster::{
         ClusterOptions, Keep, Subject,
         event::What,
         implementation::{self, Implementation},
     },
-    environment::client::MakeRecorder,
     limits::cutoff::Cutoff,
     random::{
         explore::{Summary, Warned},
-        run::{self, Report, Verdict},
-        swarm::RunOptions,
+        run::{self, Report},
         trial,
     },
 };
 
 use crate::{
-    minimize::{Effort, FailingRun, Limit, ShrunkFailure, minimize},
+    minimize::{self, Effort, Limit, ShrunkFailure},
     report::{self, Line, Tone},
+    tested::Tested,
 };
 
 /// A rule that runs have broken.
@@ -226,59 +222,44 @@ impl Warning {
     }
 }
 
-/// What the runs of a summary have tested.
-pub(crate) struct Tested<'a> {
-    pub(crate) program: &'a Arc<dyn Implementation>,
-    pub(crate) recorder: &'a MakeRecorder,
-    pub(crate) checks: &'a [MakeCheck],
-    /// The configuration that a seed stands for.
-    pub(crate) options: &'a (dyn Fn(u64) -> RunOptions + Sync),
+/// Removes the warnings about rules that do not apply to the design of the implementation.
+pub(crate) fn keep_those_of_design(summary: &mut Summary, tested: &Tested) {
+    let seed = summary.first_seed;
+    trial::keep_warnings(&mut summary.warnings, |feature| {
+        feature.is_in(tested.subject(), &tested.options(seed).tank)
+    });
 }
 
-impl Tested<'_> {
-    fn subject<'p>(&self, program: &'p Arc<dyn Implementation>) -> Subject<'p> {
-        Subject::of(slice::from_ref(program), self.recorder, self.checks)
-    }
+/// Explains the warnings of a summary. They share this effort, and end at the cutoff.
+pub(crate) fn explain(summary: &Summary, tested: &Tested, effort: Effort, cutoff: &Cutoff) -> Vec<Warning> {
+    let share = effort.share(summary.warnings.len());
+    let warning = |(rule, warned): (&String, &Warned)| {
+        let mut warning = Warning::of_rule(rule, &*tested.program)?;
+        warning.runs = warned.runs;
+        warning.seed = warned.seeds.first().copied();
+        add_details(&mut warning, tested, &warned.seeds, &share.minor_limit(cutoff));
+        Some(warning)
+    };
+    summary.warnings.iter().filter_map(warning).collect()
+}
 
-    /// Removes the warnings about rules that do not apply to the design of the implementation.
-    pub(crate) fn keep_warnings(&self, summary: &mut Summary) {
-        let seed = summary.first_seed;
-        trial::keep_warnings(&mut summary.warnings, |feature| {
-            feature.is_in(self.subject(self.program), &(self.options)(seed).tank)
-        });
-    }
-
-    /// Explains the warnings of a summary. They share this effort, and end at the cutoff.
-    pub(crate) fn explain(&self, summary: &Summary, effort: Effort, cutoff: &Cutoff) -> Vec<Warning> {
-        let share = effort.share(summary.warnings.len());
-        let warning = |(rule, warned): (&String, &Warned)| {
-            let mut warning = Warning::of_rule(rule, &**self.program)?;
-            warning.runs = warned.runs;
-            warning.seed = warned.seeds.first().copied();
-            self.add_details(&mut warning, &warned.seeds, &share.minor_limit(cutoff));
-            Some(warning)
-        };
-        summary.warnings.iter().filter_map(warning).collect()
-    }
-
-    /// Repeats these seeds with the rule enforced, and shrinks the run that fails soonest.
-    fn add_details(&self, warning: &mut Warning, seeds: &[u64], limit: &Limit) {
-        let Ok(strict) = implementation::enforcing(Arc::clone(self.program), &warning.rule) else { return };
-        let subject = &|| self.subject(&strict);
-        let failure = |seed: &u64| -> Option<(u64, Report, Violation)> {
-            let keep = Keep { recording: true, ..Keep::default() };
-            let whole = limit.cutoff.apply(|| run::run(&(self.options)(*seed), subject(), *seed, keep))?;
-            let Verdict::Fail(violation) = whole.verdict.clone() else { return None };
-            Some((*seed, whole, violation))
-        };
-        let soonest = seeds.iter().filter_map(failure).min_by_key(|(_, whole, _)| whole.events);
-        let Some((seed, whole, violation)) = &soonest else { return };
-        warning.seed = Some(*seed);
-        warning.describe(violation);
-        let options = &(self.options)(*seed);
-        let run = FailingRun { options, subject, violation, recording: &whole.recording, script: None };
-        if let Some(shrunk_failure) = minimize(&run, limit, &mut |_| ()) {
-            warning.add_steps(shrunk_failure);
-        }
+/// Repeats these seeds with the rule enforced, and shrinks the run that fails soonest.
+fn add_details(warning: &mut Warning, tested: &Tested, seeds: &[u64], limit: &Limit) {
+    let Ok(strict) = implementation::enforcing(Arc::clone(&tested.program), &warning.rule) else { return };
+    let strict = tested.with(strict);
+    let subject = &|| strict.subject();
+    let failure = |seed: &u64| -> Option<(u64, Report, Violation)> {
+        let keep = Keep { recording: true, ..Keep::default() };
+        let whole = limit.cutoff.apply(|| run::run(&tested.options(*seed), subject(), *seed, keep))?;
+        let violation = whole.verdict.violation()?.clone();
+        Some((*seed, whole, violation))
+    };
+    let soonest = seeds.iter().filter_map(failure).min_by_key(|(_, whole, _)| whole.events);
+    let Some((seed, whole, violation)) = &soonest else { return };
+    warning.seed = Some(*seed);
+    warning.describe(violation);
+    let options = &tested.options(*seed);
+    if let Some(shrunk) = minimize::of_report(whole, options, subject, None, None, limit, &mut |_| ()) {
+        warning.add_steps(shrunk);
     }
 }

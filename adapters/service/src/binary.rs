@@ -16,7 +16,8 @@ mod disk;
 mod programs;
 
 use std::{
-    path::Path,
+    collections::BTreeMap,
+    path::{Path, PathBuf},
     sync::{Arc, PoisonError},
     time::Duration,
 };
@@ -36,6 +37,7 @@ use crate::{
 };
 pub use file::ServiceFile;
 pub use images::FileHash;
+use images::ON_HOST;
 use programs::Programs;
 use recipe::{ReadText, Recipe};
 
@@ -82,11 +84,27 @@ impl BinaryService {
             .collect()
     }
 
-    /// Returns the hash of the file at this path in the simulation, if it can be read.
+    /// Returns the files of the host that every run reads: executables, single mounted files, templates and the client.
+    pub fn named_files(&self) -> Vec<PathBuf> {
+        self.recipe.named.clone()
+    }
+
+    /// Like [`used_files`](Self::used_files), but also with the dependencies of the client, and by their paths.
+    pub fn read_files(&self) -> BTreeMap<String, u64> {
+        let dependencies = self.recipe.dependencies.lock().unwrap_or_else(PoisonError::into_inner);
+        let files =
+            self.used_files().into_iter().chain(dependencies.iter().filter_map(|path| self.hash_of(path)));
+        files.map(|file| (file.path, file.hash)).collect()
+    }
+
+    /// Returns the hash of the file with this [path](FileHash::path), if it can be read.
     pub fn hash_of(&self, path: &str) -> Option<FileHash> {
         let Recipe { mounts, folder, .. } = &*self.recipe;
-        let on_host =
-            if path.starts_with('/') { mounts.file_on_host(path)? } else { format!("{folder}/{path}") };
+        let on_host = match path.strip_prefix(ON_HOST) {
+            Some(on_host) => on_host.to_owned(),
+            None if path.starts_with('/') => mounts.file_on_host(path)?,
+            None => format!("{folder}/{path}"),
+        };
         Some(FileHash { path: path.to_owned(), hash: images::hash(&on_host)? })
     }
 

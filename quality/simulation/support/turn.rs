@@ -1,11 +1,11 @@
-//! Runs tests one at a time, in alphabetical order, and stops at the first failure.
+//! Runs tests one at a time, in alphabetical order, and skips those after the first failure.
 //!
 //! Most bugs fail several of the tests, and each test would shrink and print its own report. A test only
 //! waits for others that have started, so any of them can be filtered out, ignored or renamed.
 
 use std::{
     collections::BTreeSet,
-    panic,
+    io::{self, Write as _},
     sync::{
         Condvar, Mutex,
         atomic::{AtomicBool, Ordering},
@@ -28,26 +28,25 @@ pub(crate) struct Turn {
 }
 
 impl Turn {
-    /// Waits for the earlier tests, and fails without a report if one of them has failed.
+    /// Waits for the earlier tests. Returns `None` if one of them has failed.
     #[expect(clippy::disallowed_methods, reason = "this orders tests, and affects no run")]
-    pub(crate) fn take() -> Self {
+    pub(crate) fn take() -> Option<Self> {
         let turn = Self { test: thread::current().name().unwrap_or_default().to_owned() };
         STARTED.lock().unwrap().insert(turn.test.clone());
         thread::sleep(HEAD_START);
         drop(TURN_ENDED.wait_while(STARTED.lock().unwrap(), |started| started.first() != Some(&turn.test)));
         if HAS_FAILED.load(Ordering::SeqCst) {
-            // Unlike `panic!`, this prints nothing.
-            panic::resume_unwind(Box::new("an earlier test has failed"));
+            // A running test cannot become an ignored one. Unlike `eprintln!`, this is shown although it passes.
+            _ = writeln!(io::stderr(), "note: {} is skipped, because an earlier test has failed", turn.test);
+            return None;
         }
-        turn
+        Some(turn)
     }
 }
 
 impl Drop for Turn {
     fn drop(&mut self) {
-        if thread::panicking() && !HAS_FAILED.swap(true, Ordering::SeqCst) {
-            eprintln!("note: any later tests in this file were not run, and are listed as failed");
-        }
+        HAS_FAILED.fetch_or(thread::panicking(), Ordering::SeqCst);
         STARTED.lock().unwrap().remove(&self.test);
         TURN_ENDED.notify_all();
     }

@@ -49,6 +49,7 @@ mod scheduler;
 mod journal;
 mod statistics;
 mod checker;
+mod black_box_state;
 mod world;
 mod server;
 mod stacks;

@@ -45,11 +45,6 @@ pub(super) fn is_service_file(name: &str, is_implementation: bool) -> bool {
     kind.map_or(is_implementation && !programs::is_executable(path), |kind| kind == FileKind::Service)
 }
 
-/// Whether this implementation is a binary, or an upgrade with one.
-pub(super) fn is_binary(implementation: &str) -> bool {
-    implementation.split(UPGRADED_TO).any(|name| is_service_file(name, true))
-}
-
 fn read(path: &str) -> Result<BinaryService, Mistake> {
     const TITLE: &str = "invalid service file";
     if !wavetank_loader::IS_SUPPORTED {
@@ -100,6 +95,11 @@ pub(super) fn named(name: &str) -> Result<Option<Arc<BinaryService>>, Mistake> {
 fn versions(programs: &[String]) -> impl Iterator<Item = (Arc<BinaryService>, &str)> {
     let names = programs.iter().flat_map(|name| name.split(UPGRADED_TO));
     names.zip(HASH_COMMENTS).filter_map(|(name, comment)| Some((known(name)?, comment)))
+}
+
+/// Returns the binaries among these implementations.
+pub(super) fn among(programs: &[String]) -> Vec<Arc<BinaryService>> {
+    versions(programs).map(|(service, _)| service).collect()
 }
 
 /// Adds the hashes of the executables, libraries and other mounted files to a scenario or a saved run.

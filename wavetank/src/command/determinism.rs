@@ -65,7 +65,7 @@ pub(super) fn replay_elsewhere(target: &str, implementation: Option<&str>) -> Re
     if let Some(name) = implementation {
         command.args(["--implementation", name]);
     }
-    for fault in super::implementations::known().without {
+    for fault in super::implementations::turned_off() {
         command.args(["--without", &fault]);
     }
     let mut second = command.args(["--", target]).spawn().map_err(|error| problem(error.to_string()))?;

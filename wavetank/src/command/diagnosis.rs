@@ -7,25 +7,24 @@
 
 mod clues;
 
-use std::{io::Write as _, slice, sync::Arc};
+use std::io::Write as _;
 
 use linearizability::printable::printable;
 use wavetank_sim::{
     checking::{checks::Violation, names},
-    cluster::{Keep, backdrop::DESPITE_HEALING, event::Event, implementation::Implementation},
+    cluster::{Keep, backdrop::DESPITE_HEALING, event::Event},
     environment::client::Unsettled,
     random::run::{self, Report},
 };
 
-use super::{
-    implementations::{ALL_FAULTS, Implementations},
-    output::Output,
-    render::count,
-    style::FAILED,
+use super::{implementations::all_faults, output::Output, render::count, style::FAILED};
+use crate::{
+    report::{inert, waits},
+    tested::Tested,
 };
-use crate::report::{inert, waits};
 
 /// Why a service fails without faults.
+#[derive(Clone)]
 pub(super) struct Diagnosis {
     pub(super) seed: u64,
     /// That of the trial.
@@ -47,20 +46,15 @@ fn failure_to_serve(report: &Report) -> Option<&Violation> {
 
 impl Diagnosis {
     /// Returns `None` unless the run of this seed has failed, and a run without faults fails the same check.
-    pub(super) fn of(
-        known: &Implementations,
-        program: &Arc<dyn Implementation>,
-        seed: u64,
-        report: &Report,
-    ) -> Option<Self> {
-        program.declaration().service?;
+    pub(super) fn of(tested: &Tested, seed: u64, report: &Report) -> Option<Self> {
+        tested.program.declaration().service?;
         let original = failure_to_serve(report)?;
 
-        let mut options = known.clone().without(&[ALL_FAULTS.to_owned()]).options(&**program, seed);
+        let mut options = tested.without(&all_faults()).options(seed);
         // The shortest fault phase. The recovery phase then sends requests to every member.
         options.faults.events = 1;
         let keep = Keep { trace: true, ..Keep::default() };
-        let trial = run::run(&options, known.subject(slice::from_ref(program)), seed, keep);
+        let trial = run::run(&options, tested.subject(), seed, keep);
         let violation = failure_to_serve(&trial)?;
         let is_crash = [names::PANIC, names::UNSUPPORTED].contains(&&*violation.check);
         let is_wrong_value = !is_crash && violation.check != names::LIVENESS;
@@ -83,7 +77,7 @@ impl Diagnosis {
         };
         let mut size = count(options.tank.voters, "server");
         size.extend(options.tank.settings.iter().map(|(name, value)| format!(", {name}={value}")));
-        let heading = format!("{} {problem}, even without faults ({size})", program.name());
+        let heading = format!("{} {problem}, even without faults ({size})", tested.name());
         let message = format!("{}: {}", violation.check, violation.message.replacen(DESPITE_HEALING, "", 1));
         let mut lines =
             Vec::from_iter(message.lines().map(str::to_owned).chain(clues::lines(&trial, violation)));

@@ -2,49 +2,51 @@
 //! simulations.
 
 mod findings;
+mod runs;
 
-use std::{
-    mem,
-    path::Path,
-    slice,
-    sync::{Arc, Mutex, PoisonError},
-    time::Duration,
-};
+use std::{io::Write as _, path::Path, time::Duration};
 
 use clap::{Args, builder::PossibleValuesParser};
-use wavetank_sim::{cluster::implementation::Implementation, limits::stopwatch::Stopwatch};
+use wavetank_sim::cluster::implementation::Capability;
 
 use super::{
+    build::{Build, Stamp},
     duration::parse_limit,
     exit::{Exit, exit_codes},
-    explore::{
-        self,
-        for_exam::{self, Ran, Shown},
-        groups::ShrinkTime,
-    },
-    files,
-    findings::ReportFiles,
+    exploration::{Exploration, Questions, summary},
+    files::{self, FOLDER},
+    findings::FindingsText,
     implementations,
     input::Named,
     interrupt::Interrupt,
     invocation,
-    known::KnownOptions,
     mistake::Mistake,
     output::Output,
-    progress::Progress,
     render::{self, Object},
+    search::{self, SearchOptions, Shown, Watch, Watched},
     shell::quoted,
 };
 use crate::{
     exam::{
-        Answer, Counts, Detail, Ending, ExamLimits, ExamOutcome, Table, UnderTest,
+        Answer, Detail, Ending, SearchOutcome, Table, UnderTest,
         catalogue::{self, Question},
     },
     files::generated,
-    hangs::Hangs,
-    known::{Conclusion, Gate},
-    warning::{Warning, blind_spot::BlindSpots},
+    search::{
+        Asked, Search,
+        seeds::{Enough, Seeds},
+    },
+    tested::Tested,
+    warning::Warning,
 };
+
+/// The work of the random runs. A Raft behind the pipe does it in half a minute on two cores.
+const EVENTS: u64 = 600_000;
+
+/// How long that work may take.
+const TIME: Duration = Duration::from_secs(60);
+
+const RUNS_BEGIN: &str = "starting random runs to find bugs that the questions do not cover:";
 
 /// Test a Raft implementation for known bugs
 ///
@@ -83,15 +85,11 @@ pub(super) struct Arguments {
     #[arg(long, short, conflicts_with = "json")]
     verbose: bool,
     #[command(flatten)]
-    shrink_time: ShrinkTime,
-    #[command(flatten)]
-    report_files: ReportFiles,
-    #[command(flatten)]
-    known: KnownOptions,
+    options: SearchOptions,
     /// Print JSON lines: one per question, then the output of `explore`, then a summary with the
     /// verdict
     #[arg(long)]
-    pub(super) json: bool,
+    json: bool,
 }
 
 impl Arguments {
@@ -104,12 +102,12 @@ impl Arguments {
     }
 
     /// The command that asks questions in the same way, with these options.
-    fn command(&self, implementation: &str, options: &str) -> String {
+    fn command(&self, command: &str, implementation: &str, options: &str) -> String {
         let seed = match self.timer_seed {
             0 => String::new(),
             seed => format!(" --timer-seed {seed}"),
         };
-        format!("{} exam {}{seed} {options}", invocation::command(), quoted(implementation))
+        format!("{command} exam {}{seed} {options}", quoted(implementation))
     }
 
     fn detail(&self) -> Detail {
@@ -120,29 +118,23 @@ impl Arguments {
         }
     }
 
-    fn for_runs(&self) -> explore::Arguments {
-        let mut arguments =
-            explore::Arguments::of_exam(self.until, self.shrink_time, self.report_files.clone());
-        arguments.verbose = self.verbose;
-        arguments
+    /// The seeds after the questions. Unless the user has given a time, they are an amount of work.
+    fn seeds(&self, tested: &Tested) -> Option<Seeds> {
+        let usual = search::seeds(tested, 0..=u64::MAX - 1, self.until.or(Some(TIME)));
+        // The exam leaves out most seeds of one kind, so its failures have other rates.
+        let prefers_short_terms = tested.program.offers(Capability::VisibleState);
+        let name = if prefers_short_terms { "exam".to_owned() } else { usual.name.clone() };
+        let enough = if self.until.is_none() { Enough::Events(EVENTS) } else { Enough::Never };
+        let are_wanted = self.only.is_empty() && self.until != Some(Duration::ZERO);
+        are_wanted.then_some(Seeds { name, enough, prefers_short_terms, ..usual })
     }
 
-    fn runs_shown(&self) -> Shown {
-        match self {
-            Self { json: true, .. } => Shown::Json,
-            Self { verbose: true, .. } => Shown::Verbose,
-            _ => Shown::Row,
-        }
-    }
-
-    /// Whether random runs are to follow these answers.
-    fn wants_runs(&self, answers: &[Answer], hangs: &Hangs) -> bool {
-        let is_useless =
-            hangs.are_too_many() || answers.iter().any(|answer| answer.is_unrepeatable || answer.ends_exam());
+    /// Whether these answers make the random runs useless.
+    fn ends_after(&self, asked: &Asked) -> bool {
         // A failed question is what gets explained, so its reader need not wait for more.
-        let has_cause = ExamOutcome::of(answers) == ExamOutcome::Failed && !self.verbose && !self.json;
-        let are_wanted = self.until.map_or(!has_cause, |time| !time.is_zero());
-        self.only.is_empty() && are_wanted && !is_useless
+        let has_cause =
+            SearchOutcome::of(&asked.answers) == SearchOutcome::Failed && !self.verbose && !self.json;
+        asked.is_hopeless || has_cause && self.until.is_none()
     }
 }
 
@@ -151,115 +143,132 @@ impl Arguments {
 /// # Errors
 /// When the implementation cannot be run, or the page cannot be written.
 pub(super) fn exam(arguments: &Arguments, output: &mut Output) -> Result<Exit, Mistake> {
-    let Arguments { implementation, only, report_files, json, .. } = arguments;
-    report_files.assert_distinct(&[&arguments.known.known])?;
-    let implementation = implementation.or_usual();
-    let gate = &arguments.known.open()?;
-    let known = implementations::known();
-    let programs = known.find(slice::from_ref(&implementation))?;
+    let Arguments { only, options, json, .. } = arguments;
+    let implementation = &arguments.implementation.or_usual();
+    let gate = &options.open_gate(&None)?;
+    let tested = &implementations::tested(implementation)?;
     // A test that asks the questions leaves signals to its runner.
-    let interrupt = if known.is_program { Interrupt::watch()? } else { Interrupt::default() };
-    if programs[0].declaration().service.is_some() {
-        return examine_service(arguments, &programs[0], gate, &interrupt, output);
-    }
-    let hangs = Hangs::default();
-    let under_test = UnderTest { subject: &|| known.subject(&programs), model: &known.model, gate };
-    let (answers, mut warnings, blind_spots) = ask(&under_test, &arguments.questions(), &interrupt, &hangs);
-
-    let ask_again = |options: &str| arguments.command(&implementation, options);
-    let table = Table::of(&answers, &*programs[0], arguments.detail(), &ask_again);
-    print_answers(arguments, &answers, &table, &warnings, output);
-    let exit = exit_of(ExamOutcome::of(&answers));
-    let questions = explore::Questions { exit, counts: table.counts(), blind_spots };
-    let mut unwritten = Vec::new();
-
-    let wants_runs = arguments.wants_runs(&answers, &hangs);
-    let has_runs = wants_runs && !interrupt.has_come();
-    let mut ran = if has_runs {
-        let shown = arguments.runs_shown();
-        Some(for_exam::run(
-            arguments.for_runs(),
-            &programs[0],
-            (&questions, gate),
-            shown,
-            &interrupt,
-            output,
-        )?)
-    } else {
-        wants_runs.then(|| Ran::in_a_row(Exit::Inconclusive, "random runs: interrupted before they started"))
+    let interrupt =
+        if implementations::known().is_program { Interrupt::watch()? } else { Interrupt::default() };
+    let build = Build::of(&[tested.name().to_owned()])?;
+    let seeds = arguments.seeds(tested);
+    let has_seeds = seeds.is_some();
+    // Every question steers elections or messages, which a service does not show.
+    let is_service = tested.program.declaration().service.is_some();
+    let shown = match arguments {
+        Arguments { json: true, .. } => Shown::Json,
+        Arguments { verbose: false, .. } if !is_service => Shown::Row,
+        _ => Shown::Text,
     };
-    let mut findings = ran.as_mut().map(|ran| mem::take(&mut ran.findings)).unwrap_or_default();
-    let of_runs = ran.as_ref().map_or(Exit::Passed, |ran| ran.exit);
-    let runs = ran.map(|Ran { runs, warnings: more, unwritten: scenario, .. }| {
-        let is_new = |new: &Warning| warnings.iter().all(|known| known.rule() != new.rule());
-        let more = more.into_iter().filter(is_new).collect::<Vec<_>>();
-        warnings.extend(more);
-        unwritten.extend(scenario);
-        runs
-    });
+    if is_service {
+        let notice = format!("{} is a service, for which the exam has no questions", tested.name());
+        if !has_seeds {
+            return Err(Mistake::with_advice(notice, "remove --only and --until 0 to start the random runs"));
+        }
+        if !json {
+            output.lines(format_args!("{notice}\n\n{RUNS_BEGIN}"));
+        }
+    }
 
-    // As JSON, the summary of the random runs is also that of the exam.
-    let has_summary = *json && has_runs;
-    let known = &if has_summary { Conclusion::default() } else { gate.finish().map_err(Mistake::Known)? };
+    let command = invocation::command();
+    let ask_again = |options: &str| arguments.command(command, implementation, options);
+    let on_answers = &|asked: &Asked, output: &mut Output| {
+        print_answers(
+            arguments,
+            asked,
+            &Table::of(&asked.answers, &*tested.program, arguments.detail(), &ask_again),
+            output,
+        );
+        let has_runs = has_seeds && !arguments.ends_after(asked);
+        if has_runs && shown == Shown::Text {
+            output.lines(format_args!("\n{RUNS_BEGIN}"));
+        }
+        has_runs
+    };
+    let has_report_files = options.report_files.are_wanted();
+    let shrinking = options.shrinking(has_report_files, shown);
+    let questions = &if is_service { Vec::new() } else { arguments.questions() };
+    let search = Search { tested, gate, questions, seeds, shrinking, interrupt: interrupt.cutoff(None) };
+    let Watched { found, code, .. } = Watch { on_answers, ..Watch::new(shown) }.run(search, None, output);
+
+    let Asked { answers, warnings, .. } = &found.asked;
+    let table = Table::of(answers, &*tested.program, arguments.detail(), &ask_again);
+    let outcome = if is_service { SearchOutcome::Passed } else { SearchOutcome::of(answers) };
+    let questions = Questions { outcome, counts: table.counts() };
+    let mut exit = Exit::from(outcome.max(found.outcome_of_runs()));
+    let mut unwritten = Vec::from_iter(found.unaccepted.clone().map(Mistake::Known));
+    let mut warnings = warnings.clone();
+    let mut findings = FindingsText::default();
+    let mut runs = None;
+    if found.runs.is_some() {
+        let exploration = &Exploration {
+            is_verbose: arguments.verbose,
+            has_report_files,
+            questions: Some(questions),
+            ..Exploration::of(tested.name(), Some(tested), &found, &code, Stamp::of([&build]))
+        };
+        let work_left = runs::work_left(exploration, arguments.until.is_none().then_some(EVENTS));
+        if shown == Shown::Row {
+            let failures = exploration.save(FOLDER.as_ref(), shrinking.effort);
+            findings = summary::findings(exploration, &failures);
+            runs = Some(runs::summarize(exploration, &failures, outcome != SearchOutcome::Failed, work_left));
+            unwritten.extend(failures.into_iter().filter_map(|failure| failure.unwritten));
+            let is_new = |new: &&Warning| found.asked.warnings.iter().all(|known| known.rule() != new.rule());
+            warnings.extend(found.warnings.iter().filter(is_new).cloned());
+        } else {
+            work_left.iter().for_each(|remark| _ = writeln!(anstream::stderr(), "{remark}"));
+            let printed = exploration.print(FOLDER.as_ref(), shrinking.effort, *json, output);
+            exit = exit.max(printed.0);
+            findings = printed.1;
+            runs = Some(runs::in_a_row(found.outcome_of_runs(), "the random runs above"));
+        }
+    }
+    if is_service {
+        output.report(&if *json { Vec::new() } else { found.known.lines() });
+        output.flush();
+        return Ok(output.written(
+            exit,
+            unwritten.into_iter().map(Err).chain([options.report_files.write(&findings, &[])]),
+        ));
+    }
+
     let mut ending = Ending {
         table: &table,
-        under_test: &under_test,
+        under_test: &UnderTest { tested, gate },
         warnings: &warnings,
-        blind_spots: &questions.blind_spots,
+        blind_spots: &found.blind_spots,
         runs: runs.as_ref(),
-        known,
+        known: &found.known,
         scenario_file: None,
     };
+    let stamp = Stamp::of([&build]);
     // Programs that ask a single question read its line as the last one, and expect nothing else.
     if !json || only.is_empty() {
         // Saving and explaining both play the question again.
         interrupt.cutoff(None).enter(|| {
             unwritten.extend(save_cause(&mut ending).err());
             if !json {
-                output.report(&ending.lines());
-            } else if !has_summary {
-                let summary = Object::default().with("implementation", programs[0].name());
-                output.json(&questions.add_to(summary.with_known(known), of_runs));
+                output.report(&ending.lines(Some(stamp.line())));
+            } else if runs.is_none() {
+                // Otherwise the summary of the random runs is also that of the exam.
+                let summary = Object::default().with("implementation", tested.name()).with("origin", &stamp);
+                output.json(&questions.add_to(
+                    summary.with_known(&found.known).with("blind_spots", &found.blind_spots),
+                    &found,
+                ));
             }
         });
     }
-    if report_files.are_wanted() {
+    if has_report_files {
         output.flush();
-        findings::add_questions(&mut findings, &ending, &answers, programs[0].name());
-        unwritten.extend(report_files.write(&findings, &table.rows()).err());
+        if shown == Shown::Row || runs.is_none() {
+            findings.add_known(&found.known, tested.name());
+        }
+        findings.figures.extend(runs.is_none().then(|| stamp.line()));
+        findings::add_questions(&mut findings, &ending, answers, tested.name());
+        unwritten.extend(options.report_files.write(&findings, &table.rows()).err());
     }
-    Ok(output.written(exit.max(of_runs), unwritten.into_iter().map(Err)))
-}
-
-/// Runs only the random runs. Every question steers elections or messages, which a service does not show.
-fn examine_service(
-    arguments: &Arguments,
-    service: &Arc<dyn Implementation>,
-    gate: &Gate,
-    interrupt: &Interrupt,
-    output: &mut Output,
-) -> Result<Exit, Mistake> {
-    let notice = format!("{} is a service, for which the exam has no questions", service.name());
-    if !arguments.only.is_empty() || arguments.until == Some(Duration::ZERO) {
-        return Err(Mistake::with_advice(notice, "remove --only and --until 0 to start the random runs"));
-    }
-    if !arguments.json {
-        output.line(format_args!("{notice}"));
-    }
-    let questions = explore::Questions {
-        exit: Exit::Passed,
-        counts: Counts::default(),
-        blind_spots: BlindSpots::default(),
-    };
-    let shown = if arguments.json { Shown::Json } else { Shown::Verbose };
-    let mut ran = for_exam::run(arguments.for_runs(), service, (&questions, gate), shown, interrupt, output)?;
-    if !arguments.json {
-        let known = gate.finish().map_err(Mistake::Known)?;
-        output.report(&known.lines());
-        ran.findings.add_known(&known, service.name());
-    }
-    output.flush();
-    Ok(output.written(ran.exit, [arguments.report_files.write(&ran.findings, &[])]))
+    Ok(output.written(exit, unwritten.into_iter().map(Err)))
 }
 
 /// Saves the question that the report explains as a scenario.
@@ -269,11 +278,9 @@ fn examine_service(
 fn save_cause(ending: &mut Ending<'_>) -> Result<(), Mistake> {
     let Some((name, scenario)) = ending.cause_as_scenario() else { return Ok(()) };
     let implementation = scenario.implementation().map(str::to_owned);
-    let path = files::free_scenario_path(
-        &Path::new(files::FOLDER).join(format!("{name}.ron")),
-        implementation.as_slice(),
-    );
-    files::write_text(&path, &generated::stamped(scenario.source()))?;
+    let path =
+        files::free_scenario_path(&Path::new(FOLDER).join(format!("{name}.ron")), implementation.as_slice());
+    files::write(files::OutputKind::Run, &path, &generated::stamped(scenario.source()))?;
     ending.scenario_file = Some(path.display().to_string());
     Ok(())
 }
@@ -281,9 +288,8 @@ fn save_cause(ending: &mut Ending<'_>) -> Result<(), Mistake> {
 /// Prints what is known before the random runs begin.
 fn print_answers(
     arguments: &Arguments,
-    answers: &[Answer],
+    Asked { answers, warnings, .. }: &Asked,
     table: &Table<'_>,
-    warnings: &[Warning],
     output: &mut Output,
 ) {
     for answer in answers.iter().filter(|_| arguments.trace) {
@@ -297,40 +303,6 @@ fn print_answers(
         output.report(&table.lines());
     }
     output.flush();
-}
-
-fn exit_of(outcome: ExamOutcome) -> Exit {
-    match outcome {
-        ExamOutcome::Passed => Exit::Passed,
-        ExamOutcome::Inconclusive => Exit::Inconclusive,
-        ExamOutcome::Failed => Exit::Violation,
-    }
-}
-
-/// Asks questions until a signal comes or the program has hung too often, and shows the progress.
-fn ask(
-    under_test: &UnderTest<'_, '_>,
-    questions: &[Question],
-    interrupt: &Interrupt,
-    hangs: &Hangs,
-) -> (Vec<Answer>, Vec<Warning>, BlindSpots) {
-    let stopwatch = Stopwatch::start();
-    let progress = Mutex::new((0, Progress::new(questions.len() as u64, "questions")));
-    let count = |question: &Question| {
-        let (done, progress) = &mut *progress.lock().unwrap_or_else(PoisonError::into_inner);
-        *done += 1;
-        progress.update(*done, &format!("last finished: {}", question.name()), stopwatch.elapsed());
-    };
-    let limits = ExamLimits {
-        cutoff: interrupt.cutoff(None),
-        reason: &|| interrupt.reason(),
-        hangs: hangs.clone(),
-        progress: &count,
-    };
-    let answers = under_test.answer(questions, &limits);
-    let warnings = limits.end().enter(|| under_test.warnings(&answers));
-    let blind_spots = limits.end().apply(|| under_test.blind_spots(&answers));
-    (answers, warnings, blind_spots.unwrap_or_default())
 }
 
 /// The line of JSON for an answer, with those of these warnings that are about its question.

@@ -20,7 +20,6 @@ use wavetank_sim::{
 use super::{
     duration::parse_duration,
     exit::{Exit, exit_codes},
-    explore::groups::ShrinkTime,
     files::{self, FOLDER},
     implementations,
     input::{files_and_implementation, implementation_parser},
@@ -31,13 +30,13 @@ use super::{
     progress::Progress,
     render::{self, Object, count, number},
     run::scenario_files,
-    shrink,
+    shrink::{self, ShrinkTime},
     style::{FAILED, OPEN, PASSED},
     target::Target,
 };
 use crate::{
     files::{generated, saved::SavedRun},
-    search::{self, Unsearched},
+    model_check::{self, Unsearched},
 };
 
 /// Check every possible run within a small scope
@@ -163,7 +162,7 @@ fn search(
     if let Ending::Violation { violation, recording } = &searched.ending {
         let path = shrink::usual_path(folder.unwrap_or(Path::new(FOLDER)), &violation.check, &target);
         let target = target.with_recording(recording.clone());
-        let effort = arguments.shrink_time.effort();
+        let effort = shrink::effort(arguments.shrink_time.shrink);
         let left = arguments.until.map(|until| until.saturating_sub(wall).max(MIN_SHRINK_TIME));
         let cutoff = interrupt.cutoff(effort.time().or(left));
         let limit = effort.limit(&cutoff);
@@ -183,7 +182,8 @@ fn search(
             // There is no time for a scenario, but the way to the violation must not be lost.
             let saved = SavedRun { hash: None, options: target.options.clone(), done: recording.clone() };
             let text = generated::stamped(&saved.to_text());
-            written = Some(files::write_text(&path, &text).map(|()| path.display().to_string()));
+            written =
+                Some(files::write(files::OutputKind::Run, &path, &text).map(|()| path.display().to_string()));
             ended_early = cutoff.is_due();
         }
     }
@@ -249,7 +249,7 @@ fn visit(
         let reason = reasons.into_iter().find(|(ends, _)| *ends).map(|(_, reason)| reason.to_owned());
         memory.excess().or(reason).map_or(ControlFlow::Continue(()), ControlFlow::Break)
     };
-    match cutoff.enter(|| search::continue_search(begun, scenario, || target.subject(), go_on)) {
+    match cutoff.enter(|| model_check::continue_search(begun, scenario, || target.subject(), go_on)) {
         Ok(searched) => Ok(Ok((searched, elapsed(), kept))),
         Err(Unsearched::Failed(verdict)) => Ok(Err(verdict)),
         Err(Unsearched::Mistake(mistake)) => Err(Mistake::Scenario(*mistake)),

@@ -2,6 +2,8 @@
 
 use wavetank_sim::random::run::Verdict;
 
+use crate::exam::SearchOutcome;
+
 /// An outcome. If there are several, the greatest counts, so a violation is never hidden.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Exit {
@@ -22,6 +24,16 @@ impl Exit {
             Verdict::Pass => Self::Passed,
             Verdict::Fail(_) => Self::Violation,
             Verdict::Inconclusive(_) => Self::Inconclusive,
+        }
+    }
+}
+
+impl From<SearchOutcome> for Exit {
+    fn from(outcome: SearchOutcome) -> Self {
+        match outcome {
+            SearchOutcome::Passed => Self::Passed,
+            SearchOutcome::Inconclusive => Self::Inconclusive,
+            SearchOutcome::Failed => Self::Violation,
         }
     }
 }

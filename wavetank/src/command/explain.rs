@@ -130,7 +130,12 @@ fn count_failures(arguments: &Arguments, target: &Target, explained: &Explained)
         progress.update(summary.runs(), &found, stopwatch.elapsed());
         ControlFlow::Continue(())
     };
-    mended::frequency(|seed| target.run(seed), check, arguments.seeds, go_on)
+    mended::frequency(
+        |seed| target.tested.run(seed, wavetank_sim::cluster::Keep::default()),
+        check,
+        arguments.seeds,
+        go_on,
+    )
 }
 
 /// The most lines of the chart.

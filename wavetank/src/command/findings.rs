@@ -1,6 +1,6 @@
 //! What an exploration or an exam has found, and what it has not tested.
 //!
-//! The HTML report, the Markdown summary and the end of the terminal's output all show one [`Findings`]. Its
+//! The HTML report, the Markdown summary and the end of the terminal's output all show one [`FindingsText`]. Its
 //! texts are plain, and each form escapes them. Its size does not depend on the number of seeds.
 
 mod markdown;
@@ -40,7 +40,7 @@ const MAX_STEPS: usize = 15;
 const MAX_EVIDENCE: usize = 5;
 
 #[derive(Default, Serialize)]
-pub(super) struct Findings {
+pub(super) struct FindingsText {
     pub(super) title: String,
     /// The result in a word, and the counts behind it.
     pub(super) verdict: Line,
@@ -168,7 +168,7 @@ pub(super) fn signature_of(violation: &Violation) -> String {
     report::cut(&StableSignature::of(violation).as_entry().to_string(), report::MAX_SENTENCE)
 }
 
-impl Findings {
+impl FindingsText {
     /// Appends a failure, and its trace if there is room for it.
     pub(super) fn add_failure(&mut self, mut failure: Failure) {
         if MAX_FAILURES <= self.failures.len() {
@@ -219,7 +219,7 @@ mod tests {
     #[test]
     fn failures_and_traces_beyond_the_limits_are_left_out() {
         let trace = serde_json::value::to_raw_value(&"x".repeat(MAX_TRACE_BYTES / 3)).ok();
-        let mut findings = Findings::default();
+        let mut findings = FindingsText::default();
         for _ in 0..60 {
             findings.add_failure(Failure { trace: trace.clone(), ..Failure::default() });
         }

@@ -8,19 +8,10 @@ use wavetank_process::Declaration;
 use wavetank_service::GoService;
 use wavetank_sim::{
     black_box,
-    checking::{checks::MakeCheck, invariants},
-    cluster::{
-        Keep, Subject,
-        implementation::{self, Capability, Implementation, UPGRADED_TO, Upgrade},
-    },
-    environment::{
-        choices::{Choices, Random},
-        client::{KvWorkload, MakeRecorder, recorder},
-    },
-    random::{
-        run::{self, Report},
-        swarm::{FaultModel, RunOptions},
-    },
+    checking::invariants,
+    cluster::implementation::{self, Capability, Implementation, UPGRADED_TO, Upgrade},
+    environment::client::KvWorkload,
+    random::swarm::FaultModel,
 };
 
 use super::{
@@ -31,6 +22,7 @@ use super::{
     programs::{self, Obstacle},
     shell::quoted,
 };
+use crate::{minimize::Effort, tested::Tested};
 
 /// Stands for every kind of fault in `--without`.
 pub(super) const ALL_FAULTS: &str = "all";
@@ -39,16 +31,12 @@ pub(super) const ALL_FAULTS: &str = "all";
 #[derive(Clone)]
 pub(crate) struct Implementations {
     pub(crate) programs: Vec<Arc<dyn Implementation>>,
-    /// Makes a recorder for each run, which chooses the clients' operations and checks the answers.
-    pub(crate) recorder: MakeRecorder,
-    pub(crate) model: FaultModel,
-    /// The names of the faults that `--without` has removed from the model.
-    pub(crate) without: Vec<String>,
-    pub(crate) has_strict_disks: bool,
+    /// The first of them, with the settings that all share.
+    pub(crate) usual: Tested,
     /// The default for `--known`, which a harness can set.
     pub(crate) known_failures: Option<std::path::PathBuf>,
-    /// The user's own checks, beside the built-in ones.
-    pub(crate) checks: Vec<MakeCheck>,
+    /// The default for `--shrink`, which a test takes from its environment.
+    pub(crate) effort: Effort,
     /// Whether this process is the command itself, and not a test that runs a subcommand.
     pub(crate) is_program: bool,
 }
@@ -64,12 +52,9 @@ thread_local! {
     /// Each thread has its own, because tests run on several threads.
     static KNOWN: RefCell<Implementations> = RefCell::new(Implementations {
         programs: implementation::built_in(),
-        recorder: Arc::new(|| recorder(KvWorkload::default())),
-        model: FaultModel::default(),
-        without: Vec::new(),
-        has_strict_disks: false,
+        usual: Tested::new(implementation::built_in().remove(0), KvWorkload::default()),
         known_failures: None,
-        checks: Vec::new(),
+        effort: Effort::Usual,
         is_program: true,
     });
 }
@@ -85,21 +70,41 @@ pub(super) fn known() -> Implementations {
 
 /// The name of the default implementation.
 pub(super) fn usual() -> String {
-    KNOWN.with_borrow(|known| known.programs[0].name().to_owned())
+    KNOWN.with_borrow(|known| known.usual.name().to_owned())
 }
 
 /// Turns these faults off for the rest of the command.
 pub(super) fn turn_off(faults: &[String]) {
-    KNOWN.set(known().without(faults));
+    let has_all = faults.iter().any(|fault| fault == ALL_FAULTS);
+    let faults = if has_all { &all_faults() } else { faults };
+    KNOWN.with_borrow_mut(|known| known.usual = known.usual.without(faults));
+}
+
+pub(super) fn all_faults() -> Vec<String> {
+    FaultModel::reported_names().into_iter().map(str::to_owned).collect()
+}
+
+/// The names of the faults that `--without` has turned off.
+pub(super) fn turned_off() -> Vec<String> {
+    KNOWN.with_borrow(|known| known.usual.model.turned_off.clone())
 }
 
 /// The argument that turns the same faults off again, after a space. Empty if all are on.
 pub(super) fn without_flag() -> String {
-    let faults = KNOWN.with_borrow(|known| {
-        let has_none = known.without.len() == FaultModel::reported_names().len();
-        if has_none { ALL_FAULTS.to_owned() } else { known.without.join(",") }
-    });
-    if faults.is_empty() { faults } else { format!(" --without {faults}") }
+    match turned_off() {
+        faults if faults.is_empty() => String::new(),
+        faults if faults.len() == all_faults().len() => format!(" --without {ALL_FAULTS}"),
+        faults => format!(" --without {}", faults.join(",")),
+    }
+}
+
+/// Finds the implementation with this name.
+///
+/// # Errors
+/// See [`Implementations::find`].
+pub(super) fn tested(name: &str) -> Result<Tested, Mistake> {
+    let known = known();
+    Ok(known.usual.with(known.find(&[name.to_owned()])?.remove(0)))
 }
 
 /// The arguments that select an implementation, and give its seeds the same runs as in this command.
@@ -121,17 +126,6 @@ pub(super) fn to_play(subcommand: &str, file: &str, implementation: &str) -> Str
 }
 
 impl Implementations {
-    /// The same implementations, whose random runs do not have these faults.
-    pub(super) fn without(mut self, faults: &[String]) -> Self {
-        let all = Vec::from_iter(FaultModel::reported_names().into_iter().map(str::to_owned));
-        let faults = if faults.iter().any(|fault| fault == ALL_FAULTS) { &all } else { faults };
-        self.model = self.model.without(faults);
-        self.without.extend_from_slice(faults);
-        self.without.sort();
-        self.without.dedup();
-        self
-    }
-
     /// Whether this is the name of one of these implementations.
     pub(super) fn has(&self, name: &str) -> bool {
         self.programs.iter().any(|known| known.name() == name)
@@ -265,24 +259,5 @@ impl Implementations {
             }
         }
         Ok(programs)
-    }
-
-    /// The configuration that belongs to a seed.
-    pub(crate) fn options(&self, program: &dyn Implementation, seed: u64) -> RunOptions {
-        let choices = &mut Choices::new(Random::new(seed));
-        let mut options = RunOptions::choose_from(&self.model, program, choices);
-        options.tank.disk.strict = self.has_strict_disks.then(Default::default);
-        options
-    }
-
-    /// These implementations with all checks.
-    pub(super) fn subject<'p>(&self, programs: &'p [Arc<dyn Implementation>]) -> Subject<'p> {
-        Subject::of(programs, &self.recorder, &self.checks)
-    }
-
-    /// Runs a seed.
-    pub(super) fn run(&self, program: &Arc<dyn Implementation>, seed: u64) -> Report {
-        let subject = self.subject(std::slice::from_ref(program));
-        run::run(&self.options(&**program, seed), subject, seed, Keep::default())
     }
 }

@@ -6,15 +6,12 @@
 mod lock;
 
 use std::{
-    env,
-    fs::{self, File},
+    fs::File,
     io::{self, BufRead as _, BufReader, Write as _},
-    iter,
     path::{Path, PathBuf},
 };
 
 use serde::{Serialize, de::DeserializeOwned};
-use wavetank_process::StateHasher;
 
 use super::mistake::Mistake;
 
@@ -22,29 +19,6 @@ use super::mistake::Mistake;
 pub(super) const CHANGED: &str = "this executable or the implementation under test was changed or built \
                                   differently, so its behavior may differ: pass a different folder to \
                                   --output";
-
-/// A digest of this program, which contains the built-in implementations, and of the files that
-/// the command lines of others name.
-///
-/// # Errors
-/// When one of these files cannot be read.
-pub(super) fn build(programs: &[String]) -> Result<String, Mistake> {
-    let lines = programs.iter().map(|program| wavetank_pipe::command_line(program));
-    let words = lines.flat_map(|line| shlex::split(&line).unwrap_or_default());
-    let files = words.map(PathBuf::from).filter(|path| path.is_file());
-    let read = |path: PathBuf| fs::read(&path).map_err(|source| Mistake::unreadable(&path, &source));
-    let this =
-        env::current_exe().map_err(|source| Mistake::unreadable(Path::new("this executable"), &source))?;
-    let all = iter::once(this).chain(files).map(read);
-    Ok(digest(&all.collect::<Result<Vec<_>, _>>()?.concat()))
-}
-
-/// A digest of some bytes.
-pub(super) fn digest(bytes: &[u8]) -> String {
-    let mut hasher = StateHasher::default();
-    hasher.add(&bytes);
-    format!("{:032x}", hasher.digest())
-}
 
 /// The mistake that the results in a folder cannot be used.
 pub(super) fn problem(folder: &Path, problem: &str) -> Mistake {
@@ -116,22 +90,5 @@ impl Journal {
         let line = serde_json::to_string(line).expect("results have only names and numbers") + "\n";
         let written = self.file.write_all(line.as_bytes());
         written.map_err(|source| Mistake::unwritable(&self.path, &source))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_program_that_was_edited_is_another_one() {
-        let file = env::temp_dir().join(format!("wavetank build {}", std::process::id()));
-        let digest = |text: &str| {
-            fs::write(&file, text).expect("there is room");
-            build(&[format!("python3 '{}' --fast", file.display())]).expect("it is there")
-        };
-        let digests = ["one", "two", "one"].map(digest);
-        fs::remove_file(&file).expect("it is there");
-        assert!(digests[0] == digests[2] && digests[0] != digests[1], "{digests:?}");
     }
 }

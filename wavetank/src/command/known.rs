@@ -4,8 +4,15 @@ use std::path::PathBuf;
 
 use clap::Args;
 
-use super::{files, implementations, mistake::Mistake};
-use crate::{exam::catalogue, known::Gate};
+use super::{
+    files,
+    implementations::{self, Implementations},
+    mistake::Mistake,
+};
+use crate::{
+    exam::catalogue,
+    known::{self, Gate},
+};
 
 #[derive(Debug, Default, Args)]
 pub(super) struct KnownOptions {
@@ -24,13 +31,14 @@ impl KnownOptions {
     /// # Errors
     /// Returns an error if the file is invalid, or if it would have to be written and cannot be.
     pub(super) fn open(&self) -> Result<Gate, Mistake> {
-        let of_harness = implementations::known().known_failures.clone();
-        let Some(path) = self.known.clone().or(of_harness) else {
+        let Implementations { known_failures, is_program, .. } = implementations::known();
+        let Some(path) = self.known.clone().or(known_failures) else {
             let lacks_file = || Mistake::with_advice("--accept needs a file", "add --known known.ron");
             return if self.accept { Err(lacks_file()) } else { Ok(Gate::default()) };
         };
-        let gate = Gate::open(&path, self.accept, catalogue::for_known_failures()).map_err(Mistake::Known)?;
-        if self.accept {
+        let accepts = self.accept || !is_program && known::is_enabled(known::ACCEPT);
+        let gate = Gate::open(&path, accepts, catalogue::for_known_failures()).map_err(Mistake::Known)?;
+        if accepts {
             // Find this out before the work is done.
             files::check_writable(&path)?;
         }

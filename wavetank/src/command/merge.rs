@@ -1,35 +1,27 @@
 //! `wavetank merge`: merges explorations from several machines into one summary.
 
-use std::{
-    collections::BTreeSet,
-    path::{Path, PathBuf},
-    time::Duration,
-};
+use std::{collections::BTreeSet, path::PathBuf, time::Duration};
 
 use clap::Args;
-use wavetank_service::coverage::Coverage;
-use wavetank_sim::random::explore::Summary;
-
-use crate::minimize::Effort;
 
 use super::{
+    build::{Build, Stamp},
     duration::parse_limit,
     exit::{Exit, exit_codes},
-    explore::{
-        Exploration,
-        code::CoverageFile,
-        groups::{First, ShrinkTime},
-        kept::{self, Stretch},
-    },
+    exploration::{Exploration, code::CoverageFile},
     files::FOLDER,
-    findings::ReportFiles,
     implementations::{self, Unstarted},
     input::implementation_parser,
     interrupt::Interrupt,
     journal::problem,
-    known::KnownOptions,
     mistake::Mistake,
     output::Output,
+    search::{SearchOptions, Shown, Watch},
+    stored::{self, Stretch},
+};
+use crate::{
+    minimize::Effort,
+    search::{Findings, Search, groups::Shrinking},
 };
 
 /// Merge the output folders of several explorations
@@ -55,11 +47,7 @@ pub(super) struct Arguments {
     #[arg(long, value_name = "NAME", value_parser = implementation_parser())]
     implementation: Option<String>,
     #[command(flatten)]
-    shrink_time: ShrinkTime,
-    #[command(flatten)]
-    report_files: ReportFiles,
-    #[command(flatten)]
-    known: KnownOptions,
+    options: SearchOptions,
     #[command(flatten)]
     coverage: CoverageFile,
     /// Alias for --shrink
@@ -78,36 +66,31 @@ pub(super) struct Arguments {
 /// # Errors
 /// When a folder cannot be read, or the explorations do not belong together.
 pub(super) fn merge(arguments: &Arguments, output: &mut Output) -> Result<Exit, Mistake> {
-    arguments.report_files.assert_harmless(&[&arguments.known.known, &arguments.coverage.coverage])?;
-    let gate = &arguments.known.open()?;
+    let Arguments { options, coverage, json, .. } = arguments;
+    let gate = &options.open_gate(&coverage.coverage)?;
     let mut stretches = Vec::new();
     // The number of seeds that were requested; `None` if only time limited an exploration.
     let mut wanted = Some(0);
     for folder in &arguments.folders {
-        let kept = kept::read(folder)?;
+        let kept = stored::read(folder)?;
         let Stretch { seeds: (first, last), is_timed, .. } =
             kept.first().ok_or_else(|| problem(folder, "nothing has been explored yet"))?;
         wanted = wanted.filter(|_| !is_timed).map(|wanted| wanted + (last - first + 1));
         stretches.extend(kept.into_iter().map(|stretch| (folder, stretch)));
     }
     stretches.sort_by_key(|(_, stretch)| stretch.summary.first_seed);
-    let implementation = stretches[0].1.implementation.clone();
+    let Stretch { implementation: explored, without, search, .. } = &stretches[0].1;
     // Disable the same faults, so that the failing seeds reproduce their runs.
-    implementations::turn_off(&stretches[0].1.without);
-    let without = implementations::known().without;
-    let search = &stretches[0].1.search;
+    implementations::turn_off(without);
     if stretches.iter().all(|(_, stretch)| stretch.search == *search) {
         gate.note_search(search);
     }
-    let caveats = caveats(arguments, &stretches);
-    let (mut summary, mut wall, mut next) = (Summary::default(), Duration::ZERO, 0);
-    let middle_seed = middle_seed(&stretches);
-    let mut code = Coverage::default();
-    for (folder, stretch) in stretches {
-        if stretch.implementation != implementation {
+    let mut next = 0;
+    for (folder, stretch) in &stretches {
+        if stretch.implementation != *explored {
             return Err(problem(folder, "these results are for a different implementation"));
         }
-        if stretch.without != without {
+        if stretch.without != implementations::turned_off() {
             return Err(problem(
                 folder,
                 "these results are for other faults: merge only folders with the same --without",
@@ -116,40 +99,66 @@ pub(super) fn merge(arguments: &Arguments, output: &mut Output) -> Result<Exit, 
         if stretch.summary.first_seed < next {
             return Err(problem(folder, "the seeds in this folder overlap with another folder"));
         }
-        next = stretch.summary.first_seed.saturating_add(stretch.summary.runs());
-        wall += stretch.wall;
-        _ = code.merge(stretch.code);
-        summary.append(stretch.summary);
+        next = stretch.end();
     }
     if arguments.implementation.is_none() {
-        let admitted = implementations::known().admit(&arguments.folders[0], &implementation);
+        let admitted = implementations::known().admit(&arguments.folders[0], explored);
         admitted.map_err(|Unstarted { problem, advice }| Mistake::with_advice(problem, advice))?;
     }
-    gate.set_aside(&mut summary);
-    if !arguments.json {
-        First::default().print(&summary.failed, output);
-    }
-    let found = Exploration {
-        implementation: arguments.implementation.as_ref().unwrap_or(&implementation),
-        wanted,
-        is_interrupted: wanted.is_some_and(|wanted| summary.runs() < wanted),
-        is_verbose: arguments.verbose,
-        has_report_files: arguments.report_files.are_wanted(),
-        merged: &arguments.folders,
-        summary: &summary,
-        code: &code,
-        middle_seed,
-        wall,
-        questions: None,
-        gate,
-        caveats,
+    let implementation = &arguments.implementation.as_ref().unwrap_or(explored).clone();
+    let builds = builds(&stretches);
+    let caveats = caveats(implementation, &builds, &stretches);
+    let middle_seed = middle_seed(&stretches);
+    let (mut runs, code) = stored::add_up(stretches.into_iter().map(|(_, stretch)| stretch));
+    runs.is_interrupted = wanted.is_some_and(|wanted| runs.summary.runs() < wanted);
+
+    let has_report_files = options.report_files.are_wanted();
+    let shown = if *json { Shown::Json } else { Shown::Text };
+    let usual = options.shrinking(has_report_files, shown);
+    let shrinking = Shrinking {
+        effort: arguments.until.map_or(usual.effort, Effort::For),
+        earlier: &arguments.folders,
+        ..usual
     };
-    let effort = arguments.until.map_or(arguments.shrink_time.effort(), Effort::For);
-    let profiled = arguments.coverage.write(&code);
-    let (exit, findings) =
-        found.print(Path::new(FOLDER), effort, &Interrupt::watch()?, arguments.json, output)?;
-    output.flush();
-    Ok(output.written(exit, [profiled, arguments.report_files.write(&findings, &[])]))
+    let (tested, found) = match implementations::tested(implementation) {
+        Ok(tested) => {
+            let interrupt = Interrupt::watch()?.cutoff(None);
+            let search = Search { tested: &tested, gate, questions: &[], seeds: None, shrinking, interrupt };
+            let found = Watch::new(shown).run(search, Some(runs), output).found;
+            (Some(tested), found)
+        }
+        // Only new failures need the implementation.
+        Err(unavailable) => (None, Findings::of_stored(runs, gate).ok_or(unavailable)?),
+    };
+    let exploration = Exploration {
+        wanted,
+        is_verbose: arguments.verbose,
+        has_report_files,
+        middle_seed,
+        caveats,
+        ..Exploration::of(
+            implementation,
+            tested.as_ref(),
+            &found,
+            &code,
+            Stamp::of(builds.iter().map(|(build, _)| build)),
+        )
+    };
+    let profiled = coverage.write(&code);
+    let (exit, findings) = exploration.print(FOLDER.as_ref(), shrinking.effort, *json, output);
+    Ok(output.written(exit, [profiled, options.report_files.write(&findings, &[])]))
+}
+
+/// Returns the different builds that have written these blocks, each with its first folder.
+fn builds<'f>(stretches: &[(&'f PathBuf, Stretch)]) -> Vec<(Build, &'f PathBuf)> {
+    let mut builds = Vec::<(Build, _)>::new();
+    for (folder, stretch) in stretches {
+        let build = stretch.build();
+        if !builds.iter_mut().any(|(known, _)| known.add(&build)) {
+            builds.push((build, *folder));
+        }
+    }
+    builds
 }
 
 /// The seeds of different shards may lie far apart.
@@ -159,14 +168,26 @@ fn middle_seed(stretches: &[(&PathBuf, Stretch)]) -> u64 {
     seeds.nth(runs.div_ceil(2) as usize).unwrap_or(u64::MAX)
 }
 
-/// Warns if shards are missing, or if the results come from another implementation or an earlier
+/// Warns if shards are missing, or if the results come from several builds, another implementation or an earlier
 /// version of wavetank.
-fn caveats(arguments: &Arguments, stretches: &[(&PathBuf, Stretch)]) -> Vec<String> {
+fn caveats(
+    implementation: &str,
+    builds: &[(Build, &PathBuf)],
+    stretches: &[(&PathBuf, Stretch)],
+) -> Vec<String> {
     let mut caveats = Vec::new();
+    if 1 < builds.len() {
+        let named = builds.iter().map(|(build, folder)| format!("{} in {}", build.name(), folder.display()));
+        caveats.push(format!(
+            "these results add up different builds, so none has passed all seeds: {}",
+            Vec::from_iter(named).join(", ")
+        ));
+    }
     let explored = &stretches[0].1.implementation;
-    if let Some(other) = arguments.implementation.as_ref().filter(|other| *other != explored) {
-        caveats
-            .push(format!("these results are those of {explored}. {other} has only replayed the failures"));
+    if implementation != explored {
+        caveats.push(format!(
+            "these results are those of {explored}. {implementation} has only replayed the failures"
+        ));
     }
     let shards = stretches.iter().filter_map(|(_, stretch)| stretch.shard).collect::<BTreeSet<_>>();
     let missing = shards

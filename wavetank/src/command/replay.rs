@@ -110,16 +110,15 @@ pub(super) fn replay(arguments: &Arguments, output: &mut Output) -> Result<Exit,
     breakpoint.assert_reached(report.events)?;
     let checked = arguments.check_determinism;
     let difference = if checked { check_determinism(arguments, &target, &report)? } else { None };
-    let save = |path: &PathBuf| files::write_text(path, &target.saved_text(&report));
+    let save = |path: &PathBuf| files::write(OutputKind::Run, path, &target.saved_text(&report));
     let saved = arguments.save.as_ref().map(save);
     let history = report.history.as_deref().unwrap_or_default();
-    let written = arguments.history.as_ref().map(|path| files::write_text(path, history));
+    let written = arguments.history.as_ref().map(|path| files::write(OutputKind::History, path, history));
     let verdict = verdict_of(&target, &report, difference.as_ref());
     // Before signals are watched, since its trials have no cutoff.
     let warnings = target.warnings(report.tally.warnings);
     let diagnosed_seed = target.seed().filter(|_| difference.is_none());
-    let diagnosis = diagnosed_seed
-        .and_then(|seed| Diagnosis::of(&implementations::known(), &target.programs[0], seed, &report));
+    let diagnosis = diagnosed_seed.and_then(|seed| Diagnosis::of(&target.tested, seed, &report));
     match &diagnosis {
         Some(diagnosis) if arguments.json => diagnosis.print_aside(),
         Some(diagnosis) => diagnosis.print(output),
@@ -132,9 +131,12 @@ pub(super) fn replay(arguments: &Arguments, output: &mut Output) -> Result<Exit,
         Verdict::Fail(violation)
             if difference.is_none() && (arguments.html.is_some() || prints_shrunk_run) =>
         {
-            let interrupt = Interrupt::watch()?;
-            let mut limit = Effort::of(arguments.shrink).limit(&interrupt.cutoff(None));
-            limit.of_replay = target.cutoff_of_replay(&violation.check, &interrupt);
+            let interrupt = Interrupt::watch()?.cutoff(None);
+            let limit = shrink::effort(arguments.shrink).limit(&interrupt).with_replay(
+                &*target.tested.program,
+                violation,
+                &interrupt,
+            );
             shrink::with_progress(&target, &report, &limit)
         }
         _ => None,
@@ -142,7 +144,7 @@ pub(super) fn replay(arguments: &Arguments, output: &mut Output) -> Result<Exit,
     let drawn = arguments
         .html
         .as_ref()
-        .map(|path| files::write_text(path, &draw(arguments, &target, &report, short.as_ref())));
+        .map(|path| files::write(OutputKind::Page, path, &draw(arguments, &target, &report, short.as_ref())));
     let replayed = Replayed {
         arguments,
         warnings,

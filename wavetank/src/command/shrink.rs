@@ -13,11 +13,10 @@ use crate::{
         saved::SavedRun,
         scenario::{self, Scenario},
     },
-    minimize::{Effort, FailingRun, Found, Limit, ShrunkFailure, minimize},
+    minimize::{self, Effort, Found, Limit, ShrunkFailure},
     play, report, service_report,
 };
 use clap::Args;
-use wavetank_process::Declaration;
 use wavetank_sim::{
     checking::{checks::Violation, names},
     failure::shrink::{self, Work},
@@ -29,7 +28,7 @@ use wavetank_sim::{
 
 use super::{
     binaries, dump,
-    duration::parse_duration,
+    duration::{parse_duration, parse_limit},
     exit::{Exit, exit_codes},
     files::{self, FOLDER, OutputKind},
     implementations,
@@ -84,6 +83,20 @@ pub(super) struct Arguments {
     html: Option<PathBuf>,
 }
 
+/// The time limit for shrinking failures.
+#[derive(Clone, Copy, Debug, Default, Args)]
+pub(super) struct ShrinkTime {
+    /// Total time limit for shrinking failures, or 0 to skip shrinking [default: continue while
+    /// shrinking makes progress]
+    #[arg(long, value_name = "TIME", value_parser = parse_limit)]
+    pub(super) shrink: Option<Duration>,
+}
+
+/// The effort for the time that an option gives. In a test, the default is that of the test.
+pub(super) fn effort(time: Option<Duration>) -> Effort {
+    time.map_or(implementations::known().effort, Effort::For)
+}
+
 /// What is shown while a run is shrunk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Shown {
@@ -98,9 +111,6 @@ const PREVIEW_INTERVAL: Duration = Duration::from_secs(5);
 /// How long after the cutoff an earlier scenario may still be played.
 const TIME_FOR_EARLIER: Duration = Duration::from_millis(300);
 
-/// A binary runs only about 1,000 events a second. With this part of the usual work, it gets at most 400 runs.
-const BINARY_WORK_DIVISOR: u64 = 2;
-
 /// A preview has fewer steps than this.
 const PREVIEW_STEPS: usize = 40;
 
@@ -114,8 +124,8 @@ pub(super) fn shrink(arguments: &Arguments, output: &mut Output) -> Result<Exit,
     let title = target.title();
     let interrupt = Interrupt::watch()?;
     let cutoff = interrupt.cutoff(arguments.until);
-    let mut limit = match (arguments.runs, arguments.until) {
-        (None, None) => Effort::Usual.limit(&cutoff),
+    let limit = match (arguments.runs, arguments.until) {
+        (None, None) => effort(None).limit(&cutoff),
         (runs, until) => Limit::until(Work::Runs(runs.unwrap_or(u64::MAX)), &cutoff).due_in(until),
     };
     let given = target.scenario().map(Scenario::whole_script);
@@ -135,7 +145,7 @@ pub(super) fn shrink(arguments: &Arguments, output: &mut Output) -> Result<Exit,
             output,
         ));
     };
-    limit.of_replay = target.cutoff_of_replay(&violation.check, &interrupt);
+    let limit = limit.with_replay(&*target.tested.program, violation, &interrupt.cutoff(None));
     let shown = if arguments.json { Shown::Progress } else { Shown::Previews };
     let Some(shrunk_failure) = from_script(&target, &whole, given.as_ref(), &limit, shown) else {
         let ended = cutoff.is_due().then(|| interrupt.reason());
@@ -157,7 +167,7 @@ pub(super) fn shrink(arguments: &Arguments, output: &mut Output) -> Result<Exit,
     let original_file = original.as_ref().ok().cloned().flatten();
     let drawn = arguments.html.as_ref().map_or(Ok(()), |path| {
         let drawing = Drawing::of_found(found, account, arguments.given.command("shrink"));
-        files::write_text(path, &page::page(&target.title(), &[drawing]))
+        files::write(OutputKind::Page, path, &page::page(&target.title(), &[drawing]))
     });
     let verdict = Verdict::Fail(account.violation.clone());
     if arguments.json {
@@ -223,7 +233,7 @@ fn print_unshrunk(
             .json(&Object::default().with_verdict(&whole.verdict).with("ended_early", ended.is_some()));
     }
     output.styled_lines(FAILED, violation);
-    if is_wrong_from_the_start(target, whole) {
+    if minimize::is_wrong_from_the_start(whole, &target.programs) {
         return output.line("nothing to shrink: the implementation fails before a leader is elected");
     }
     if let Some(reason) = ended {
@@ -274,12 +284,8 @@ fn steps_of_shorter(
 
 /// Returns the default path for the scenario of a run. It is never the path of a file that a user has edited.
 pub(super) fn usual_path(folder: &Path, check: &str, target: &Target) -> PathBuf {
-    let name = format!("{}.ron", usual_stem(check, &target.short_name()));
+    let name = format!("{}.ron", generated::stem(check, target.short_name()));
     files::free_scenario_path(&folder.join(name), &target.options.programs)
-}
-
-pub(super) fn usual_stem(check: &str, run: &str) -> String {
-    format!("{}-{run}", check.to_lowercase())
 }
 
 /// Writes the scenario to a file, or the list of actions if there is no scenario. Returns the path as
@@ -296,7 +302,7 @@ pub(super) fn write(path: &Path, found: &Found) -> Result<String, Mistake> {
         }
     };
     let text = binaries::with_hashes(text, &found.shrunk.options.programs);
-    files::write_text(path, &generated::stamped(&text))?;
+    files::write(OutputKind::Run, path, &generated::stamped(&text))?;
     Ok(path.display().to_string())
 }
 
@@ -315,19 +321,8 @@ pub(super) fn save_original(
     }
     // With the extension `.ron`, `run FOLDER` would replay it, and report that it diverges after a fix.
     let path = generated::free_path(&scenario.with_extension("original"));
-    files::write_text(&path, &generated::stamped(&target.saved_text(whole)))?;
+    files::write(OutputKind::Run, &path, &generated::stamped(&target.saved_text(whole)))?;
     Ok(Some(path.display().to_string()))
-}
-
-/// Whether an implementation in another process breaks off before there is a leader. Then its first
-/// answers are wrong. The violation already shows them, and shrinking would start the process anew
-/// for each of many runs.
-fn is_wrong_from_the_start(target: &Target, whole: &Report) -> bool {
-    let breaks_off = matches!(&whole.verdict, Verdict::Fail(violation) if violation.check == names::PANIC);
-    let is_piped = |declared: Declaration| declared.shares_subprocess;
-    breaks_off
-        && target.programs.iter().any(|program| is_piped(program.declared()))
-        && whole.tally.elections == 0
 }
 
 /// Shrinks a failing run within a limit. Returns `None` if the run does not fail when it is played
@@ -344,10 +339,7 @@ fn from_script(
     limit: &Limit,
     shown: Shown,
 ) -> Option<ShrunkFailure> {
-    let Verdict::Fail(violation) = &whole.verdict else { return None };
-    if limit.cutoff.is_due() || is_wrong_from_the_start(target, whole) {
-        return None;
-    }
+    let check = &whole.verdict.violation()?.check;
     let stopwatch = Stopwatch::start();
     let mut progress = match limit.work {
         Work::Runs(most) if most < u64::MAX => Progress::up_to(most, "runs"),
@@ -356,10 +348,8 @@ fn from_script(
     let mut previewed_steps = PREVIEW_STEPS;
     let mut next_preview = PREVIEW_INTERVAL;
     let show = &mut |shrink::Progress { runs, left, script, .. }: shrink::Progress<'_>| {
-        let found =
-            format!("{} violates {}; shrunk to {}", target.name, violation.check, count(left as u64, "step"));
         let elapsed = stopwatch.elapsed();
-        progress.update(runs, &found, elapsed);
+        progress.update(runs, &so_far(&target.name, check, left), elapsed);
         let is_due = shown == Shown::Previews && left < previewed_steps && next_preview <= elapsed;
         if let Some(script) = script
             && is_due
@@ -371,22 +361,20 @@ fn from_script(
             progress.aside(|| _ = io::stderr().write_all(preview(script).as_bytes()));
         }
     };
-    let run = FailingRun {
-        options: &target.options,
-        subject: &|| target.subject(),
-        violation,
-        recording: &whole.recording,
+    minimize::of_report(
+        whole,
+        &target.options,
+        &|| target.subject(),
+        target.seed_of(whole),
         script,
-    };
-    let mut limit = limit.clone();
-    if let Work::Events(events) = &mut limit.work
-        && binaries::is_binary(&target.implementation())
-    {
-        *events /= BINARY_WORK_DIVISOR;
-    }
-    let of_service =
-        target.seed_of(whole).and_then(|seed| limit.cutoff.enter(|| shrink::script_of_seed(&run, seed)));
-    minimize(&FailingRun { script: script.or(of_service.as_ref()), ..run }, &limit, show)
+        limit,
+        show,
+    )
+}
+
+/// What shrinking has achieved, for a line of progress.
+pub(super) fn so_far(run: &str, check: &str, steps: usize) -> String {
+    format!("{run} violates {check}; shrunk to {}", count(steps as u64, "step"))
 }
 
 /// The fewest steps so far, while the search goes on.

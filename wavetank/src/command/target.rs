@@ -10,6 +10,7 @@ use crate::{
         scenario::{self, Scenario},
     },
     play,
+    tested::Tested,
     warning::Warning,
 };
 use clap::Args;
@@ -31,7 +32,6 @@ use super::{
     files,
     implementations::{self, Implementations, Unstarted},
     input::{self, Named},
-    interrupt::Interrupt,
     invocation,
     mistake::Mistake,
 };
@@ -84,7 +84,8 @@ pub(super) struct Target {
     source: Source,
     /// The seed from which a saved run was recorded, if its file names it.
     saved_seed: Option<u64>,
-    known: Implementations,
+    /// The first of the programs, with the settings of all.
+    pub(super) tested: Tested,
 }
 
 #[derive(Clone)]
@@ -103,18 +104,19 @@ impl Target {
         let Some(seed) = input::seed(text) else {
             return Self::in_text(text, &read(text)?, implementation, FileKind::SavedRun);
         };
-        let known = implementations::known();
         let implementation = implementation.map_or_else(implementations::usual, str::to_owned);
-        let programs = known.find(&[implementation])?;
-        let options = known.options(&*programs[0], seed);
-        Ok(Self {
+        Ok(Self::of_seed(&implementations::tested(&implementation)?, seed))
+    }
+
+    pub(super) fn of_seed(tested: &Tested, seed: u64) -> Self {
+        Self {
             name: format!("seed {seed}"),
-            options,
-            programs,
+            options: tested.options(seed),
+            programs: vec![Arc::clone(&tested.program)],
             source: Source::Seed(seed),
             saved_seed: None,
-            known,
-        })
+            tested: tested.clone(),
+        }
     }
 
     /// The content of a file that replays this report.
@@ -187,7 +189,8 @@ impl Target {
         })?;
         binaries::note_changed_files(path, text, &options.programs);
         let saved_seed = text.lines().find_map(|line| input::seed(line.trim().strip_prefix(SEED_COMMENT)?));
-        Ok(Self { name: path.to_owned(), options, programs, source, saved_seed, known })
+        let tested = known.usual.with(Arc::clone(&programs[0]));
+        Ok(Self { name: path.to_owned(), options, programs, source, saved_seed, tested })
     }
 
     /// Replaces the timer seed of a scenario. A saved run has its own choices.
@@ -215,15 +218,6 @@ impl Target {
     /// When the run cannot be played.
     pub(super) fn record(&self, cutoff: &Cutoff) -> Result<Option<Report>, Mistake> {
         cutoff.apply(|| self.play(Keep { recording: true, ..Keep::default() })).transpose()
-    }
-
-    /// Returns what ends the replay for a report, if time limits do not. A service may need longer for one run than
-    /// any limit allows, and its report explains nothing without that run. The same holds if the `check` is about a
-    /// stall, because only the replay shows its cause and the blocked threads.
-    pub(super) fn cutoff_of_replay(&self, check: &str, interrupt: &Interrupt) -> Option<Cutoff> {
-        let is_service = self.programs[0].declaration().service.is_some();
-        let is_stall = names::is_about_inaction(check);
-        (is_service || is_stall).then(|| interrupt.cutoff(None))
     }
 
     /// The same run, with a scenario as the list of the actions that it leads to.
@@ -289,17 +283,12 @@ impl Target {
 
     /// The implementations of the run, with all checks.
     pub(super) fn subject(&self) -> Subject<'_> {
-        self.known.subject(&self.programs)
+        Subject::of(&self.programs, &self.tested.recorder, &self.tested.checks)
     }
 
     /// The warnings for the rules that this run has broken.
     pub(super) fn warnings(&self, broken: Warnings) -> Vec<Warning> {
         Warning::of_run(broken.rules(), || self.subject(), &self.options.tank)
-    }
-
-    /// Runs another seed of the same implementation.
-    pub(super) fn run(&self, seed: u64) -> Report {
-        self.known.run(&self.programs[0], seed)
     }
 
     pub(super) fn implementation(&self) -> String {

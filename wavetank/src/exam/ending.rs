@@ -6,7 +6,7 @@ use wavetank_sim::checking::{checks::Violation, names};
 
 use super::{
     blame::{Failure, grouped},
-    grading::{ExamOutcome, Open, UnderTest, why_elections_fail},
+    grading::{Open, SearchOutcome, UnderTest, why_elections_fail},
     table::{Detail, Table, row},
 };
 use crate::{
@@ -35,7 +35,7 @@ impl Explanation {
 
 /// What the random runs after the questions have found.
 pub(crate) struct RandomRuns {
-    pub(crate) outcome: ExamOutcome,
+    pub(crate) outcome: SearchOutcome,
     /// Their line in the table.
     pub(crate) row: Line,
     /// How many have failed, for the verdict.
@@ -51,7 +51,7 @@ pub(crate) struct RandomRuns {
 /// All that an exam has found.
 pub(crate) struct Ending<'a> {
     pub(crate) table: &'a Table<'a>,
-    pub(crate) under_test: &'a UnderTest<'a, 'a>,
+    pub(crate) under_test: &'a UnderTest<'a>,
     pub(crate) warnings: &'a [Warning],
     pub(crate) blind_spots: &'a BlindSpots,
     pub(crate) runs: Option<&'a RandomRuns>,
@@ -61,18 +61,20 @@ pub(crate) struct Ending<'a> {
 }
 
 impl Ending<'_> {
-    pub(crate) fn outcome(&self) -> ExamOutcome {
-        ExamOutcome::of(self.table.answers).max(self.runs.map_or(ExamOutcome::Passed, |runs| runs.outcome))
+    pub(crate) fn outcome(&self) -> SearchOutcome {
+        SearchOutcome::of(self.table.answers)
+            .max(self.runs.map_or(SearchOutcome::Passed, |runs| runs.outcome))
     }
 
-    /// The lines after those of the table.
-    pub(crate) fn lines(&self) -> Vec<Line> {
+    /// The lines after those of the table. `origin` names the build.
+    pub(crate) fn lines(&self, origin: Option<String>) -> Vec<Line> {
         let mut last_row = self.runs.map(|runs| report::fitting(&runs.row)).unwrap_or_default();
         last_row.extend(self.legend());
         if self.table.failures.iter().any(|failure| !failure.is_own) {
             last_row
                 .push(Line::plain("(stopped: another bug ended the test, so its own rule was not checked)"));
         }
+        last_row.extend(origin.map(Line::plain));
         let last_screen = self.last_screen();
         let lists = match self.table.detail {
             Detail::Verbose => self.everything_else(),
@@ -112,7 +114,7 @@ impl Ending<'_> {
         lines.extend(
             self.scenario_file.iter().map(|file| Line::plain(format!("saved as a scenario: {file}"))),
         );
-        if self.outcome() != ExamOutcome::Passed {
+        if self.outcome() != SearchOutcome::Passed {
             lines.push(Line::EMPTY);
         }
         lines.extend(remarks);

@@ -5,7 +5,7 @@ use wavetank_process::RemovedServer;
 use wavetank_sim::{
     checking::{checks::Violation, invariants::Warnings, names},
     cluster::{
-        ClusterOptions, Subject,
+        ClusterOptions,
         event::{Event, Fingerprint},
         implementation::Implementation,
     },
@@ -27,6 +27,7 @@ use crate::{
     known::{Gate, Source},
     play::{self, Asked},
     report::Tone,
+    tested::Tested,
     warning::{Warning, blind_spot::BlindSpots},
 };
 
@@ -113,7 +114,7 @@ impl Answer {
         }
     }
 
-    pub(super) fn violation(&self) -> Option<&Violation> {
+    pub(crate) fn violation(&self) -> Option<&Violation> {
         if let Grade::Failed(violation) = &self.grade { Some(violation) } else { None }
     }
 
@@ -182,13 +183,13 @@ impl Answer {
 
 /// The result of a whole exam, which is the worst result among its questions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum ExamOutcome {
+pub(crate) enum SearchOutcome {
     Passed,
     Inconclusive,
     Failed,
 }
 
-impl ExamOutcome {
+impl SearchOutcome {
     pub(crate) fn of(answers: &[Answer]) -> Self {
         let outcomes = answers.iter().filter_map(|answer| match answer.grade {
             Grade::Passed | Grade::Known(_) => Some(Self::Passed),
@@ -223,18 +224,9 @@ pub(super) fn why_elections_fail(answers: &[Answer]) -> Option<&str> {
 pub(crate) struct ExamLimits<'s> {
     /// Ends the exam early, as a signal does.
     pub(crate) cutoff: Cutoff,
-    /// Says why that cutoff is due.
-    pub(crate) reason: &'s (dyn Fn() -> &'static str + Sync),
     pub(crate) hangs: Hangs,
     /// Is called after each question.
     pub(crate) progress: &'s (dyn Fn(&Question) + Sync),
-}
-
-impl Default for ExamLimits<'_> {
-    /// Only a program that hangs ends the exam.
-    fn default() -> Self {
-        Self { cutoff: Cutoff::NEVER, reason: &|| "", hangs: Hangs::default(), progress: &|_| () }
-    }
 }
 
 impl ExamLimits<'_> {
@@ -247,7 +239,7 @@ impl ExamLimits<'_> {
         if self.hangs.are_too_many() {
             return format!("the implementation hung in {MAX_HANGS} questions");
         }
-        (self.reason)().to_owned()
+        "the command was interrupted".to_owned()
     }
 }
 
@@ -264,15 +256,12 @@ const NO_WRITE: &str = "they need working writes, so implement those next";
 const HIDDEN_CAMPAIGNS: &str = "a server is reported as a follower during its pre-vote";
 
 /// The implementation that takes the exam.
-pub(crate) struct UnderTest<'c, 'a> {
-    pub(crate) subject: &'c (dyn Fn() -> Subject<'a> + Sync),
-    /// The faults that it is tested with. Questions about others are left out.
-    pub(crate) model: &'c FaultModel,
-    /// Its known failures.
-    pub(crate) gate: &'c Gate,
+pub(crate) struct UnderTest<'a> {
+    pub(crate) tested: &'a Tested,
+    pub(crate) gate: &'a Gate,
 }
 
-impl UnderTest<'_, '_> {
+impl UnderTest<'_> {
     /// Answers questions, on all threads.
     pub(crate) fn answer(&self, questions: &[Question], limits: &ExamLimits<'_>) -> Vec<Answer> {
         // Random numbers show in timeouts.
@@ -295,7 +284,7 @@ impl UnderTest<'_, '_> {
         if answers.iter().any(Answer::ends_exam) {
             let left = &questions[answers.len()..];
             // In the first week of a course, a Raft elects leaders and does nothing else.
-            let is_begun = (self.subject)().programs[0].declared().setup.lacks_persistence;
+            let is_begun = self.tested.program.declared().setup.lacks_persistence;
             let only_elects = is_begun && answers[0].grade == Grade::Passed;
             let why = if only_elects { NO_WRITE } else { NO_BASICS };
             answers.extend(left.iter().map(|question| match only_elects && !question.needs_log() {
@@ -332,7 +321,7 @@ impl UnderTest<'_, '_> {
     fn failing_scenario(&self, answer: &Answer, script: &wavetank_sim::script::Script) -> Option<Scenario> {
         let violation = answer.violation().filter(|_| !answer.has_hung)?;
         let question = &answer.question;
-        let subject = (self.subject)();
+        let subject = self.tested.subject();
         let name = Some(subject.programs[0].name());
         let scenario = crate::files::scenario::text::scenario(
             question.rule(),
@@ -342,7 +331,7 @@ impl UnderTest<'_, '_> {
             question.scenario.script.len(),
         )?;
         let fails_alike = |scenario: &Scenario| {
-            let verdict = Cutoff::current().apply(|| play::play(scenario, (self.subject)()).verdict);
+            let verdict = Cutoff::current().apply(|| play::play(scenario, self.tested.subject()).verdict);
             matches!(verdict, Some(Ok(Verdict::Fail(again))) if is_same_failure(&again, violation))
         };
         if fails_alike(&scenario) {
@@ -384,8 +373,8 @@ impl UnderTest<'_, '_> {
     }
 
     fn answer_once(&self, question: &Question) -> Answer {
-        let subject = (self.subject)();
-        if let Some(why) = left_out(question, self.model, &*subject.programs[0]) {
+        let subject = self.tested.subject();
+        if let Some(why) = left_out(question, &self.tested.model, &*subject.programs[0]) {
             return Answer::unplayed(question, Open::NotSupported, &why);
         }
         let Asked { outcome, warnings, was_decisive, is_unsteered } = play::ask(&question.scenario, subject);
@@ -428,19 +417,19 @@ impl UnderTest<'_, '_> {
 
     /// Whether a server in the cluster of this question stays a follower during its pre-vote.
     fn hides_campaigns(&self, question: &Question) -> bool {
-        let pre_votes = PreVotes::find((self.subject)(), &question.scenario.cluster().cluster_options());
+        let pre_votes = PreVotes::find(self.tested.subject(), &question.scenario.cluster().cluster_options());
         pre_votes.is_some_and(|pre_votes| !pre_votes.has_role)
     }
 
     /// The unusual settings of a question's cluster as text, without those that the implementation has not read.
     pub(super) fn settings_read_in(&self, answer: &Answer) -> Option<String> {
         let is_same = |plainer: &Scenario| {
-            let hash = || play::ask(plainer, (self.subject)()).outcome.hash;
+            let hash = || play::ask(plainer, self.tested.subject()).outcome.hash;
             // Each hang would be waited for again.
             !answer.has_hung && Cutoff::current().apply(hash) == Some(answer.hash)
         };
         let scenario = &answer.question.scenario;
-        let untold = (self.subject)().programs[0].declared().untold_settings;
+        let untold = self.tested.program.declared().untold_settings;
         scenario.cluster().settings_without(&play::unread_settings(scenario, untold, is_same))
     }
 
@@ -454,7 +443,7 @@ impl UnderTest<'_, '_> {
         if !answers.iter().any(has_worked) {
             return BlindSpots::default();
         }
-        BlindSpots::of(self.subject, &ClusterOptions::default())
+        BlindSpots::of(self.tested, &ClusterOptions::default())
     }
 
     /// The rules that were broken without failing a question.
@@ -467,7 +456,7 @@ impl UnderTest<'_, '_> {
             let questions = broken.map(|answer| answer.question.name()).collect::<Vec<_>>();
             warning.in_questions(&questions).with_failure(has_failed)
         };
-        let warnings = Warning::of_run(rules, self.subject, &ClusterOptions::default());
+        let warnings = Warning::of_run(rules, || self.tested.subject(), &ClusterOptions::default());
         warnings.into_iter().map(with_questions).collect()
     }
 }

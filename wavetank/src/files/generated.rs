@@ -5,6 +5,7 @@
 //! file only if that checksum still matches, and otherwise picks another name.
 
 use std::{
+    fmt::Display,
     fs,
     hash::Hasher as _,
     path::{Path, PathBuf},
@@ -23,6 +24,11 @@ pub(crate) fn stamped(text: &str) -> String {
     let mut hasher = StateHasher::default();
     hasher.write(text.as_bytes());
     format!("{text}\n{STAMP}{:08x}\n", hasher.finish() as u32)
+}
+
+/// The usual name of the scenario for a run that violates this check, without its extension.
+pub(crate) fn stem(check: &str, run: impl Display) -> String {
+    format!("{}-{run}", check.to_lowercase())
 }
 
 /// Returns the first of `path`, `NAME-2.ron`, `NAME-3.ron` and so on that may be written.

@@ -3,7 +3,8 @@
 use std::{
     fs::{self, File},
     io::{self, Read as _, Write as _},
-    path::Path,
+    iter,
+    path::{Path, PathBuf},
     process,
 };
 
@@ -11,6 +12,9 @@ use super::text;
 
 /// The most bytes of a scenario or a saved run. The longest random runs need a tenth of this.
 pub(crate) const MAX_RUN_BYTES: u64 = 1 << 26;
+
+/// Linux follows at most this many links.
+const MAX_LINKS: usize = 41;
 
 /// The path that stands for standard input.
 const STANDARD_INPUT: &str = "-";
@@ -39,7 +43,8 @@ pub(crate) fn read_bytes(path: &Path, most: u64) -> io::Result<Vec<u8>> {
 }
 
 /// Replaces the content of a file. After a crash at any moment, the file has either its old content
-/// or the new one.
+/// or the new one. A link stands for its target, and a pipe or a device just gets the text. For a user's
+/// file, call [`OutputKind::write`](super::output::OutputKind::write) instead.
 ///
 /// # Errors
 /// When the file cannot be written.
@@ -70,19 +75,25 @@ pub(crate) fn try_out(path: &Path) -> io::Result<()> {
     replace(path, None)
 }
 
+/// Follows links, also to a file that does not exist yet.
+fn target_of(path: &Path) -> PathBuf {
+    let next = |link: &PathBuf| Some(link.parent()?.join(fs::read_link(link).ok()?));
+    iter::successors(Some(path.to_owned()), next).take(MAX_LINKS).last().unwrap_or_default()
+}
+
 fn replace(path: &Path, text: Option<&str>) -> io::Result<()> {
-    let file = match fs::canonicalize(path) {
-        // A pipe or a terminal has no content to protect.
-        Ok(other) if !other.is_file() => {
-            return match text {
-                Some(text) => fs::write(other, text),
-                None if other.is_dir() => Err(io::ErrorKind::IsADirectory.into()),
-                None => Ok(()),
-            };
-        }
-        Ok(file) => file,
-        Err(_) => path.to_owned(),
-    };
+    let file = target_of(path);
+    // A link to a pipe or to a deleted file opens, although its target has no path.
+    if path.exists() && !file.is_file() {
+        return match text {
+            Some(text) => fs::write(path, text),
+            None if path.is_dir() => Err(io::ErrorKind::IsADirectory.into()),
+            None => Ok(()),
+        };
+    }
+    if file.is_symlink() {
+        return Err(io::Error::other("its links form a loop"));
+    }
     let before = fs::metadata(&file).ok().map(|before| before.permissions());
     if before.as_ref().is_some_and(fs::Permissions::readonly) {
         return Err(io::ErrorKind::PermissionDenied.into());

@@ -10,6 +10,7 @@ use wavetank_sim::{
 
 use super::Harness;
 use crate::commands::Commands;
+use crate::tested::Tested;
 
 impl Harness {
     /// Creates a test for your own state machine and its commands. `S` is the Raft that replicates it:
@@ -38,6 +39,7 @@ impl Harness {
     /// Replaces the clients' workload. The implementation must accept its operations.
     pub fn workload(self, workload: impl Workload) -> Self {
         // The built-in implementations only accept the operations of the key-value store.
-        Self { others: Vec::new(), recorder: Arc::new(move || recorder(workload.clone())), ..self }
+        let tested = Tested { recorder: Arc::new(move || recorder(workload.clone())), ..self.tested };
+        Self { others: Vec::new(), tested, ..self }
     }
 }

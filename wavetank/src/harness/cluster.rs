@@ -68,9 +68,10 @@ impl Harness {
     #[track_caller]
     pub fn cluster_of(&self, settings: ScenarioCluster) -> TestCluster {
         let empty = Scenario::of_steps(&settings, "").map_err(|mistake| Failure::Script(Box::new(mistake)));
-        let fitted = self.play_named_scenario(&Place::here()).and(empty).and_then(|empty| self.fitted(empty));
+        let fitted = self.obey_variables(&Place::here()).and(empty).map(|empty| self.fitted(empty));
         let cluster = passed(fitted).cluster().clone();
-        let player = Player::new(&cluster, &[], self.subject(), Keep { trace: true, ..Keep::default() });
+        let player =
+            Player::new(&cluster, &[], self.tested.subject(), Keep { trace: true, ..Keep::default() });
         let started =
             TestCluster { harness: self.clone(), player, script: Script { steps: Vec::new(), cluster } };
         if started.player.cluster().violation().is_some() {

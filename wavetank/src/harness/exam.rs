@@ -2,10 +2,12 @@
 
 use linearizability::printable::printable;
 
-use super::{Directions, Failure, Harness, Place, WrittenFile, known, passed, place};
+use super::{Failure, Harness, Place, WrittenFile, passed};
 use crate::{
-    exam::{Detail, Ending, ExamLimits, ExamOutcome, Table, UnderTest, catalogue},
+    exam::{Detail, Ending, SearchOutcome, Table, UnderTest, catalogue},
+    files::output::OutputKind,
     report::Line,
+    search::{Asked, Findings},
 };
 
 impl Harness {
@@ -24,37 +26,38 @@ impl Harness {
     }
 
     fn take_exam(&self, place: &Place) -> Result<(), Failure> {
-        if let Directions::Command(words) = Directions::from_environment()? {
-            return self.run_subcommand(words, place).map(drop);
+        if self.obey_variables(place)? {
+            return Ok(());
         }
         let gate = &self.open_gate()?;
-        let under_test = UnderTest { subject: &|| self.subject(), model: &self.supported_model(), gate };
-        let answers = under_test.answer(&catalogue::questions(&[]), &ExamLimits::default());
+        let tested = &self.supported();
+        let Findings { asked: Asked { answers, warnings, .. }, blind_spots, known, .. } =
+            &self.search(tested, gate, &catalogue::questions(&[]), None, place)?;
         // Only the command can ask a single question.
         let ask_again = |options: &str| {
             let command = place.subcommand(&format!("exam {options}"));
             if cfg!(feature = "cli") { command } else { format!("{command} (requires the `cli` feature)") }
         };
-        let table = Table::of(&answers, &*self.program, Detail::Chapters, &ask_again);
+        let table = Table::of(answers, &*self.tested.program, Detail::Chapters, &ask_again);
+        let under_test = &UnderTest { tested, gate };
         let ending = Ending {
             table: &table,
-            under_test: &under_test,
-            warnings: &under_test.warnings(&answers),
-            blind_spots: &under_test.blind_spots(&answers),
+            under_test,
+            warnings,
+            blind_spots,
             runs: None,
-            known: &gate.finish().map_err(known::invalid_file)?,
+            known,
             scenario_file: None,
         };
-        let verbose = Table::of(&answers, &*self.program, Detail::Verbose, &ask_again);
+        let verbose = Table::of(answers, &*self.tested.program, Detail::Verbose, &ask_again);
         let reports = Ending { table: &verbose, scenario_file: None, ..ending }.all_reports();
-        let folder = self.directory.clone().unwrap_or_else(place::usual_directory);
-        let path = folder.join(place.script_file_name()).with_extension("exam.txt");
-        let file = WrittenFile::write(path, &text(&reports));
-        let printed = text(&[table.lines(), ending.lines()].concat()) + &file.line("all results");
+        let path = self.folder().join(place.script_file_name()).with_extension("exam.txt");
+        let file = WrittenFile::write(OutputKind::Answers, path, &text(&reports));
+        let printed = text(&[table.lines(), ending.lines(None)].concat()) + &file.line("all results");
         self.print_result(printed.trim_end());
         match ending.outcome() {
-            ExamOutcome::Passed => Ok(()),
-            ExamOutcome::Inconclusive | ExamOutcome::Failed => {
+            SearchOutcome::Passed => Ok(()),
+            SearchOutcome::Inconclusive | SearchOutcome::Failed => {
                 Err(Failure::Command { words: "exam".to_owned() })
             }
         }

@@ -5,16 +5,15 @@ use std::{ops::ControlFlow, path::Path};
 use wavetank_sim::{
     cluster::Keep,
     exhaustive::{Ending, Searched},
-    limits::cutoff::Cutoff,
-    limits::{memory::MemoryLimit, stopwatch::Stopwatch},
+    limits::memory::MemoryLimit,
     random::run::{self, Verdict},
 };
 
-use super::{Failure, Harness, PROGRESS_SECONDS, Place, WrittenFile, directions, passed, place};
+use super::{Failure, Harness, Place, WrittenFile, notes::Pace, passed, reduce};
 use crate::{
     files::scenario::{self, Scenario},
     minimize::{Account, Found, ShrunkFailure},
-    search::{self, Unsearched},
+    model_check::{self, Unsearched},
 };
 
 impl Harness {
@@ -36,7 +35,7 @@ impl Harness {
     /// is the failure that [`try_exhaustive`](Self::try_exhaustive) would return.
     #[track_caller]
     pub fn exhaustive(&self, scope: impl AsRef<Path>) -> Searched {
-        passed(self.search(scope.as_ref(), Place::here()))
+        passed(self.model_check(scope.as_ref(), Place::here()))
     }
 
     /// Like [`exhaustive`](Self::exhaustive), but returns the failure instead of panicking.
@@ -45,30 +44,24 @@ impl Harness {
     /// Returns an error if a run violates a check, or if the file cannot be model checked.
     #[track_caller]
     pub fn try_exhaustive(&self, scope: impl AsRef<Path>) -> Result<Searched, Failure> {
-        self.search(scope.as_ref(), Place::here())
+        self.model_check(scope.as_ref(), Place::here())
     }
 
-    fn search(&self, path: &Path, place: Place) -> Result<Searched, Failure> {
+    fn model_check(&self, path: &Path, place: Place) -> Result<Searched, Failure> {
         let unsearched = |reason| Failure::Unsearched { path: path.to_owned(), reason };
-        let scenario =
+        self.obey_variables(&place)?;
+        let mut scenario =
             scenario::load(path).map_err(|mistake| unsearched(Unsearched::Mistake(Box::new(mistake))))?;
-        let stopwatch = Stopwatch::start();
-        let name = self.program.name();
+        if self.tested.has_strict_disks {
+            scenario.cluster_mut().strict_disks.get_or_insert_default();
+        }
         let memory = MemoryLimit::find();
-        let mut told = 0;
-        let searched = search::search(
-            &scenario,
-            || self.subject(),
-            |searched| {
-                let periods = stopwatch.elapsed().as_secs() / PROGRESS_SECONDS;
-                if told < periods {
-                    told = periods;
-                    let Searched { states, depth, .. } = searched;
-                    self.announce(&format!("{name}: {states} states, up to {depth} steps deep"));
-                }
-                memory.excess().map_or(ControlFlow::Continue(()), ControlFlow::Break)
-            },
-        );
+        let mut pace = Pace::of(self);
+        let show = |Searched { states, depth, .. }: &Searched| {
+            pace.show(format_args!(": {states} states, up to {depth} steps deep"));
+            memory.excess().map_or(ControlFlow::Continue(()), ControlFlow::Break)
+        };
+        let searched = model_check::search(&scenario, || self.tested.subject(), show);
         let searched = searched.map_err(unsearched)?;
         match searched.verdict() {
             Verdict::Fail(_) => Err(self.found(&scenario, searched, place)),
@@ -82,20 +75,20 @@ impl Harness {
         let Ending::Violation { violation, recording } = searched.ending else {
             unreachable!("only called when the search found a violation")
         };
-        let options = scope.run_options(vec![self.program.name().to_owned()]);
-        let limit = directions::shrink_effort().unwrap_or_default().limit(&Cutoff::NEVER);
-        let short = self.shrink(&options, &violation, &recording, None, &limit);
+        let options = scope.run_options(vec![self.tested.name().to_owned()]);
+        let play = |keep| run::play(&options, self.tested.subject(), &recording, keep);
+        let short = self.shrink(&options, |keep| Some(play(keep)), None, None).inspect(reduce::print_notes);
         let mut path = Path::new(scope.path()).to_owned();
         if let Some(ShrunkFailure { found: Found { scenario: Some(scenario), .. }, account, .. }) = &short {
-            let folder = self.directory.clone().unwrap_or_else(place::usual_directory);
             let name = format!("{}-{}.ron", place.plain_name(), account.violation.check.to_lowercase());
-            if let WrittenFile::Written(written) = WrittenFile::write(folder.join(name), scenario.source()) {
+            if let WrittenFile::Written(written) =
+                WrittenFile::write_scenario(&self.folder().join(name), scenario.source())
+            {
                 path = written;
             }
         }
         let whole = || {
-            let keep = Keep { trace: true, ..Keep::default() };
-            let report = run::play(&options, self.subject(), &recording, keep);
+            let report = play(Keep { trace: true, ..Keep::default() });
             Account::of(violation, report.trace, report.events)
         };
         let (scenario, account) =

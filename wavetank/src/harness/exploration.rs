@@ -1,118 +1,274 @@
-//! Runs the seeds of a test, and decides whether they have tested enough to pass.
+//! Runs the seeds of a test, and turns the findings into a panic message or a summary.
 
-use std::{
-    ops::{ControlFlow, Range},
-    path::Path,
-};
+use std::{ops::Range, path::Path};
 
 use wavetank_sim::{
+    checking::{invariants, names},
     cluster::Keep,
-    limits::stopwatch::Stopwatch,
-    random::explore::{self, Summary},
+    failure::{shrink::Progress, story::Stall},
+    limits::cutoff::Cutoff,
+    random::{
+        explore::{Outcome, Summary},
+        swarm::FaultModel,
+    },
 };
 
-use super::{Failure, Harness, PROGRESS_SECONDS, Place, overview};
+use super::{Failure, Harness, Origin, Place, directions, notes::Pace};
 use crate::{
-    known::{self, Gate},
-    warning::blind_spot::BlindSpots,
+    exam::catalogue::Question,
+    files::mistake,
+    known::{Gate, Objection},
+    report::{self, Line},
+    search::{
+        Findings, Observer, Search,
+        gaps::{self, Gap, Reason},
+        groups::{Group, Shrinking},
+        seeds::{Enough, REPEATED_SEEDS, Runs, Seeds},
+    },
+    tested::Tested,
 };
+
+/// The most lines of a violation's message in the overview of failures.
+const MESSAGE_LINES: usize = 3;
+
+/// Prints the progress of a test's search.
+struct Notes<'a> {
+    harness: &'a Harness,
+    tested: &'a Tested,
+    place: &'a Place,
+    pace: Pace<'a>,
+}
+
+impl Observer for Notes<'_> {
+    fn seeds_ended(&mut self, Runs { summary, .. }: &Runs) {
+        self.pace.show(format_args!(": ran {} seeds, {} failed", summary.runs(), summary.failed.len()));
+    }
+
+    fn wants_more_seeds(&self, summary: &Summary, gaps: &[Gap]) -> bool {
+        self.harness.first_unjudged(summary).is_none() && gaps.iter().any(|gap| self.harness.objects_to(gap))
+    }
+
+    /// Describes each kind of failure in a few lines.
+    fn grouped(&mut self, groups: &[Group], summary: &Summary) {
+        if self.harness.expects_failure {
+            return;
+        }
+        let mut lines = Vec::new();
+        for group in groups {
+            let violation = group.violation();
+            let share = format!("{} of {} seeds", group.outcomes.len(), summary.looked_at());
+            let name = self.tested.name();
+            lines.push(Line::plain(format!(
+                "{name}: {} fails in {share}, such as {}:",
+                violation.check,
+                group.seed()
+            )));
+            let mut details =
+                Vec::from_iter(violation.finding().lines().take(MESSAGE_LINES).map(report::shortened));
+            if names::is_about_inaction(&violation.check) {
+                let traced = self.tested.run(group.seed(), Keep { trace: true, ..Keep::default() });
+                let stall = Stall::of(violation, &traced.trace);
+                details.extend(
+                    stall.map(|stall| format!("where it is stuck: {}", report::shortened(&stall.seen))),
+                );
+            }
+            lines.extend(details.iter().flat_map(|line| report::indented(line)));
+        }
+        if let Some(second) = groups.get(1) {
+            let command = self.place.replay_command(second.seed());
+            lines.push(Line::plain(format!("The first is reported in full. For the second, run: {command}")));
+        }
+        self.harness.announce_lines(&lines);
+    }
+
+    fn shrinking(&mut self, outcome: &Outcome, progress: Progress<'_>) {
+        self.pace.show_shrinking(outcome.check().unwrap_or_default(), progress);
+    }
+
+    fn note(&self, text: &str) {
+        self.harness.announce(text);
+    }
+}
 
 impl Harness {
+    /// Asks questions or runs seeds.
+    pub(super) fn search(
+        &self,
+        tested: &Tested,
+        gate: &Gate,
+        questions: &[Question],
+        seeds: Option<Seeds>,
+        place: &Place,
+    ) -> Result<Findings, Failure> {
+        let shrinking =
+            Shrinking { effort: directions::shrink_effort()?, has_warnings: true, ..Shrinking::default() };
+        let search = Search { tested, gate, questions, seeds, shrinking, interrupt: Cutoff::current() };
+        let mut found = search.run(None, &mut Notes { harness: self, tested, place, pace: Pace::of(self) });
+        found.unaccepted.take().map_or(Ok(found), |mistake| Err(Failure::KnownFailures(Box::new(mistake))))
+    }
+
     pub(super) fn explore(
         &self,
-        seeds: Range<u64>,
+        range: Range<u64>,
         place: Place,
         kept: Option<&Path>,
         gate: &Gate,
     ) -> Result<Summary, Failure> {
-        if seeds.is_empty() {
-            return Err(Failure::NoSeeds { seeds });
+        if range.is_empty() {
+            return Err(Failure::NoSeeds { seeds: range });
         }
-        self.assert_repeatable(seeds.start)?;
-        // Print the blind spots before the runs, since one of them may be why the runs fail.
-        let blind_spots = BlindSpots::of(&|| self.subject(), &self.options(seeds.start).tank);
+        let tested = &self.supported();
+        let seeds = Seeds {
+            name: format!("{} in {}", tested.name(), place.test.as_deref().unwrap_or_default()),
+            range: range.start..=range.end - 1,
+            until: None,
+            enough: Enough::Failure,
+            prefers_short_terms: false,
+            may_double: true,
+            repeated: REPEATED_SEEDS,
+        };
+        let Findings { runs, groups, warnings, blind_spots, gaps, known, .. } =
+            self.search(tested, gate, &[], Some(seeds), &place)?;
+        let Runs { summary, unrepeatable, .. } = runs.unwrap_or_default();
+        // One of these may be why the runs fail.
         self.announce_lines(&blind_spots.lines());
-        if gate.has_file() {
-            let name = format!("{} in {}", self.program.name(), place.test.as_deref().unwrap_or_default());
-            gate.note_search(&known::fingerprint(&name, &*self.program, &|seed| self.options(seed)));
+        if let Some((seed, first, second)) = unrepeatable {
+            // The variant is released and cannot get another field. Test runners show this above the panic.
+            eprintln!("{}", groups[0].violation().message);
+            return Err(Failure::NotRepeatable { seed, first, second });
         }
-        let mut summary = self.explore_once(seeds.clone(), place.clone(), kept, gate)?;
+        let cause = groups.into_iter().next().map(|group| (group.seed(), group.shrunk));
+        if let Some((seed, shrunk)) = cause.or_else(|| Some((self.first_unjudged(&summary)?.seed, None))) {
+            let report = tested.run(seed, Keep { trace: true, ..Keep::default() });
+            let origin = Origin::Explored {
+                kinds: summary.kinds(),
+                first: summary.first_failures(),
+                runs: summary.looked_at(),
+            };
+            return Err(self.saved(
+                self.failed_run(tested.options(seed), seed, report, origin, place),
+                shrunk,
+                kept,
+            ));
+        }
         if summary.passed + summary.known == 0 {
             return Err(Failure::NothingJudged { runs: summary.runs() });
         }
-        // Something rare may need more runs.
-        if gate.objection().is_none() && !self.coverage(&summary, &blind_spots).is_enough() {
-            let more = seeds.end..seeds.end.saturating_add(seeds.end - seeds.start);
-            summary.append(self.explore_once(more, place, kept, gate)?);
+        self.announce_lines(&known.lines());
+        match known.objection {
+            Some(Objection::TooFrequent(reason)) => return Err(Failure::TooFrequent { reason }),
+            Some(Objection::NothingTested(reason) | Objection::MissingRate(reason)) => {
+                return Err(Failure::NothingTested { reason });
+            }
+            None => (),
         }
-        self.conclude(gate, &summary)?;
-        self.warn(&mut summary);
-        self.check_coverage(&summary, &blind_spots)?;
-        let Summary { passed, events, changes, allowed, .. } = &summary;
-        println!(
-            "{}: {passed} seeds passed, {events} events, {changes} membership changes",
-            self.program.name()
-        );
-        if let Some(first) = summary.inconclusive.first() {
-            let share = format!("{} of {} runs", summary.inconclusive.len(), summary.runs());
-            self.announce(&format!(
-                "{}: {share} were allowed to end as {}",
-                self.program.name(),
-                first.verdict
-            ));
-        }
-        for (rule, reason) in self.program.declared().semantics.deviations {
-            let times = allowed.get(&rule).copied().unwrap_or(0);
-            println!("rule {rule} was broken {times} times, which is allowed: {reason}");
-        }
+        warnings.iter().for_each(|warning| self.announce_lines(&warning.lines()));
+        self.announce_evidence(&summary);
+        self.check_gaps(&summary, gaps)?;
+        self.print_pass(&summary);
         Ok(summary)
     }
 
-    /// Runs these seeds, and fails if one of them does.
-    fn explore_once(
-        &self,
-        seeds: Range<u64>,
-        place: Place,
-        kept: Option<&Path>,
-        gate: &Gate,
-    ) -> Result<Summary, Failure> {
-        let stopwatch = Stopwatch::start();
-        let all = seeds.end - seeds.start;
-        let mut told = 0;
-        let mut summary = explore::explore_runs(
-            |seed| self.report(&self.options(seed), seed, Keep::default()),
-            seeds,
-            // Inconclusive runs do not end the exploration.
-            |summary| {
-                let summary = gate.preview(summary);
-                let periods = stopwatch.elapsed().as_secs() / PROGRESS_SECONDS;
-                if told < periods {
-                    told = periods;
-                    let name = self.program.name();
-                    let runs = summary.runs();
-                    let failed = summary.failed.len();
-                    self.announce(&format!("{name}: ran {runs} of {all} seeds, {failed} failed"));
-                }
-                if summary.has_seen_enough() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
-            },
-        );
-        gate.set_aside(&mut summary);
-        let kinds = overview::kinds(&summary);
-        if !self.expects_failure {
-            self.announce_lines(&self.overview(&kinds, summary.looked_at(), &place));
+    fn print_pass(&self, summary: &Summary) {
+        let Summary { passed, events, changes, .. } = summary;
+        let name = self.tested.name();
+        println!("{name}: {passed} seeds passed, {events} events, {changes} membership changes");
+        if let Some(first) = summary.inconclusive.first() {
+            let share = format!("{} of {} runs", summary.inconclusive.len(), summary.runs());
+            self.announce(&format!("{name}: {share} were allowed to end as {}", first.verdict));
         }
-        let worst = kinds.first().map(|alike| alike[0]);
-        match worst.or_else(|| self.first_unjudged(&summary)) {
-            Some(outcome) => Err(self.rerun_with_trace(outcome, &summary, place, kept)),
-            None => Ok(summary),
-        }
+        report::deviations(&*self.tested.program, summary).for_each(|line| println!("{line}"));
     }
 
     /// The first inconclusive run that is not allowed.
-    fn first_unjudged<'s>(&self, summary: &'s Summary) -> Option<&'s explore::Outcome> {
-        summary
-            .inconclusive
-            .iter()
-            .find(|outcome| !self.is_accepted(&outcome.verdict, summary.over_budget.contains(&outcome.seed)))
+    fn first_unjudged<'s>(&self, summary: &'s Summary) -> Option<&'s Outcome> {
+        let is_accepted =
+            |run: &&Outcome| self.is_accepted(&run.verdict, summary.over_budget.contains(&run.seed));
+        summary.inconclusive.iter().find(|run| !is_accepted(run))
+    }
+
+    /// Whether a gap fails the test. A check must be exercised even if the test has turned off its fault.
+    fn objects_to(&self, gap: &Gap) -> bool {
+        let is_idle = gap.reason == Reason::Idle || gap.is_check && gap.reason == Reason::TurnedOff;
+        is_idle && !self.idle.contains(&gap.name)
+    }
+
+    /// Says what the implementation could not be tested for. Fails if something else was idle.
+    fn check_gaps(&self, summary: &Summary, mut gaps: Vec<Gap>) -> Result<(), Failure> {
+        let name = self.tested.name();
+        gaps.retain(|gap| !self.idle.contains(&gap.name));
+        // If known failures end most runs, there is little room for anything else to happen.
+        let is_cut_short = summary.runs() < 2 * summary.known;
+        let (idle, mut noted): (Vec<_>, Vec<_>) =
+            gaps.into_iter().partition(|gap| self.objects_to(gap) && !is_cut_short);
+        noted.retain(|gap| gap.is_of_implementation() || self.objects_to(gap));
+        for alike in gaps::by_reason(&noted) {
+            self.announce(&format!(
+                "not tested in {name}: {}",
+                alike.text("known failures ended runs early")
+            ));
+        }
+        if idle.is_empty() {
+            return Ok(());
+        }
+        let names = |is_check| {
+            idle.iter().filter(|gap| gap.is_check == is_check).map(|gap| gap.name.clone()).collect()
+        };
+        Err(Failure::Idle { checks: names(true), faults: names(false), runs: summary.runs() })
+    }
+
+    /// Prints what a passing test has not checked, even where the test allows that.
+    fn announce_evidence(&self, summary: &Summary) {
+        let name = self.tested.name();
+        self.unknown_names(summary).iter().for_each(|warning| self.announce(warning));
+        if summary.passed == 0 {
+            self.announce(&format!("warning: no run of {name} passed: each ended early"));
+        }
+        if self.idle.contains(names::LINEARIZABILITY)
+            && summary.idle_checks().contains(&names::LINEARIZABILITY)
+        {
+            self.announce(&format!(
+                "not tested in {name}: the replies, since no specification predicts them"
+            ));
+        }
+        // This check counts as exercised even if all the states that it has compared are one constant.
+        let has_compared =
+            summary.checks.get(names::STATE_MACHINE_SAFETY).is_some_and(|check| 0 < check.non_trivial);
+        if self.is_application && has_compared && !summary.has_state_changed {
+            self.announce_lines(&report::warning(&format!(
+                "the `state` of {name} never changed, so replicas that differ are not noticed. Return the \
+                 data itself from `state`, and generate commands that change it"
+            )));
+        }
+        if let Some(evidence) = summary.evidence(&*self.tested.program) {
+            let warnings = evidence
+                .warnings
+                .iter()
+                .chain(&evidence.own_warning)
+                .flat_map(|warning| report::warning(warning));
+            self.announce_lines(
+                &warnings.chain(report::paragraph(&evidence.paragraph())).collect::<Vec<_>>(),
+            );
+        }
+    }
+
+    /// A warning for each name in [`allow_idle`](Self::allow_idle) that is neither a check nor a fault.
+    /// Such a name has always been accepted, so it fails no test.
+    fn unknown_names(&self, summary: &Summary) -> Vec<String> {
+        let mut known =
+            Vec::from_iter(summary.checks.keys().chain(summary.faults.keys()).map(String::as_str));
+        // Runs count some checks and faults only where they can occur.
+        known.extend(invariants::checks().map(|check| -> &str { check }));
+        known.extend(FaultModel::reported_names());
+        known.sort_unstable();
+        known.dedup();
+        let unknown = self.idle.iter().filter(|name| !known.contains(&name.as_str()));
+        let warning = |name: &String| {
+            format!(
+                "warning: allow_idle({name:?}) does not match any check or fault: {}",
+                mistake::choice(name, &known)
+            )
+        };
+        unknown.map(warning).collect()
     }
 }

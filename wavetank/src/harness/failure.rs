@@ -23,14 +23,15 @@ use super::{
 };
 use crate::{
     files::{
-        generated, io,
+        generated,
         mistake::Mistake,
+        output::OutputKind,
         page::{self, Drawing},
         scenario::Scenario,
     },
     minimize::{Account, Found},
+    model_check::Unsearched,
     report,
-    search::Unsearched,
 };
 
 /// The reason a test failed.
@@ -275,8 +276,10 @@ impl BrokenScenario {
             command: self.command(),
         };
         let title = format!("{} on {}", scenario.name(), self.program);
-        _ = fs::remove_file(self.page_path());
-        WrittenFile::write(self.page_path(), &page::page(&title, &[drawing]));
+        if OutputKind::Page.may_replace(&self.page_path()) && !self.page_path().is_symlink() {
+            _ = fs::remove_file(self.page_path());
+        }
+        WrittenFile::write(OutputKind::Page, self.page_path(), &page::page(&title, &[drawing]));
     }
 }
 
@@ -335,9 +338,9 @@ pub enum WrittenFile {
 }
 
 impl WrittenFile {
-    pub(super) fn write(path: PathBuf, text: &str) -> Self {
+    pub(super) fn write(kind: OutputKind, path: PathBuf, text: &str) -> Self {
         let folder = path.parent().map_or(Ok(()), fs::create_dir_all);
-        match folder.and_then(|()| io::write(&path, text)) {
+        match folder.and_then(|()| kind.write(&path, text)) {
             Ok(()) => Self::Written(path),
             Err(error) => Self::Failed { path, reason: error.to_string() },
         }
@@ -345,7 +348,7 @@ impl WrittenFile {
 
     /// Writes a scenario, under a different name if the user has edited the file at `path`.
     pub(super) fn write_scenario(path: &Path, source: &str) -> Self {
-        Self::write(generated::free_path(path), &generated::stamped(source))
+        Self::write(OutputKind::Run, generated::free_path(path), &generated::stamped(source))
     }
 
     /// The line that names the file under this label. It is empty if there is no file.
@@ -381,14 +384,13 @@ impl FailedRun {
         }
     }
 
-    /// Writes the whole trace and the HTML page to this directory, or to the usual one. If this
+    /// Writes the whole trace and the HTML page to this directory. If this
     /// fails, the error is added to the report and does not replace it: the test's own failure
     /// matters more.
-    pub(super) fn written_to(self, directory: Option<&Path>) -> Self {
-        let directory = directory.map_or_else(place::usual_directory, Path::to_owned);
+    pub(super) fn written_to(self, directory: &Path) -> Self {
         let file = |ending| directory.join(self.place.file_name(self.seed) + ending);
-        let trace_file = WrittenFile::write(file(".trace"), &self.trace_text());
-        let page_file = WrittenFile::write(file(".html"), &self.page());
+        let trace_file = WrittenFile::write(OutputKind::Trace, file(".trace"), &self.trace_text());
+        let page_file = WrittenFile::write(OutputKind::Page, file(".html"), &self.page());
         Self { trace_file, page_file, ..self }
     }
 

@@ -3,10 +3,42 @@
 //! Test runners capture `println!` and `eprintln!`, and show their output only if the test fails. They do
 //! not capture direct writes, so the harness uses those unless it is quiet.
 
-use std::io::{self, Write as _};
+use std::{
+    io::{self, Write as _},
+    time::Duration,
+};
+
+use wavetank_sim::{failure::shrink::Progress, limits::stopwatch::Stopwatch};
 
 use super::Harness;
 use crate::report::Line;
+
+/// The time between two lines of progress.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
+
+/// Shows the progress of long work, in a line from time to time.
+pub(super) struct Pace<'h> {
+    harness: &'h Harness,
+    since_line: Stopwatch,
+}
+
+impl<'h> Pace<'h> {
+    pub(super) fn of(harness: &'h Harness) -> Self {
+        Self { harness, since_line: Stopwatch::start() }
+    }
+
+    /// Prints the progress after the name of the implementation, if a line is due.
+    pub(super) fn show(&mut self, progress: std::fmt::Arguments<'_>) {
+        if PROGRESS_INTERVAL <= self.since_line.elapsed() {
+            self.since_line = Stopwatch::start();
+            self.harness.announce(&format!("{}{progress}", self.harness.tested.name()));
+        }
+    }
+
+    pub(super) fn show_shrinking(&mut self, check: &str, Progress { runs, left, .. }: Progress<'_>) {
+        self.show(format_args!(" violates {check}; shrunk to {left} steps after {runs} runs"));
+    }
+}
 
 impl Harness {
     /// Shows warnings, notes, progress and the exam's table only if the test fails, or with

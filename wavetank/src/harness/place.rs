@@ -47,7 +47,7 @@ impl Place {
 
     /// The command that runs a subcommand of `wavetank` in this test.
     pub(super) fn subcommand(&self, words: &str) -> String {
-        format!("{COMMAND}='{words}' {}", self.command())
+        format!("{COMMAND}='{}' {}", words.replace('\'', r"'\''"), self.command())
     }
 
     /// The command that reruns this test. A runner that finds no test succeeds, so nothing here is guessed.

@@ -8,18 +8,16 @@ use std::{cell::RefCell, collections::BTreeSet, ops::Range, path::Path};
 use wavetank_sim::{
     checking::{checks::Violation, invariants::Warnings},
     cluster::{ClusterOptions, Keep},
-    limits::cutoff::Cutoff,
     random::{
-        run::{Report, Verdict},
+        run::{self, Report, Verdict},
         swarm::RunOptions,
-        trial::Feature,
     },
 };
 
 use super::{
     Failure, Harness, Origin, Place, Playable, Run, WrittenFile,
     directions::{self, Directions},
-    passed, place, skipped,
+    passed, reduce, skipped,
 };
 use crate::{
     files::scenario::{self, Scenario},
@@ -29,9 +27,9 @@ use crate::{
 };
 
 thread_local! {
-    /// The rules for which this test has had its warning, each with the name of the implementation. A test
-    /// that proptest repeats has a new harness each time.
-    static WARNED: RefCell<BTreeSet<(String, &'static str)>> = const { RefCell::new(BTreeSet::new()) };
+    /// The rules for which this test has had its warning, and the variables that it has obeyed, each with the name of
+    /// the implementation. A test that proptest repeats has a new harness each time.
+    static DONE: RefCell<BTreeSet<(String, &'static str)>> = const { RefCell::new(BTreeSet::new()) };
 }
 
 impl Harness {
@@ -67,7 +65,7 @@ impl Harness {
     #[track_caller]
     pub fn try_play(&self, script: impl Into<Playable>) -> Result<Run, Failure> {
         let place = Place::here();
-        self.play_named_scenario(&place)?;
+        self.obey_variables(&place)?;
         self.play_script(script.into(), &place, false)
     }
 
@@ -93,7 +91,7 @@ impl Harness {
     pub fn try_play_seeds(&self, script: impl Into<Playable>, seeds: Range<u64>) -> Result<(), Failure> {
         assert!(!seeds.is_empty(), "the range of seeds {seeds:?} is empty");
         let place = Place::here();
-        self.play_named_scenario(&place)?;
+        self.obey_variables(&place)?;
         let Playable { scenario, skipping } = script.into();
         let scenario = scenario.map_err(|mistake| Failure::Script(Box::new(mistake)))?;
         for seed in seeds {
@@ -153,8 +151,7 @@ impl Harness {
     #[track_caller]
     pub fn try_replay(&self, seed: u64) -> Result<Run, Failure> {
         let place = Place::here();
-        self.model.validate()?;
-        self.play_named_scenario(&place)?;
+        self.obey_variables(&place)?;
         let is_shown = matches!(Directions::from_environment()?, Directions::Seed(named) if named == seed);
         let (report, _) = self.run_seed(seed, place, None, is_shown)?;
         Ok(Run::of_seed(seed, report.trace))
@@ -170,36 +167,46 @@ impl Harness {
     pub fn run_one(&self, options: &RunOptions, seed: u64) -> Result<Report, Failure> {
         let place = Place::here();
         options.validate()?;
-        self.play_named_scenario(&place)?;
+        self.obey_variables(&place)?;
         let mut options = options.clone();
-        if 0 < options.faults.changes && self.lacks(Feature::MembershipChanges) {
+        if 0 < options.faults.changes && self.has_fixed_members() {
             options.faults.changes = 0;
             options.tank.learners = 0;
             options.tank.spares = 0;
             options.tank.drift_ppm.truncate(options.tank.voters as usize);
         }
-        let report = self.report(&options, seed, Keep::default());
+        let report = run::run(&options, self.tested.subject(), seed, Keep::default());
         if self.is_accepted(&report.verdict, report.tally.is_over_budget) {
             self.warn_briefly(report.tally.warnings, &options.tank);
             return Ok(report);
         }
-        let traced = self.report(&options, seed, Keep { trace: true, ..Keep::default() });
-        Err(self.failure(options, seed, traced, Origin::Given, place, None))
+        let traced = run::run(&options, self.tested.subject(), seed, Keep { trace: true, ..Keep::default() });
+        Err(self.shrunk_failure(self.failed_run(options, seed, traced, Origin::Given, place), None))
     }
 
-    /// Plays the scenario that the environment names, if it names one, and prints its trace. The report
-    /// of a failure ends with such a command.
-    pub(super) fn play_named_scenario(&self, place: &Place) -> Result<(), Failure> {
+    /// Runs the scenario or the subcommand that the environment names. The report of a failure ends with such a command.
+    /// Returns `true` if there was one.
+    pub(super) fn obey_variables(&self, place: &Place) -> Result<bool, Failure> {
+        self.tested.model.validate()?;
+        directions::shrink_effort()?;
         match Directions::from_environment()? {
-            Directions::Scenario(path) => self.play_script(path.into(), place, true).map(drop),
-            _ => Ok(()),
+            Directions::Scenario(path) => self.play_script(path.into(), place, true).map(|_| true),
+            // proptest comes here for each of its cases.
+            Directions::Command(words) if self.is_first_time(directions::COMMAND) => {
+                self.run_subcommand(words, place).map(|_| true)
+            }
+            directions => Ok(matches!(directions, Directions::Command(_))),
         }
     }
 
+    /// Returns `true` once in a test for this implementation and this subject.
+    fn is_first_time(&self, subject: &'static str) -> bool {
+        DONE.with_borrow_mut(|done| done.insert((self.tested.name().to_owned(), subject)))
+    }
+
     /// A scenario with the settings of this test.
-    pub(super) fn fitted(&self, scenario: Scenario) -> Result<Scenario, Failure> {
-        self.model.validate()?;
-        Ok(scenario.fitted_to(&self.model, self.has_strict_disks))
+    pub(super) fn fitted(&self, scenario: Scenario) -> Scenario {
+        scenario.fitted_to(&self.tested.model, self.tested.has_strict_disks)
     }
 
     pub(super) fn play_script(
@@ -209,23 +216,23 @@ impl Harness {
         is_shown: bool,
     ) -> Result<Run, Failure> {
         let mistaken = |mistake| Failure::Script(Box::new(mistake));
-        let scenario = self.fitted(script.scenario.map_err(mistaken)?)?;
+        let scenario = self.fitted(script.scenario.map_err(mistaken)?);
         let keep = Keep { trace: true, ..Keep::default() };
         let (report, skipped) =
-            scenario.play_in_test(self.subject(), script.skipping, keep).map_err(mistaken)?;
+            scenario.play_in_test(self.tested.subject(), script.skipping, keep).map_err(mistaken)?;
         if is_shown {
             super::print_trace(&report.trace);
         }
         match report.verdict {
             Verdict::Fail(violation) => {
-                skipped::stop_counting(self.program.name());
+                skipped::stop_counting(self.tested.name());
                 let account = Account::of(violation, report.trace, report.events);
                 Err(self.broken(&scenario, script.skipping, account, place))
             }
             accepted if self.is_accepted(&accepted, report.tally.is_over_budget) => {
                 self.warn_briefly(report.tally.warnings, &scenario.cluster().cluster_options());
                 if script.skipping == Skipping::Impossible
-                    && let Some(warning) = skipped::count(self.program.name(), &scenario, &skipped)
+                    && let Some(warning) = skipped::count(self.tested.name(), &scenario, &skipped)
                 {
                     self.announce(&warning);
                 }
@@ -247,8 +254,7 @@ impl Harness {
         let runnable = runnable.as_ref().unwrap_or(scenario);
         let mut path = Path::new(scenario.path()).to_owned();
         if !scenario.has_file() {
-            let folder = self.directory.clone().unwrap_or_else(place::usual_directory);
-            let file = folder.join(place.script_file_name());
+            let file = self.folder().join(place.script_file_name());
             if let WrittenFile::Written(written) = WrittenFile::write_scenario(&file, runnable.source()) {
                 path = written;
             }
@@ -259,23 +265,22 @@ impl Harness {
     /// A shrunk scenario for a generated script, and its account.
     fn shrink_generated(&self, scenario: &Scenario, violation: &Violation) -> Option<(Scenario, Account)> {
         let ShrunkFailure { found, account, .. } = self.shrink_once(violation, || {
-            let keep = Keep { recording: true, ..Keep::default() };
-            let (whole, _) = scenario.play_in_test(self.subject(), Skipping::Impossible, keep).ok()?;
-            let options = scenario.run_options(vec![self.program.name().to_owned()]);
-            let effort = directions::shrink_effort().ok().filter(|effort| !effort.is_none())?;
-            let script = scenario.whole_script();
-            self.shrink(&options, violation, &whole.recording, Some(&script), &effort.limit(&Cutoff::NEVER))
+            let play =
+                |keep| Some(scenario.play_in_test(self.tested.subject(), Skipping::Impossible, keep).ok()?.0);
+            let options = scenario.run_options(vec![self.tested.name().to_owned()]);
+            self.shrink(&options, play, None, Some(&scenario.whole_script())).inspect(reduce::print_notes)
         })?;
         Some((found.scenario?, account))
     }
 
     /// Prints the warnings of a run that is not shrunk, each only once in a test.
     pub(super) fn warn_briefly(&self, warnings: Warnings, like: &ClusterOptions) {
-        let name = self.program.name();
-        let is_new =
-            |rule: &&'static str| WARNED.with_borrow_mut(|warned| warned.insert((name.to_owned(), *rule)));
-        Warning::of_run(warnings.rules().filter(is_new), || self.subject(), like)
-            .iter()
-            .for_each(|warning| self.announce_lines(&warning.lines()));
+        Warning::of_run(
+            warnings.rules().filter(|rule| self.is_first_time(rule)),
+            || self.tested.subject(),
+            like,
+        )
+        .iter()
+        .for_each(|warning| self.announce_lines(&warning.lines()));
     }
 }

@@ -1,7 +1,5 @@
 //! Runs `wavetank` subcommands on the implementation that a [`Harness`] tests.
 
-#[cfg(feature = "cli")]
-use super::Arc;
 use super::{Failure, Harness, Place, Summary};
 
 impl Harness {
@@ -23,13 +21,10 @@ impl Harness {
     #[cfg(feature = "cli")]
     fn implementations(&self, is_program: bool) -> crate::command::Implementations {
         crate::command::Implementations {
-            programs: std::iter::once(&self.program).chain(&self.others).cloned().collect(),
-            recorder: Arc::clone(&self.recorder),
-            model: self.supported_model(),
-            without: Vec::new(),
-            has_strict_disks: self.has_strict_disks,
+            programs: std::iter::once(&self.tested.program).chain(&self.others).cloned().collect(),
+            usual: self.supported(),
             known_failures: self.known_failures.clone(),
-            checks: self.checks.clone(),
+            effort: super::directions::shrink_effort().ok().filter(|_| !is_program).unwrap_or_default(),
             is_program,
         }
     }
@@ -63,6 +58,6 @@ mod tests {
     fn a_seed_is_the_same_run_in_a_test_and_in_its_command() {
         let harness = Harness::adapter::<RaftCore>().strict_disks();
         let known = harness.implementations(false);
-        assert_eq!(known.options(&*harness.program, 7), harness.options(7));
+        assert_eq!(known.usual.options(7), harness.supported().options(7));
     }
 }

@@ -22,9 +22,9 @@ use super::{
 };
 use crate::{
     files::{
-        io,
         lock::try_lock,
         mistake::{Mistake, Place, plainly},
+        output::OutputKind,
     },
     report,
 };
@@ -69,7 +69,9 @@ pub(super) fn update(opened: &KnownFile, seen: &Seen) -> Result<(KnownFile, Chan
     // An unchanged file keeps its layout.
     let is_new = fs::read_to_string(path).map_or(true, |text| text.trim().is_empty());
     if is_new || (&file.entries, &file.exam) != (&before.entries, &before.exam) {
-        io::write(path, &file.to_text()).map_err(|error| unwritable(plainly(&error)))?;
+        OutputKind::KnownFailures
+            .write(path, &file.to_text())
+            .map_err(|error| unwritable(plainly(&error)))?;
     }
     Ok((file, change))
 }

@@ -9,6 +9,8 @@ use std::{
 };
 
 use wavetank_sim::{
+    checking::{checks::Violation, names},
+    cluster::implementation::Implementation,
     failure::shrink::Work,
     limits::{cutoff::Cutoff, stopwatch::Stopwatch},
 };
@@ -63,7 +65,6 @@ impl Effort {
     }
 
     /// The effort that is left after this time.
-    #[cfg(feature = "cli")]
     pub(crate) fn after(self, spent: Duration) -> Self {
         Self::of(self.time().map(|time| time.saturating_sub(spent)))
     }
@@ -116,6 +117,20 @@ impl Limit {
     /// The same limit, whose cutoff is known to come within this time from now on.
     pub(crate) fn due_in(self, time: Option<Duration>) -> Self {
         Self { deadline: time.map(|time| (Arc::new(Stopwatch::start()), time)), ..self }
+    }
+
+    /// The same limit, but only `interrupt` ends the replay for the report if that needs it. A service may take longer
+    /// for one run than any limit allows, and its report explains nothing without that run. The same holds for a
+    /// stall, because only the replay shows its cause and the blocked threads.
+    pub(crate) fn with_replay(
+        self,
+        program: &dyn Implementation,
+        violation: &Violation,
+        interrupt: &Cutoff,
+    ) -> Self {
+        let needs_replay =
+            program.declaration().service.is_some() || names::is_about_inaction(&violation.check);
+        Self { of_replay: needs_replay.then(|| interrupt.clone()), ..self }
     }
 
     /// The cutoff of the search. Once it is known how long a play takes, it leaves time for the last ones.

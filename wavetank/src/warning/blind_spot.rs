@@ -6,11 +6,14 @@
 use serde::Serialize;
 use wavetank_sim::{
     checking::names,
-    cluster::{ClusterOptions, Subject},
+    cluster::ClusterOptions,
     random::trial::{BlindSpot, PreVotes},
 };
 
-use crate::report::{self, Line, Tone};
+use crate::{
+    report::{self, Line, Tone},
+    tested::Tested,
+};
 
 /// What the checks cannot see of an implementation.
 #[derive(Clone, Debug, Default, Serialize)]
@@ -77,14 +80,13 @@ impl Explained {
 
 impl BlindSpots {
     /// Tries the implementation. `like` are the options of one of its runs.
-    pub(crate) fn of<'s>(subject: &dyn Fn() -> Subject<'s>, like: &ClusterOptions) -> Self {
-        let implementation = &subject().programs[0];
-        let is_program = implementation.declared().is_program;
-        let found = BlindSpot::find(subject(), like).unwrap_or_default();
+    pub(crate) fn of(tested: &Tested, like: &ClusterOptions) -> Self {
+        let is_program = tested.program.declared().is_program;
+        let found = BlindSpot::find(tested.subject(), like).unwrap_or_default();
         let mut spots = Vec::from_iter(found.into_iter().map(|spot| Explained::of(spot, is_program)));
         let mut with_pre_votes = like.clone();
         with_pre_votes.raft.pre_vote = true;
-        if let Some(PreVotes { has_name, has_role }) = PreVotes::find(subject(), &with_pre_votes) {
+        if let Some(PreVotes { has_name, has_role }) = PreVotes::find(tested.subject(), &with_pre_votes) {
             if !has_name {
                 spots.push(Explained::PRE_VOTE_NAME);
             }
@@ -92,7 +94,7 @@ impl BlindSpots {
                 spots.push(Explained::PRE_VOTE_ROLE);
             }
         }
-        Self { spots, implementation: implementation.name().to_owned() }
+        Self { spots, implementation: tested.name().to_owned() }
     }
 
     /// Whether the check of this name has one of these blind spots.

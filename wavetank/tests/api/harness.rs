@@ -2,6 +2,8 @@
 
 mod first_failure;
 mod known;
+#[cfg(feature = "cli")]
+mod search;
 mod single;
 mod warnings;
 

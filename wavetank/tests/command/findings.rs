@@ -1,5 +1,7 @@
 //! What an exploration reports on the terminal and in files, and the options that control it.
 
+use std::collections::BTreeMap;
+
 use ::wavetank::swarm::FaultModel;
 
 use super::{
@@ -111,4 +113,66 @@ fn reports_quote_a_crash_as_text_and_do_not_grow_with_the_seeds() {
     sandbox.write("night/explored.jsonl", &format!("{stretch}\n"));
     sandbox.wavetank(&["merge", "night", "--shrink=0", "--html=many.html"]).exited(1).says("1,000,000 seeds");
     assert!(sandbox.read("many.html").len().abs_diff(page.len()) < 2_000);
+}
+
+#[test]
+fn a_gap_has_the_reason_that_was_observed() {
+    let reasons = |options: &[&str]| {
+        let summary = wavetank(&[&["explore", "--json"], options].concat()).exited(0).last_json();
+        let gaps = summary["not_tested"].as_array().unwrap().iter();
+        let text = |value: &serde_json::Value| value.as_str().unwrap().to_owned();
+        let reasons = Vec::from_iter(gaps.map(|gap| (text(&gap["name"]), text(&gap["reason"]))));
+        let by_name = BTreeMap::from_iter(reasons.clone());
+        assert_eq!(by_name.len(), reasons.len(), "each gap is listed once");
+        assert!(reasons.iter().all(|(_, reason)| reason != "refused"), "raft-core has every feature");
+        by_name
+    };
+    let without = reasons(&["--seeds=3", "--without=change"]);
+    assert_eq!([&without["change"], &without["ConfigurationSafety"]], ["turned_off"; 2]);
+    assert_eq!(without["preemption"], "not_offered");
+    let mut single_seeds = (0..20).map(|seed| reasons(&["--seeds=1", &format!("--first-seed={seed}")]));
+    assert!(single_seeds.any(|reasons| reasons.get("partition").is_some_and(|reason| reason == "not_drawn")));
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_refused_feature_is_named() {
+    let sandbox = Sandbox::with_python("refused-feature");
+    let told = sandbox.wavetank(&["explore", &sandbox.raft("raft.py", &[]), "--seeds=1", "--verbose"]);
+    told.exited(0).says("no support for membership changes").says("no support for pre-votes");
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_result_names_its_builds() {
+    let sandbox = Sandbox::with_python("builds");
+    let raft = sandbox.raft("raft.py", &[]);
+    let shard = |shard, folder| {
+        let told = sandbox.wavetank(&[
+            "explore",
+            &raft,
+            "--seeds=2",
+            "--shard",
+            shard,
+            "--output",
+            folder,
+            "--json",
+        ]);
+        told.exited(0).last_json()["origin"]["builds"][0].as_str().unwrap().to_owned()
+    };
+    let first = shard("1/2", "first");
+    assert_eq!(shard("2/2", "same"), first);
+    sandbox.write("raft.py", &(sandbox.read("raft.py") + "# Another build.\n"));
+    let other = shard("2/2", "other");
+
+    let origin = format!("build {first}, wavetank {}, 20", env!("CARGO_PKG_VERSION"));
+    assert!(!sandbox.wavetank(&["merge", "first", "same"]).says(&origin).stdout.contains("different builds"));
+    sandbox
+        .wavetank(&["merge", "first", "other"])
+        .exited(0)
+        .says(&format!("{first} in first, {other} in other"));
+    for report in ["first/index.html", "first/summary.md"] {
+        assert!(sandbox.read(report).contains(&format!("build {first}, wavetank")), "{report}");
+    }
+    sandbox.wavetank(&["exam", &raft, "--only=no-write"]).says(&format!("build {other}, wavetank"));
 }

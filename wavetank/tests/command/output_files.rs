@@ -47,7 +47,7 @@ fn an_option_that_is_taken_for_a_switch_destroys_nothing() {
 fn files_that_are_empty_or_of_the_same_kind_are_replaced() {
     let sandbox = Sandbox::new("replaced");
     for (option, usual, text) in
-        [("--html", "old.HTML", "any"), ("--save", "old.ron", PASSES), ("--history", "old.jsonl", "")]
+        [("--html", "old.HTML", ""), ("--save", "old.ron", PASSES), ("--history", "old.jsonl", "")]
     {
         sandbox.write(usual, text);
         sandbox.write("other", "");
@@ -70,6 +70,10 @@ fn the_usual_extension_does_not_make_a_file_replaceable() {
         (["shrink", "0", "--save"], "known.ron", "KnownFailures(version: 2, failures: [])"),
         (["replay", "0", "--history"], "explored.jsonl", r#"{"implementation":"raft-core"}"#),
         (["explore", "--seeds=1", "--html"], "index.html", "<!DOCTYPE html>mine"),
+        (["replay", "0", "--html"], "index.html", "<!DOCTYPE html>mine"),
+        (["exam", "--until=0", "--html"], "index.html", "<!DOCTYPE html>mine"),
+        (["explore", "--seeds=1", "--coverage"], "config.yaml", "mode: cluster\npeers: [a, b]\n"),
+        (["explore", "--seeds=1", "--coverage"], "config.yaml", "mode: set\npeers: [a, b]\n"),
         (["explore", "--seeds=1", "--markdown"], "README.md", "# Mine"),
     ] {
         sandbox.write(name, text);
@@ -114,7 +118,24 @@ fn two_options_cannot_write_one_file() {
         told.complains("two options would both write to both");
         assert!(!sandbox.0.join("both").exists());
     }
-    sandbox.wavetank(&["replay", "3", "--save", "/dev/null", "--html", "/dev/null"]).exited(0);
+}
+
+#[test]
+fn an_output_goes_through_links_and_to_pipes() {
+    let sandbox = Sandbox::new("links");
+    // The tests read the command's standard output from a pipe.
+    symlink("/proc/self/fd/1", sandbox.0.join("pipe")).unwrap();
+    let told = sandbox.wavetank(&["explore", "--seeds=1", "--markdown", "pipe", "--html", "pipe"]);
+    told.exited(0).says("a summary by wavetank").says("<!DOCTYPE html>");
+
+    symlink("missing.md", sandbox.0.join("dangling")).unwrap();
+    for _ in 0..2 {
+        sandbox.wavetank(&["explore", "--seeds=1", "--markdown", "dangling"]).exited(0);
+        assert!(sandbox.read("missing.md").contains("a summary by wavetank"));
+    }
+    symlink("loop", sandbox.0.join("loop")).unwrap();
+    sandbox.wavetank(&["explore", "--seeds=1", "--markdown", "loop"]).exited(2).complains("form a loop");
+    assert!(["pipe", "dangling", "loop"].iter().all(|link| sandbox.0.join(link).is_symlink()));
 }
 
 /// A process that may write no more than a kilobyte to a file is ended by Unix when it does.
@@ -140,9 +161,9 @@ fn no_output_file_replaces_its_input() {
     told.complains(refused);
     assert_eq!(told.stdout, "", "it was refused after the work");
     let misnamed = file("own_history.html", &fs::read_to_string(&history).unwrap());
-    wavetank(&["check", &misnamed, "--html", &misnamed]).exited(2).complains(refused);
+    wavetank(&["check", &misnamed, "--html", &misnamed]).exited(2).complains("refusing to overwrite");
     let (other, scenario) = (file("other.ron", PASSES), file("own_scenario.html", PASSES));
-    wavetank(&["run", &other, &scenario, "--html", &scenario]).exited(2).complains(refused);
+    wavetank(&["run", &other, &scenario, "--html", &scenario]).exited(2).complains("refusing to overwrite");
     assert_eq!(fs::read_to_string(&scenario).unwrap(), PASSES);
     assert_eq!([&saved, &history].map(|path| fs::read(path).unwrap()), before);
 }

@@ -14,6 +14,9 @@ use xxhash_rust::xxh3::Xxh3Default;
 /// The largest executable, which is read into memory whole.
 const MAX_GIB: u64 = 4;
 
+/// Marks the path of a client's file that is outside the folder of the service file.
+pub(super) const ON_HOST: &str = "host:";
+
 static KNOWN: Mutex<LiteMap<String, Known>> = Mutex::new(LiteMap::new());
 
 #[derive(Clone)]
@@ -68,9 +71,10 @@ pub(super) fn has_changed(path: &str) -> bool {
 /// Identifies the content of a file that runs depend on.
 #[derive(Debug, PartialEq, Eq)]
 pub struct FileHash {
-    /// In the simulation, or for the client relative to the service file.
+    /// In the simulation. For the client, it is relative to the service file, or follows `host:`.
     pub path: String,
-    pub(super) hash: u64,
+    /// The hash of its content.
+    pub hash: u64,
 }
 
 impl FileHash {

@@ -292,12 +292,14 @@ impl Program {
             }
             Report::AskFrame(path, offset) => self.send_frame(&path, offset)?,
             Report::Used(path) => {
-                // Deeper folders hold a client's dependencies, which have thousands of files.
-                let own = path
-                    .strip_prefix(&format!("{}/", recipe.folder))
-                    .filter(|it| it.matches('/').count() < 2);
-                let hashed = if self.side == Side::Client { own } else { Some(&*path) };
-                recipe.used.lock().unwrap_or_else(PoisonError::into_inner).extend(hashed.map(str::to_owned));
+                let (list, path) = match path.strip_prefix(&format!("{}/", recipe.folder)) {
+                    _ if self.side != Side::Client => (&recipe.used, path),
+                    Some(own) if own.matches('/').count() < 2 => (&recipe.used, own.to_owned()),
+                    // Deeper folders hold a client's dependencies, which have thousands of files.
+                    Some(deep) => (&recipe.dependencies, deep.to_owned()),
+                    None => (&recipe.dependencies, format!("{}{path}", images::ON_HOST)),
+                };
+                list.lock().unwrap_or_else(PoisonError::into_inner).insert(path);
             }
             // If this fails, so does the call that follows.
             Report::NeedsFolder(path) => _ = linux.kernel.provide_folder(&path),

@@ -1,6 +1,11 @@
 //! Checks a service file against the host, and works out what to run for each start of a server.
 
-use std::{collections::BTreeSet, env, fs, io, path::Path, sync::Mutex};
+use std::{
+    collections::BTreeSet,
+    env, fs, io,
+    path::{Path, PathBuf},
+    sync::Mutex,
+};
 
 use wavetank_linux::{ASSERTIONS, SHARED_MEMORY};
 use wavetank_loader::{
@@ -44,6 +49,10 @@ pub(super) struct Recipe {
     client_listing: Option<(String, Vec<String>)>,
     /// The mounted files that servers have opened so far, and the relative paths of the client's own files.
     pub(super) used: Mutex<BTreeSet<String>>,
+    /// The other files that the client has opened so far.
+    pub(super) dependencies: Mutex<BTreeSet<String>>,
+    /// The paths on the host that the service file names, directly or as a command. Not all are files.
+    pub(super) named: Vec<PathBuf>,
 }
 
 /// What to do at one start of a server.
@@ -124,6 +133,9 @@ impl Recipe {
         let is_python = client_executable.rsplit('/').next().is_some_and(|name| name.starts_with("python"));
         let client_listing =
             is_python.then(|| imports::listing(Path::new(&folder), &file.client, &file.client_env.0));
+        let mounted = mounts.listed.iter().map(|(_, on_host)| on_host);
+        let named = mounted.chain(templates.iter().map(|(name, _)| name)).chain(&file.client);
+        let named = named.map(|name| Path::new(&folder).join(name)).collect();
         let mut recipe = Self {
             file,
             declared,
@@ -133,6 +145,8 @@ impl Recipe {
             client_executable,
             client_listing,
             used: Mutex::default(),
+            dependencies: Mutex::default(),
+            named,
             original: Mutex::default(),
         };
         recipe.check_plans()?;
@@ -188,6 +202,9 @@ impl Recipe {
     fn check_executable(&mut self, path: &str) -> Result<(), String> {
         let mut on_host =
             self.mounts.file_on_host(path).ok_or("this executable is in none of the `mounts`")?;
+        if !self.named.contains(&PathBuf::from(&on_host)) {
+            self.named.push(PathBuf::from(&on_host));
+        }
         if let Some(words) = interpreter_of(&on_host) {
             // `env` searches these folders. If it finds nothing, its report names the missing paths.
             if let [env, name] = &words[..]

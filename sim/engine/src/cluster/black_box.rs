@@ -1,8 +1,5 @@
 //! The view of a service, which shows its answers, its file operations and at most a status.
 
-mod roster;
-mod past;
-mod state;
 mod budget;
 mod history;
 mod findings;
@@ -27,6 +24,7 @@ use wavetank_process::{
 use super::{
     Cluster, ClusterOptions, Moment,
     action::{Action, Applied, Demand, Impossible, possible},
+    black_box_state::Setup,
     server::{Activity, SimulatedServer},
     state_lines,
     view::View,
@@ -42,8 +40,6 @@ use crate::{
 
 pub(super) use inspection::finish_dump;
 pub use queries::AsService;
-pub(super) use state::ServiceState;
-use state::Setup;
 
 pub(super) struct BlackBoxView {
     service: &'static Service,

@@ -11,7 +11,7 @@ use super::{
     ClusterOptions, Journal, Packet, Parcel,
     answers::Answers,
     backdrop::{Annotation, Detail},
-    black_box::ServiceState,
+    black_box_state::ServiceState,
     checker::Checker,
     contents::Contents,
     event::{Loss, Message, What},

@@ -215,6 +215,31 @@ macro_rules! table {
                 self
             }
 
+            /// Returns the names in reports of the faults that this model never chooses, although the default does.
+            #[doc(hidden)] // Internal.
+            pub fn absent_faults(&self) -> Vec<&'static str> {
+                let usual = Self::default();
+                let faults = [$(($name, &self.$fault, &usual.$fault),)+ $(($rate_name, &self.$rate, &usual.$rate),)+];
+                let absent = faults.into_iter().filter(|(_, own, usual)| **own == Amount::NONE && own != usual);
+                absent.map(|(name, ..)| name).collect()
+            }
+
+            /// Returns whether the implementation offers all that the fault with this name in reports needs. `None` if
+            /// the name is not that of a fault which runs draw by itself, but of a variant or a class.
+            #[doc(hidden)] // Internal.
+            pub fn is_offered(fault: &str, program: &dyn Implementation) -> Option<bool> {
+                match fault {
+                    // Each lasting fault is counted under its own name.
+                    _ if fault == "lasting_fault" => None,
+                    $($name => Some(FaultKind::$kind.applies_to(program)),)+
+                    $($rate_name => Some(offers_all(program, &[$(Capability::$rate_need),*])),)+
+                    _ => {
+                        let lasting = LastingFault::ALL.iter().find(|lasting| lasting.name() == fault)?;
+                        Some(program.endures().contains(lasting))
+                    }
+                }
+            }
+
             /// Returns every amount along with its name.
             #[doc(hidden)] // Internal.
             pub fn amounts(&self) -> Vec<(&'static str, &Amount)> {

@@ -92,7 +92,7 @@ impl CheckedHistory<'_> {
     /// Writes the page.
     fn draw(&self, page: &Path, remarks: &[String]) -> Result<(), Mistake> {
         let title = self.task.path.display().to_string();
-        files::write_text(page, &self.recorded.page(&title, remarks, &self.report))
+        files::write(files::OutputKind::Page, page, &self.recorded.page(&title, remarks, &self.report))
     }
 
     fn print_json(&self, remarks: &[String], output: &mut Output) {

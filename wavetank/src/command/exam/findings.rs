@@ -6,7 +6,7 @@ use wavetank_sim::random::run::Verdict;
 
 use crate::{
     command::{
-        findings::{Failure, Findings, Item},
+        findings::{Failure, FindingsText, Item},
         render::count,
     },
     exam::{Answer, Ending, catalogue},
@@ -16,7 +16,7 @@ use crate::{
 };
 
 pub(super) fn add_questions(
-    findings: &mut Findings,
+    findings: &mut FindingsText,
     ending: &Ending<'_>,
     answers: &[Answer],
     implementation: &str,
@@ -31,7 +31,6 @@ pub(super) fn add_questions(
     if let unasked @ 1.. = catalogue::questions(&[]).len().saturating_sub(answers.len()) {
         findings.untested.push(format!("{} that --only left out", count(unasked as u64, "question")).into());
     }
-    findings.add_known(ending.known, implementation);
     findings.add_warnings(ending.warnings, ending.blind_spots);
 
     // A question shows a bug more directly than a random run does.

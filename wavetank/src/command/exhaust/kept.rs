@@ -8,6 +8,7 @@ use serde_json::value::{RawValue, to_raw_value};
 use wavetank_sim::exhaustive::{Begun, Searched};
 
 use crate::command::{
+    build::{self, Build},
     journal::{self, CHANGED},
     mistake::Mistake,
     target::Target,
@@ -51,8 +52,8 @@ impl SearchJournal {
     ) -> Result<(Self, (Begun, Duration)), Mistake> {
         let next = JournalLine {
             implementation: target.implementation(),
-            scope: journal::digest(scope.as_bytes()),
-            build: journal::build(&target.options.programs)?,
+            scope: build::digest(scope.as_bytes()),
+            build: Build::of(&target.options.programs)?.digest,
             wall: Duration::ZERO,
             searched: RawValue::NULL.to_owned(),
         };

@@ -2,13 +2,13 @@
 
 use linearizability::printable::printable;
 
-use super::{Failure, Findings};
-use crate::{command::files::SUMMARY_MARK, known::KnownFailure, report};
+use super::{Failure, FindingsText};
+use crate::{files::output::SUMMARY_MARK, known::KnownFailure, report};
 
 /// The most items of each list.
 const MAX_ITEMS: usize = 10;
 
-impl Findings {
+impl FindingsText {
     pub(super) fn markdown(&self) -> String {
         let mut blocks = vec![
             SUMMARY_MARK.to_owned(),

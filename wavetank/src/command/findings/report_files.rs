@@ -9,7 +9,7 @@ use std::{
 use clap::Args;
 use linearizability::printable::printable;
 
-use super::Findings;
+use super::FindingsText;
 use crate::{
     command::{
         files::{self, OutputKind},
@@ -18,7 +18,10 @@ use crate::{
         render::Object,
         shell::quoted,
     },
-    files::page::{self, Row},
+    files::{
+        generated,
+        page::{self, Row},
+    },
 };
 
 #[derive(Clone, Debug, Default, Args)]
@@ -37,18 +40,14 @@ impl ReportFiles {
         files::assert_kept(&[] as &[&Path], &[&[&self.html, &self.markdown], others].concat())
     }
 
-    /// Like [`Self::assert_distinct`], and also fails if `--html` names a page that wavetank has not written.
-    /// Only `exam` has been released with an option that replaces those.
-    pub(in crate::command) fn assert_harmless(&self, others: &[&Option<PathBuf>]) -> Result<(), Mistake> {
-        self.html.iter().try_for_each(|path| OutputKind::Report.try_out(path)).map_err(Mistake::new)?;
-        self.assert_distinct(others)
-    }
-
     /// The files of an output folder, under names that the user's files do not have.
     pub(in crate::command) fn in_folder(folder: &Path) -> Self {
+        let free = |kind: OutputKind, name| {
+            generated::free_path_by(&folder.join(name), |taken| kind.may_replace(taken))
+        };
         Self {
-            html: Some(OutputKind::Report.free_path(&folder.join("index.html"))),
-            markdown: Some(OutputKind::Summary.free_path(&folder.join("summary.md"))),
+            html: Some(free(OutputKind::Page, "index.html")),
+            markdown: Some(free(OutputKind::Summary, "summary.md")),
         }
     }
 
@@ -59,30 +58,24 @@ impl ReportFiles {
     /// Writes the files. The HTML report ends with a table of the `questions`.
     pub(in crate::command) fn write(
         &self,
-        findings: &Findings,
+        findings: &FindingsText,
         questions: &[Row<'_>],
     ) -> Result<(), Mistake> {
         let summarised = self
             .markdown
             .as_ref()
-            .map_or(Ok(()), |path| write(OutputKind::Summary, path, &findings.markdown()));
+            .map_or(Ok(()), |path| files::write(OutputKind::Summary, path, &findings.markdown()));
         if let Some(path) = &self.html {
             let report = Object::default()
                 .with("headline", findings.headline())
                 .with("origin", origin())
                 .with("findings", findings);
-            write(OutputKind::Page, path, &page::with_report(&findings.title, &report, questions))?;
+            files::write(OutputKind::Page, path, &page::with_report(&findings.title, &report, questions))?;
             // Standard output has to end with the verdict.
             _ = writeln!(anstream::stderr(), "HTML report: {}", printable(&path.display().to_string()));
         }
         summarised
     }
-}
-
-/// The file is checked again, because it may have appeared during the runs.
-fn write(kind: OutputKind, path: &Path, text: &str) -> Result<(), Mistake> {
-    kind.try_out(path).map_err(Mistake::new)?;
-    files::write_text(path, text)
 }
 
 /// The present command line and its folder, unless this is a test.

@@ -1,6 +1,6 @@
 //! Prints what was and was not tested, and the verdict.
 
-use super::{Counted, Findings, Item, Section};
+use super::{Counted, FindingsText, Item, Section};
 use crate::{
     command::{
         output::Output,
@@ -13,7 +13,7 @@ use crate::{
 /// How many items the short list of what was not tested has.
 const MAX_UNTESTED: usize = 5;
 
-impl Findings {
+impl FindingsText {
     /// Prints what only `--verbose` shows.
     pub(in crate::command) fn print_details(&self, output: &mut Output) {
         for Section { heading, columns, rows, lines, .. } in &self.tested {

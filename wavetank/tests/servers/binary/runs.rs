@@ -160,3 +160,23 @@ fn an_upgraded_server_finds_its_disk_as_it_was() {
         .passes()
         .shows(&["log: abcdef"]);
 }
+
+#[test]
+fn an_exploration_is_not_resumed_after_a_file_of_its_runs_has_changed() {
+    let subject = super::program(r#"void run(void) { open("/mounted/letters", O_RDONLY); }"#);
+    let explore = || {
+        let arguments = ["explore", "./service.ron", "--seeds=1", "--shrink=0", "--output=night"];
+        String::from_utf8(subject.command(&arguments).output().unwrap().stderr).unwrap()
+    };
+    let is_refused = || explore().contains("built differently");
+    assert!(!is_refused());
+    for (file, is_read) in
+        [("program", true), ("store.conf", true), ("mounted/letters", true), ("mounted/inner/digits", false)]
+    {
+        let content = fs::read(subject.path(file)).unwrap();
+        subject.write(file, [&content[..], b"\n"].concat());
+        assert_eq!(is_refused(), is_read, "{file}");
+        subject.write(file, content);
+        assert!(!is_refused(), "{file}");
+    }
+}

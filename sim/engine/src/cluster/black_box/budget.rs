@@ -5,7 +5,7 @@ use std::{env, sync::LazyLock};
 
 use crate::{
     checking::{checks::About, names},
-    cluster::{black_box::state::Work, world::World},
+    cluster::{black_box_state::Work, world::World},
 };
 
 const VARIABLE: &str = "WAVETANK_WORK_PERCENT";

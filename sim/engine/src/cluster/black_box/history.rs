@@ -11,7 +11,7 @@ use wavetank_process::{
 };
 
 use crate::{
-    cluster::{black_box::state::Setup, panics::Panic, world::World},
+    cluster::{black_box_state::Setup, panics::Panic, world::World},
     environment::time::Time,
 };
 

@@ -11,7 +11,7 @@ use wavetank_process::{
 
 use super::{budget, findings, history, inspection, setup, statuses};
 use crate::cluster::{
-    black_box::state::CHECK_NOT_RUN,
+    black_box_state::CHECK_NOT_RUN,
     server::{Activity, SimulatedServer, halves},
     world::World,
 };

@@ -8,11 +8,14 @@ use wavetank_process::{
     service_branches,
 };
 
-use super::{
-    roster::Roster,
-    state::{ServiceState, Setup},
+use crate::{
+    cluster::{
+        Cluster,
+        black_box_state::{ServiceState, Setup, roster::Roster},
+    },
+    environment::time::Span,
+    language::Step,
 };
-use crate::{cluster::Cluster, environment::time::Span, language::Step};
 
 /// A cluster that runs a service.
 #[derive(Clone, Copy)]

@@ -11,7 +11,7 @@ use wavetank_process::{
 use crate::{
     checking::{checks::About, members::listed, names},
     cluster::{
-        Cluster, Demands, action::Demand, backdrop::DESPITE_HEALING, black_box::state::CHECK_NOT_RUN,
+        Cluster, Demands, action::Demand, backdrop::DESPITE_HEALING, black_box_state::CHECK_NOT_RUN,
         implementation::Implementation, panics::Panic, world::World,
     },
     environment::client::Unsettled,

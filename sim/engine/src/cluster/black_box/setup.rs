@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use wavetank_process::{raft_core::NodeId, service::Instruction};
 
-use crate::cluster::{black_box::state::Setup, position, server::SimulatedServer, world::World};
+use crate::cluster::{black_box_state::Setup, position, server::SimulatedServer, world::World};
 
 /// An election timeout is divided into this many turns. Each turn has at most one setup attempt.
 const TURNS_PER_TIMEOUT: u64 = 4;

@@ -9,7 +9,6 @@ use wavetank_process::{
     service_branches,
 };
 
-use super::past::Past;
 use crate::{
     checking::{
         checks::{About, STATES_DIFFER, states_differ},
@@ -18,7 +17,7 @@ use crate::{
     },
     cluster::{
         backdrop::Detail,
-        black_box::state::{ReportedState, Statuses},
+        black_box_state::{ReportedState, Statuses, past::Past},
         server::SimulatedServer,
         world::World,
     },

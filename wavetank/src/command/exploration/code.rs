@@ -6,10 +6,11 @@ use clap::Args;
 use serde::Serialize;
 use wavetank_service::coverage::{Coverage, Profile};
 
-use crate::command::{files, findings::Section, invocation, mistake::Mistake, render::count};
+use crate::{
+    command::{files, findings::Section, invocation, mistake::Mistake, render::count},
+    files::output::{OutputKind, PROFILE_MARK},
+};
 
-/// A profile of `go tool cover` begins with this.
-const MODE: &str = "mode: ";
 /// Seeds that add less than one in this many statements are not worth their time.
 const NEGLIGIBLE: u64 = 50;
 pub(super) fn how_to_count() -> String {
@@ -19,24 +20,13 @@ pub(super) fn how_to_count() -> String {
 #[derive(Debug, Default, Args)]
 pub(in crate::command) struct CoverageFile {
     /// Write a profile for `go tool cover`. Needs a Go service that was built with -cover
-    #[arg(long, value_name = "FILE", value_parser = profile_path)]
+    #[arg(long, value_name = "FILE", value_parser = files::written_file(OutputKind::Profile))]
     pub(in crate::command) coverage: Option<PathBuf>,
-}
-
-/// Profiles have no usual extension, so the content decides whether a file may be replaced.
-fn profile_path(path: &str) -> Result<PathBuf, String> {
-    let path = PathBuf::from(path);
-    let is_profile = path.is_file() && files::is_empty_or_recognised(&path, |text| text.starts_with(MODE));
-    if path.exists() && !is_profile {
-        return Err("this exists, and is not a coverage profile: choose another name".to_owned());
-    }
-    files::try_writing(&path)?;
-    Ok(path)
 }
 
 impl CoverageFile {
     /// Fails if a profile is wanted, but the number of builds with counters does not allow one.
-    pub(super) fn check(&self, builds: usize) -> Result<(), Mistake> {
+    pub(in crate::command) fn check(&self, builds: usize) -> Result<(), Mistake> {
         match (&self.coverage, builds) {
             (None, _) | (_, 1) => Ok(()),
             (_, 0) => {
@@ -52,7 +42,7 @@ impl CoverageFile {
     pub(in crate::command) fn write(&self, coverage: &Coverage) -> Result<(), Mistake> {
         self.check(coverage.profiles().count())?;
         let (Some(path), Some(profile)) = (&self.coverage, coverage.profiles().next()) else { return Ok(()) };
-        let mut text = format!("{MODE}set\n");
+        let mut text = format!("{PROFILE_MARK}\n");
         for function in &profile.functions {
             for ([line, column, last_line, last_column, statements], seed) in profile.blocks_of(function) {
                 let has_run = u8::from(seed.is_some());
@@ -63,7 +53,7 @@ impl CoverageFile {
                 );
             }
         }
-        files::write_text(path, &text)
+        files::write(OutputKind::Profile, path, &text)
     }
 }
 

@@ -7,7 +7,7 @@ use litemap::LiteMap;
 use wavetank_process::raft_core::NodeId;
 
 #[derive(Clone, Copy, Default)]
-pub(super) struct Past {
+pub(in crate::cluster) struct Past {
     has_crashed: bool,
     has_lost_power: bool,
     has_restored: bool,
@@ -15,7 +15,7 @@ pub(super) struct Past {
 
 impl Past {
     /// Returns what has happened to either of two servers.
-    pub(super) fn or(self, other: Self) -> Self {
+    pub(in crate::cluster) fn or(self, other: Self) -> Self {
         Self {
             has_crashed: self.has_crashed || other.has_crashed,
             has_lost_power: self.has_lost_power || other.has_lost_power,
@@ -24,7 +24,7 @@ impl Past {
     }
 
     /// Files of known failures store these names, so they must not change.
-    pub(super) fn name(self) -> &'static str {
+    pub(in crate::cluster) fn name(self) -> &'static str {
         match self {
             Self { has_lost_power: true, has_restored: true, .. } => "after-snapshot-and-power-loss",
             Self { has_lost_power: true, .. } => "after-power-loss",
@@ -37,25 +37,25 @@ impl Past {
 }
 
 #[derive(Clone, Default)]
-pub(super) struct Pasts(LiteMap<NodeId, Past>);
+pub(in crate::cluster) struct Pasts(LiteMap<NodeId, Past>);
 
 impl Pasts {
-    pub(super) fn of(&self, server: NodeId) -> Past {
+    pub(in crate::cluster) fn of(&self, server: NodeId) -> Past {
         self.0.get(&server).copied().unwrap_or_default()
     }
 
-    pub(super) fn switched_off(&mut self, server: NodeId, has_lost_power: bool) {
+    pub(in crate::cluster) fn switched_off(&mut self, server: NodeId, has_lost_power: bool) {
         let past = self.0.entry(server).or_default();
         past.has_crashed = true;
         past.has_lost_power |= has_lost_power;
     }
 
-    pub(super) fn restored(&mut self, server: NodeId) {
+    pub(in crate::cluster) fn restored(&mut self, server: NodeId) {
         self.0.entry(server).or_default().has_restored = true;
     }
 
     /// Forgets the past of a server that has the same state as another server.
-    pub(super) fn clear(&mut self, server: NodeId) {
+    pub(in crate::cluster) fn clear(&mut self, server: NodeId) {
         self.0.remove(&server);
     }
 }

@@ -3,7 +3,6 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    ops::RangeInclusive,
     path::Path,
     slice,
     time::Duration,
@@ -11,48 +10,62 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 use wavetank_service::coverage::Coverage;
-use wavetank_sim::random::{explore::Summary, run::Report};
+use wavetank_sim::{cluster::Keep, limits::cutoff::Cutoff, random::explore::Summary};
 
-use crate::command::{
-    implementations,
+use super::{
+    build::Build,
     journal::{self, CHANGED, problem},
     mistake::Mistake,
 };
+use crate::{
+    search::seeds::{Runs, Seeds},
+    tested::Tested,
+};
+
+/// How many seeds each thread runs between two writes.
+const SEEDS_PER_THREAD: u64 = 32;
 
 /// The name of the file in its folder.
 const FILE: &str = "explored.jsonl";
 
 /// The results of consecutive seeds. Later versions only add fields and counters: a missing counter
 /// is 0, and an unknown one is ignored.
-#[derive(Debug, Serialize, Deserialize)]
-pub(in crate::command) struct Stretch {
-    pub(in crate::command) implementation: String,
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(super) struct Stretch {
+    pub(super) implementation: String,
     /// The first and the last seed of the whole exploration.
-    pub(in crate::command) seeds: (u64, u64),
+    pub(super) seeds: (u64, u64),
     /// Whether a time limit ends the exploration, and not the last seed.
-    pub(in crate::command) is_timed: bool,
-    /// A digest of the programs that ran; empty in files of the first versions.
+    pub(super) is_timed: bool,
+    /// The digest of the [`Build`]; empty in files of the first versions.
     #[serde(default)]
     build: String,
+    /// Its files that no earlier block of this folder has read.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    files: Vec<BTreeMap<String, u64>>,
     /// The number of this shard, and of all shards.
     #[serde(default)]
-    pub(in crate::command) shard: Option<(u64, u64)>,
+    pub(super) shard: Option<(u64, u64)>,
     /// The faults that were turned off.
     #[serde(default)]
-    pub(in crate::command) without: Vec<String>,
+    pub(super) without: Vec<String>,
     /// The fingerprint under which known failures have their rates; empty in files of earlier versions.
     #[serde(default)]
-    pub(in crate::command) search: String,
-    pub(in crate::command) wall: Duration,
-    pub(in crate::command) summary: Summary,
+    pub(super) search: String,
+    pub(super) wall: Duration,
+    pub(super) summary: Summary,
     /// The code that no earlier block of this folder has reached.
     #[serde(default, skip_serializing_if = "Coverage::is_empty")]
-    pub(in crate::command) code: Coverage,
+    pub(super) code: Coverage,
 }
 
 impl Stretch {
+    pub(super) fn build(&self) -> Build {
+        Build { digest: self.build.clone(), files: self.files.clone() }
+    }
+
     /// The seed after the last one of this block.
-    pub(in crate::command) fn end(&self) -> u64 {
+    pub(super) fn end(&self) -> u64 {
         self.summary.first_seed.saturating_add(self.summary.runs())
     }
 }
@@ -61,7 +74,7 @@ impl Stretch {
 ///
 /// # Errors
 /// When the file cannot be read.
-pub(in crate::command) fn read(folder: &Path) -> Result<Vec<Stretch>, Mistake> {
+pub(super) fn read(folder: &Path) -> Result<Vec<Stretch>, Mistake> {
     if folder.is_dir() && !folder.join(FILE).exists() {
         let why = "no exploration results in this folder: create them with `explore --output FOLDER`";
         return Err(problem(folder, why));
@@ -95,47 +108,55 @@ fn without_repetitions(mut stretches: Vec<Stretch>) -> Vec<Stretch> {
     stretches.filter(|(place, _)| chain.contains(place)).map(|(_, stretch)| stretch).collect()
 }
 
+/// Adds up blocks that are sorted by seed.
+pub(super) fn add_up(stretches: impl IntoIterator<Item = Stretch>) -> (Runs, Coverage) {
+    let mut runs = Runs::default();
+    let mut code = Coverage::default();
+    for stretch in stretches {
+        _ = code.merge(stretch.code);
+        runs.wall += stretch.wall;
+        runs.summary.append(stretch.summary);
+    }
+    (runs, code)
+}
+
 /// A file to which an exploration is written.
 pub(super) struct ExplorationJournal {
     file: journal::Journal,
+    /// With the files that the folder has listed.
+    build: Build,
+    /// The runs that are not written yet.
     next: Stretch,
 }
 
 impl ExplorationJournal {
-    /// Opens the file in a folder, and creates both if necessary. Returns the results so far, and
-    /// how long they took. `run` repeats a seed, unless the time is over already.
+    /// Opens the file in a folder, and creates both if necessary. Returns the blocks so far. One seed of them is
+    /// repeated, unless the cutoff comes first.
     ///
     /// # Errors
     /// When this fails, the folder contains a different exploration, or another process writes to
     /// it.
     pub(super) fn open(
         folder: &Path,
-        implementation: &str,
-        seeds: &RangeInclusive<u64>,
-        is_timed: bool,
+        tested: &Tested,
+        mut build: Build,
+        seeds: &Seeds,
         shard: Option<(u64, u64)>,
-        search: &str,
-        run: impl Fn(u64) -> Option<Report>,
-    ) -> Result<(Self, (Summary, Coverage, Duration)), Mistake> {
-        let implementation = implementation.to_owned();
-        let build = journal::build(slice::from_ref(&implementation))?;
-        let (seeds, wall, summary) = ((*seeds.start(), *seeds.end()), Duration::ZERO, Summary::default());
-        let without = implementations::known().without;
+        cutoff: &Cutoff,
+    ) -> Result<(Self, Vec<Stretch>), Mistake> {
         let next = Stretch {
-            implementation,
-            seeds,
-            is_timed,
-            build,
+            implementation: tested.name().to_owned(),
+            seeds: (*seeds.range.start(), *seeds.range.end()),
+            is_timed: seeds.until.is_some(),
+            build: build.digest.clone(),
             shard,
-            without,
-            search: search.to_owned(),
-            wall,
-            summary,
-            code: Coverage::default(),
+            without: tested.model.turned_off.clone(),
+            search: seeds.fingerprint(tested),
+            ..Stretch::default()
         };
         let mut stretches = Vec::new();
         let file = journal::Journal::open(folder, FILE, |kept: Stretch| {
-            if kept.implementation != next.implementation || kept.seeds != seeds {
+            if kept.implementation != next.implementation || kept.seeds != next.seeds {
                 return Err("these results are for different seeds or a different implementation: rerun \
                             the original command, or use a different folder"
                     .to_owned());
@@ -146,39 +167,53 @@ impl ExplorationJournal {
                         .to_owned(),
                 );
             }
-            if !kept.build.is_empty() && kept.build != next.build {
+            if !kept.build.is_empty() && !build.add(&kept.build()) {
                 return Err(CHANGED.to_owned());
             }
             stretches.push(kept);
             Ok(())
         })?;
+        if let Some(changed) = build.changed_file(slice::from_ref(&next.implementation)) {
+            return Err(problem(folder, &format!("{changed} differs now: {CHANGED}")));
+        }
         let stretches = without_repetitions(stretches);
-        let last = stretches.last().map(|kept| &kept.summary);
-        if last
-            .is_some_and(|summary| run(summary.first_seed).is_some_and(|run| run.hash != summary.first_hash))
-        {
+        // wavetank cannot see which files a program behind the pipe reads.
+        let has_changed = |last: &Stretch| {
+            let run = cutoff.apply(|| tested.run(last.summary.first_seed, Keep::default()));
+            run.is_some_and(|run| run.hash != last.summary.first_hash)
+        };
+        if stretches.last().is_some_and(has_changed) {
             let why = "the code has changed, so these seeds now produce different runs: pass a different \
                        folder to --output";
             return Err(problem(folder, why));
         }
-        let (mut summary, mut wall) = (Summary::default(), Duration::ZERO);
-        let mut code = Coverage::default();
-        for kept in stretches {
-            _ = code.merge(kept.code);
-            wall += kept.wall;
-            summary.append(kept.summary);
-        }
-        Ok((Self { file, next }, (summary, code, wall)))
+        Ok((Self { file, build, next }, stretches))
     }
 
-    /// Writes the results of the next seeds.
+    /// Adds the results of the next seeds, and writes a block if there are enough.
     ///
     /// # Errors
     /// When the file cannot be written.
-    pub(super) fn write(&mut self, summary: &Summary, code: Coverage, wall: Duration) -> Result<(), Mistake> {
-        self.next.wall = wall;
-        self.next.code = code;
-        self.next.summary = summary.clone();
-        self.file.write(&self.next)
+    pub(super) fn add(&mut self, summary: &Summary, code: Coverage, wall: Duration) -> Result<(), Mistake> {
+        self.next.summary.append(summary.clone());
+        _ = self.next.code.merge(code);
+        self.next.wall += wall;
+        let is_full = SEEDS_PER_THREAD * rayon::current_num_threads() as u64 <= self.next.summary.runs();
+        if is_full { self.write() } else { Ok(()) }
+    }
+
+    /// Writes the results that were added.
+    ///
+    /// # Errors
+    /// When the file cannot be written.
+    pub(super) fn write(&mut self) -> Result<(), Mistake> {
+        if self.next.summary.runs() == 0 {
+            return Ok(());
+        }
+        self.next.files = self.build.update(slice::from_ref(&self.next.implementation)).files;
+        let written = self.file.write(&self.next);
+        let Stretch { summary, code, wall, .. } = &mut self.next;
+        (*summary, *code, *wall) = Default::default();
+        written
     }
 }

@@ -24,16 +24,16 @@ pub(crate) struct Roster {
     /// Additions come first, so that the operator completes them before a removal.
     changes: Vec<RequestedChange>,
     /// A server that stays down. Clients that kept trying it would use up the time for recovery.
-    pub(super) lost: Option<NodeId>,
+    pub(in crate::cluster) lost: Option<NodeId>,
     /// The servers whose disks were damaged, so that they are no longer required to work.
-    pub(super) damaged: BTreeSet<NodeId>,
+    pub(in crate::cluster) damaged: BTreeSet<NodeId>,
     /// The servers that have been stopped although they keep their data only in memory. They still have to recover.
-    pub(super) emptied: BTreeSet<NodeId>,
+    pub(in crate::cluster) emptied: BTreeSet<NodeId>,
     has_repeated_changes: bool,
 }
 
 impl Roster {
-    pub(super) fn new(servers: u64, founders: Arc<Members>, has_repeated_changes: bool) -> Self {
+    pub(in crate::cluster) fn new(servers: u64, founders: Arc<Members>, has_repeated_changes: bool) -> Self {
         Self {
             servers,
             founders,
@@ -69,7 +69,7 @@ impl Roster {
     }
 
     /// Returns the members according to the confirmed changes, and this server.
-    pub(super) fn known_to(&self, server: NodeId) -> Vec<NodeId> {
+    pub(in crate::cluster) fn known_to(&self, server: NodeId) -> Vec<NodeId> {
         let is_member = |&id: &NodeId| {
             id == server || self.has_joined(id) && !self.is_confirmed(MemberChange::Remove(id))
         };
@@ -110,7 +110,7 @@ impl Roster {
     }
 
     /// Records a request, or returns why it is refused.
-    pub(super) fn request(&mut self, changes: &[MemberChange]) -> Result<(), &'static str> {
+    pub(in crate::cluster) fn request(&mut self, changes: &[MemberChange]) -> Result<(), &'static str> {
         let (change, position) = match *changes {
             [MemberChange::Remove(id)] if self.members() == [id] => {
                 return Err("the only member of a service cannot be removed");
@@ -130,7 +130,7 @@ impl Roster {
     }
 
     /// Records a confirmation. Returns `true` if it is the first one of this change.
-    pub(super) fn confirm(&mut self, change: MemberChange) -> bool {
+    pub(in crate::cluster) fn confirm(&mut self, change: MemberChange) -> bool {
         let requested = self.changes.iter_mut().find(|requested| requested.change == change);
         requested.is_some_and(|requested| !std::mem::replace(&mut requested.is_confirmed, true))
     }

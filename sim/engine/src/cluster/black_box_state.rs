@@ -1,4 +1,9 @@
-//! What the simulator has learned about a service. `observe.rs` updates it, and `queries.rs` reads it.
+//! What the simulator has learned about a service. `black_box/observe.rs` updates it, and `black_box/queries.rs` reads it.
+//!
+//! It is a part of the `World`, so it must not use the modules that work on that.
+
+pub(super) mod roster;
+pub(super) mod past;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -11,18 +16,16 @@ use wavetank_process::{
     service::{Call, Function, Instruction, Service},
 };
 
-use super::{
-    past::{Past, Pasts},
-    roster::Roster,
-};
 use crate::{checking::checks::CheckCounters, cluster::ClusterOptions, environment::time::Time};
+use past::{Past, Pasts};
+use roster::Roster;
 
 /// A trace has this warning until the user's check has run.
 pub(super) const CHECK_NOT_RUN: &str = "`Check` did not run, because it needs the step \"recover\"";
 
 /// For a Raft, all of this stays empty.
 #[derive(Clone, Default)]
-pub(in crate::cluster) struct ServiceState {
+pub(super) struct ServiceState {
     pub(super) roster: Roster,
     pub(super) statuses: Statuses,
     pub(super) history: History,
@@ -43,7 +46,7 @@ pub(in crate::cluster) struct ServiceState {
 }
 
 impl ServiceState {
-    pub(in crate::cluster) fn new(service: &Service, options: &ClusterOptions) -> Self {
+    pub(super) fn new(service: &Service, options: &ClusterOptions) -> Self {
         let roster =
             Roster::new(options.servers(), options.founding_members().into(), service.repeated_changes);
         let setup =
@@ -51,7 +54,7 @@ impl ServiceState {
         Self { roster, setup, ..Self::default() }
     }
 
-    pub(in crate::cluster) fn is_damaged(&self, server: NodeId) -> bool {
+    pub(super) fn is_damaged(&self, server: NodeId) -> bool {
         self.roster.damaged.contains(&server)
     }
 }

@@ -11,8 +11,7 @@ use super::{
 };
 use crate::{
     command::{
-        binaries,
-        findings::{Findings, Section},
+        findings::{FindingsText, Section},
         render::{Object, count, number},
     },
     report,
@@ -63,9 +62,9 @@ pub(super) fn add_to(line: Object, found: &Exploration<'_>) -> Object {
 }
 
 /// Adds the findings that only a service has.
-pub(super) fn describe(found: &Exploration<'_>, findings: &mut Findings) {
+pub(super) fn describe(found: &Exploration<'_>, findings: &mut FindingsText) {
     findings.tested.extend(code(found).iter().map(|report| report.section(found.summary.runs(), ROWS)));
-    if binaries::is_binary(found.implementation) {
+    if found.is_of_binary() {
         let text = "features that the client does not use (code coverage: unknown for a binary)";
         findings.untested.push(text.to_owned().into());
     } else if found.code.is_empty() {

@@ -35,7 +35,9 @@ pub(super) fn checks(summary: &Summary) -> Section {
 }
 
 pub(super) fn faults(summary: &Summary) -> Section {
-    let rows = Vec::from_iter(summary.faults.iter().map(|(name, counters)| Counted {
+    // The others are listed as not tested.
+    let planned = summary.faults.iter().filter(|(_, counters)| 0 < counters.armed + counters.effective);
+    let rows = Vec::from_iter(planned.map(|(name, counters)| Counted {
         name: name.clone(),
         counts: vec![counters.armed, counters.fired, counters.effective],
         meaning: FaultModel::describe(name),

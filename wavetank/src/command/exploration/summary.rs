@@ -7,79 +7,70 @@ use wavetank_sim::{
     random::explore::{Outcome, Summary},
 };
 
+use super::{
+    Exploration,
+    failures::{self, Reported},
+    first_line,
+    gaps::{Gaps, cluster_sizes},
+    reach, tested,
+};
 use crate::{
     command::{
-        exit::Exit,
-        findings::{Findings, Item},
+        findings::{FindingsText, Item},
         implementations,
         output::Output,
         render::{self, Object, count, number},
         style::{HEADING, OPEN},
     },
-    known::{Conclusion, Objection},
+    exam::SearchOutcome,
+    known::Objection,
     report::{self, Line, Tone},
-    warning::{Warning, blind_spot::BlindSpots},
-};
-
-use super::{
-    Exploration, first_line,
-    gaps::{Gaps, cluster_sizes},
-    groups::{self, Group},
-    reach, tested,
+    search::seeds::Runs,
+    warning::Warning,
 };
 
 /// The most runs of one kind that are listed.
 const MAX_TOLD: usize = 5;
 
 /// Writes the summary as a line of JSON.
-pub(super) fn print_json(
-    found: &Exploration<'_>,
-    groups: &[Group],
-    warnings: &[Warning],
-    blind_spots: &BlindSpots,
-    known: &Conclusion,
-    output: &mut Output,
-) {
-    let Exploration { implementation, summary, wall, .. } = found;
-    groups.iter().for_each(|group| output.json(group));
-    let gaps = gaps(found);
+pub(super) fn print_json(found: &Exploration<'_>, failures: &[Reported<'_>], output: &mut Output) {
+    let Exploration { implementation, summary, .. } = found;
+    failures.iter().for_each(|failure| output.json(&failure.to_json()));
+    let gaps = Gaps::of(found);
     let line = Object::default()
         .with("seeds", summary.runs())
-        .with("interrupted", found.is_interrupted)
+        .with("interrupted", found.runs.is_interrupted)
         .with("passed", summary.passed)
         .with("failed", summary.failed.len())
         .with("known", summary.known)
-        .with_known(known)
+        .with_known(&found.found.known)
         .with("inconclusive", summary.inconclusive.len())
         .with("events", summary.events)
         // Explorations of earlier versions have none.
         .with_any("hash", (summary.hash.0 != 0).then(|| summary.hash.to_string()))
         .with("virtual_seconds", render::seconds(virtual_time(summary)))
-        .with("wall_seconds", render::seconds(*wall))
+        .with("wall_seconds", render::seconds(found.runs.wall))
         .with("implementation", implementation)
         .with("median", summary.median())
         .with("faults", &summary.faults)
         .with("checks", &summary.checks)
         // How often the implementation broke each rule that it may break.
         .with("allowed", &summary.allowed)
-        .with("warnings", warnings)
+        .with("warnings", &found.found.warnings)
+        .with("blind_spots", &found.found.blind_spots)
+        .with("origin", &found.stamp)
         .with("changes", summary.changes)
         .with("branches", &summary.branches)
         .with("reads_its_own_disks", reads_its_own_disks(found))
-        .with_list("without", &implementations::known().without)
+        .with_list("without", &implementations::turned_off())
         .with("coverage_warnings", gaps.all_warnings())
-        .with_list("unsupported", gaps.unsupported())
+        .with("not_tested", &found.found.gaps)
+        .with_list("unsupported", &gaps.unsupported())
         .with_any("service_checks", gaps.evidence.as_ref().map(Evidence::paragraph))
         .with_any("service_warning", gaps.evidence.and_then(|evidence| evidence.own_warning));
     let line = reach::add_to(line, found);
-    output.json(&match found.questions {
-        Some(questions) => questions.add_to(line, found.exit()),
-        None => line.with("blind_spots", blind_spots),
-    });
-}
-
-fn gaps(found: &Exploration<'_>) -> Gaps {
-    Gaps::of(found, found.program().as_deref())
+    output
+        .json(&found.questions.into_iter().fold(line, |line, questions| questions.add_to(line, found.found)));
 }
 
 fn reads_its_own_disks(found: &Exploration<'_>) -> bool {
@@ -90,48 +81,46 @@ fn virtual_time(summary: &Summary) -> Duration {
     Duration::from_nanos(u64::try_from(summary.virtual_nanoseconds).unwrap_or(u64::MAX))
 }
 
-pub(super) fn findings(found: &Exploration<'_>, groups: &[Group]) -> Findings {
+pub(in crate::command) fn findings(found: &Exploration<'_>, failures: &[Reported<'_>]) -> FindingsText {
     let Exploration { implementation, summary, .. } = *found;
-    let gaps = gaps(found);
+    let gaps = Gaps::of(found);
     let program = found.program();
     let checks = tested::checks(summary);
     let mut faults = tested::faults(summary);
     faults.brief = Some(format!("{}; {}", faults.heading, checks.heading));
-    let mut findings = Findings {
+    let mut findings = FindingsText {
         title: format!("Exploration of {implementation}"),
         verdict: verdict(found),
-        objection: found.gate.objection().map(|objection| objection.text().to_owned()),
+        objection: found.found.known.objection.as_ref().map(|objection| objection.text().to_owned()),
         figures: figures(found),
         notices: Vec::from_iter(inconclusive(found)),
         untested: gaps.untested(summary),
         warnings: gaps.warnings,
-        tested: vec![checks, faults, tested::operations(summary, program.as_deref())],
-        ..Findings::default()
+        tested: vec![checks, faults, tested::operations(summary, program)],
+        ..FindingsText::default()
     };
     match &gaps.evidence {
         Some(evidence) => {
             findings.tested.insert(0, tested::properties(evidence));
             reach::describe(found, &mut findings);
         }
-        None => findings.tested.push(tested::coverage_points(summary, program.as_deref())),
+        None => findings.tested.push(tested::coverage_points(summary, program)),
     }
     if found.has_report_files {
-        findings.scope.extend(program.and_then(|program| cluster_sizes(summary, &*program)));
+        findings.scope.extend(found.tested.and_then(|tested| cluster_sizes(summary, tested)));
         findings.scope.extend(
             summary.median().map(|run| {
                 format!("the median run had {}", count(run.acknowledged, "acknowledged operation"))
             }),
         );
-        for group in groups {
-            findings.add_failure(group.failure(implementation));
-        }
+        failures.iter().for_each(|failure| findings.add_failure(failure.failure()));
     }
     findings
 }
 
 /// How much work was done, and what its result rests on.
 fn figures(found: &Exploration<'_>) -> Vec<String> {
-    let Exploration { implementation, summary, wall, .. } = found;
+    let Exploration { implementation, summary, runs: Runs { wall, .. }, .. } = found;
     let mut lines = vec![format!(
         "{} in {}, {} per second; {} of virtual time",
         count(summary.events, "event"),
@@ -146,10 +135,8 @@ fn figures(found: &Exploration<'_>) -> Vec<String> {
             "disks were checked with {implementation}'s own reader, so bugs in that reader are missed"
         ));
     }
-    for (rule, reason) in found.program().iter().flat_map(|program| program.declared().semantics.deviations) {
-        let times = count(summary.allowed.get(&rule).copied().unwrap_or(0), "time");
-        lines.push(format!("rule {rule} was broken {times}, which is allowed: {reason}"));
-    }
+    lines.extend(found.program().into_iter().flat_map(|program| report::deviations(program, summary)));
+    lines.push(found.stamp.line());
     lines
 }
 
@@ -166,21 +153,21 @@ fn inconclusive(found: &Exploration<'_>) -> Option<Item> {
 /// Prints the summary. The most important part comes last, where it is seen first on a terminal.
 pub(super) fn print(
     found: &Exploration<'_>,
-    findings: &Findings,
-    groups: &[Group],
-    warnings: &[Warning],
+    findings: &FindingsText,
+    failures: &[Reported<'_>],
     output: &mut Output,
 ) {
+    let warnings = &found.found.warnings;
     if found.is_verbose {
         findings.print_details(output);
         render::warnings(output, warnings);
     } else {
         render::warnings(output, &Vec::from_iter(warnings.iter().map(Warning::briefly)));
     }
-    groups::print(found.implementation, groups, output);
+    failures::print(found.implementation, failures, output);
     print_inconclusive(found, output);
     // A failure needs the screen.
-    if groups.is_empty() && !found.is_verbose {
+    if failures.is_empty() && !found.is_verbose {
         findings.print_briefly(output);
     } else if !found.is_verbose {
         output.line("`--verbose` lists what was and was not tested");
@@ -219,21 +206,21 @@ fn verdict(found: &Exploration<'_>) -> Line {
         return Line::new(Tone::Open, "inconclusive", why);
     }
     let (failed, inconclusive) = (summary.failed.len() as u64, summary.inconclusive.len() as u64);
-    let (tone, word) = match found.exit() {
-        Exit::Passed if summary.passed == 0 => (Tone::Open, "nothing verified"),
-        Exit::Passed => (Tone::Passed, "passed"),
-        Exit::Violation => (Tone::Failed, "FAILED"),
-        _ if found.is_interrupted => (Tone::Open, "interrupted"),
+    let (tone, word) = match found.found.outcome_of_runs() {
+        SearchOutcome::Passed if summary.passed == 0 => (Tone::Open, "nothing verified"),
+        SearchOutcome::Passed => (Tone::Passed, "passed"),
+        SearchOutcome::Failed => (Tone::Failed, "FAILED"),
+        _ if found.runs.is_interrupted => (Tone::Open, "interrupted"),
         _ => (Tone::Open, "inconclusive"),
     };
-    let seeds = match found.wanted.filter(|_| found.is_interrupted) {
+    let seeds = match found.wanted.filter(|_| found.runs.is_interrupted) {
         Some(wanted) => format!("{} of {}", number(summary.runs()), count(wanted, "seed")),
         None => count(summary.runs(), "seed"),
     };
     let (passed, failed, inconclusive) = (number(summary.passed), number(failed), number(inconclusive));
     let mut outcomes = format!("{passed} passed, {failed} failed, {inconclusive} inconclusive");
     outcomes.extend((0 < summary.known).then(|| format!(", {} known", number(summary.known))));
-    if let Some(Objection::TooFrequent(_)) = found.gate.objection() {
+    if let Some(Objection::TooFrequent(_)) = found.found.known.objection {
         outcomes += ", which is too many";
     }
     Line::new(tone, word, format!(": {seeds} of {implementation}: {outcomes}"))

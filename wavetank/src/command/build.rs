@@ -1,0 +1,142 @@
+//! Identifies the build that a result belongs to: wavetank itself, and every file that the runs read.
+//!
+//! What a command line or a service file names is known before the first run, and makes up the digest. A binary and its
+//! client also open other files, which depend on the run. These are listed as they become known, and two results are
+//! of one build if they agree on all files that both have read. A mounted folder may be too large to read whole, and
+//! may contain the results themselves.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    env, fs,
+    path::{Path, PathBuf},
+};
+
+use serde::Serialize;
+use wavetank_process::StateHasher;
+
+use super::{binaries, mistake::Mistake};
+
+/// How many digits of a digest name a build in reports.
+const SHOWN_DIGITS: usize = 12;
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Build {
+    /// Empty in results of the first versions.
+    pub(super) digest: String,
+    /// For each version of a binary, the hashes of the other files that its runs have read.
+    pub(super) files: Vec<BTreeMap<String, u64>>,
+}
+
+/// A digest of some bytes.
+pub(super) fn digest(bytes: &[u8]) -> String {
+    let mut hasher = StateHasher::default();
+    hasher.add(&bytes);
+    format!("{:032x}", hasher.digest())
+}
+
+impl Build {
+    /// The build of this executable, which contains the built-in implementations, and of these implementations.
+    ///
+    /// # Errors
+    /// Returns an error if one of their files cannot be read.
+    pub(super) fn of(programs: &[String]) -> Result<Self, Mistake> {
+        let this = env::current_exe()
+            .map_err(|source| Mistake::unreadable(Path::new("this executable"), &source))?;
+        let words = programs
+            .iter()
+            .flat_map(|program| shlex::split(&wavetank_pipe::command_line(program)).unwrap_or_default());
+        // A word may be a class path, or an option with its value.
+        let named = words.flat_map(|word| {
+            Vec::from_iter([&*word].into_iter().chain(word.split([':', '='])).map(PathBuf::from))
+        });
+        let mut paths = Vec::from_iter([this].into_iter().chain(named));
+        paths.extend(binaries::among(programs).iter().flat_map(|service| service.named_files()));
+        paths.dedup();
+        let mut digests = String::new();
+        for path in paths.iter().filter(|path| path.is_file()) {
+            digests += &digest(&fs::read(path).map_err(|source| Mistake::unreadable(path, &source))?);
+        }
+        Ok(Self { digest: digest(digests.as_bytes()), files: Vec::new() })
+    }
+
+    /// Adds the files that the runs of this process have read. Returns the build with only the new ones.
+    pub(super) fn update(&mut self, programs: &[String]) -> Self {
+        let mut files = Vec::from_iter(binaries::among(programs).iter().map(|service| service.read_files()));
+        for (new, known) in files.iter_mut().zip(&self.files) {
+            new.retain(|path, _| !known.contains_key(path));
+        }
+        let new = Self { digest: self.digest.clone(), files };
+        self.add(&new);
+        new
+    }
+
+    /// Returns a file that is no longer as these results have read it.
+    pub(super) fn changed_file(&self, programs: &[String]) -> Option<&String> {
+        binaries::among(programs).iter().zip(&self.files).find_map(|(service, files)| {
+            files
+                .iter()
+                .find(|(path, hash)| service.hash_of(path).is_none_or(|now| now.hash != **hash))
+                .map(|(path, _)| path)
+        })
+    }
+
+    /// Adds the files of other results if those are of the same build, and returns whether they are.
+    pub(super) fn add(&mut self, other: &Self) -> bool {
+        let agree = |(own, other): (&BTreeMap<_, _>, &BTreeMap<_, _>)| {
+            other.iter().all(|(path, hash)| own.get(path).is_none_or(|own| own == hash))
+        };
+        let is_same = self.digest == other.digest && self.files.iter().zip(&other.files).all(agree);
+        if is_same {
+            self.files.resize(self.files.len().max(other.files.len()), BTreeMap::new());
+            self.files.iter_mut().zip(&other.files).for_each(|(own, other)| own.extend(other.clone()));
+        }
+        is_same
+    }
+
+    pub(super) fn name(&self) -> &str {
+        self.digest.get(..SHOWN_DIGITS).unwrap_or("unknown")
+    }
+}
+
+/// What every report states about its origin.
+#[derive(Serialize)]
+pub(super) struct Stamp {
+    builds: BTreeSet<String>,
+    wavetank: &'static str,
+    /// In UTC.
+    date: String,
+}
+
+impl Stamp {
+    #[expect(clippy::disallowed_types, reason = "only reports have the date")]
+    pub(super) fn of<'b>(builds: impl IntoIterator<Item = &'b Build>) -> Self {
+        let now = humantime::format_rfc3339_seconds(std::time::SystemTime::now()).to_string();
+        Self {
+            builds: builds.into_iter().map(|build| build.name().to_owned()).collect(),
+            wavetank: env!("CARGO_PKG_VERSION"),
+            date: now[.."2000-01-01".len()].to_owned(),
+        }
+    }
+
+    pub(super) fn line(&self) -> String {
+        let builds = Vec::from_iter(self.builds.iter().map(String::as_str)).join(" and ");
+        format!("build {builds}, wavetank {}, {}", self.wavetank, self.date)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_program_that_was_edited_is_another_one() {
+        let file = env::temp_dir().join(format!("wavetank build {}", std::process::id()));
+        let digest = |text: &str| {
+            fs::write(&file, text).expect("there is room");
+            Build::of(&[format!("java -cp 'lib:{}' --fast", file.display())]).expect("it is there").digest
+        };
+        let digests = ["one", "two", "one"].map(digest);
+        fs::remove_file(&file).expect("it is there");
+        assert!(digests[0] == digests[2] && digests[0] != digests[1], "{digests:?}");
+    }
+}

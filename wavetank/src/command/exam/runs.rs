@@ -1,0 +1,141 @@
+//! Summarizes the random runs of an exam in a few rows of its table, and explains only one failure.
+
+use wavetank_sim::{
+    cluster::implementation::Audit,
+    random::explore::{Outcome, Summary},
+};
+
+use crate::{
+    command::{
+        exploration::{Exploration, failures::Reported, first_line, gaps},
+        implementations, invocation,
+        render::{count, number},
+    },
+    exam::{Explanation, RandomRuns, SearchOutcome, row},
+    report::{self, Line, Tone},
+};
+
+/// Random runs of which the exam itself has only one row to print.
+pub(super) fn in_a_row(outcome: SearchOutcome, subject: &str) -> RandomRuns {
+    let (tone, word) = outcome.words();
+    RandomRuns {
+        outcome,
+        row: row(tone, word, subject),
+        failed: (outcome == SearchOutcome::Failed).then(|| "random runs failed".to_owned()),
+        others: Vec::new(),
+        remarks: Vec::new(),
+        explanation: None,
+    }
+}
+
+/// Says so if the time limit has ended the runs before they had `enough` events, since another computer would have
+/// made more of them.
+pub(super) fn work_left(found: &Exploration<'_>, enough: Option<u64>) -> Option<String> {
+    let percent = 100 * found.summary.events / enough?;
+    (found.found.outcome_of_runs() == SearchOutcome::Passed && percent < 100).then(|| {
+        format!("the random runs timed out when {percent}% complete: use --until 5m to allow more time")
+    })
+}
+
+/// With `explains`, the most likely cause among the failures is reported in full.
+pub(super) fn summarize(
+    found: &Exploration<'_>,
+    failures: &[Reported<'_>],
+    explains: bool,
+    work_left: Option<String>,
+) -> RandomRuns {
+    let summary = found.summary;
+    let (cause, others) = failures.split_at(failures.len().min(explains.into()));
+    let other = |other: &Reported<'_>| other_failure(&other.group.outcomes, found.implementation);
+    let plain = in_a_row(found.found.outcome_of_runs(), &format!("random runs: {}", counts(found)));
+    RandomRuns {
+        failed: plain.failed.as_ref().map(|_| match summary.failed.len() as u64 {
+            0 => "a known failure has become far more frequent".to_owned(),
+            failed => format!("{} of {} failed", number(failed), count(summary.runs(), "seed")),
+        }),
+        others: others.iter().map(other).chain(inconclusive(summary)).collect(),
+        remarks: work_left.map(Line::plain).into_iter().chain(remarks(found)).collect(),
+        explanation: cause.first().map(explain),
+        ..plain
+    }
+}
+
+fn explain(failure: &Reported<'_>) -> Explanation {
+    let title = format!("{} violates {}", seeds(&failure.group.outcomes), failure.group.violation().check);
+    let before = failure.notice_if_long().iter().flat_map(|line| report::command(line)).collect::<Vec<_>>();
+    let after = failure.failures_met(&[]).into_iter().map(Line::plain).collect::<Vec<_>>();
+    let report = [before, failure.report(), after].concat();
+    Explanation { title, report, command: failure.next_command() }
+}
+
+/// `seed 17`, or `seed 17 (and 3 others)`.
+fn seeds(alike: &[Outcome]) -> String {
+    match alike.len() - 1 {
+        0 => format!("seed {}", alike[0].seed),
+        others => format!("seed {} (and {})", alike[0].seed, count(others as u64, "other")),
+    }
+}
+
+fn other_failure(alike: &[Outcome], implementation: &str) -> Line {
+    let seed = alike[0].seed;
+    let check = alike[0].check().unwrap_or_default();
+    // Without the flag, the seed would run on the reference Raft, and pass.
+    let flag = implementations::flag(implementation);
+    row(Tone::Failed, "FAILED", &format!("{} violates {check}: see `replay {seed} {flag}`", seeds(alike)))
+}
+
+fn inconclusive(summary: &Summary) -> Option<Line> {
+    let first = summary.inconclusive.first()?;
+    let reason = report::shortened(&first_line(&first.verdict));
+    Some(row(Tone::Open, "inconclusive", &format!("seed {}: {reason}", first.seed)))
+}
+
+fn counts(found: &Exploration<'_>) -> String {
+    let summary = found.summary;
+    if found.has_run_nothing() {
+        return "no run finished in time. Try a longer --until".to_owned();
+    }
+    if summary.runs() == 0 {
+        return "interrupted before they started".to_owned();
+    }
+    let seeds = count(summary.runs(), "seed");
+    if found.found.outcome_of_runs() == SearchOutcome::Passed {
+        let faults = summary.faults.values().filter(|counters| 0 < counters.effective).count();
+        let command = invocation::command();
+        let events = count(summary.events, "event");
+        return format!("{seeds}, {events}, {faults} kinds of faults; run more with `{command} explore`");
+    }
+    let mut parts = vec![format!("{} passed", number(summary.passed))];
+    for (outcomes, word) in [(&summary.failed, "failed"), (&summary.inconclusive, "inconclusive")] {
+        if !outcomes.is_empty() {
+            parts.push(format!("{} {word}", number(outcomes.len() as u64)));
+        }
+    }
+    // Failures may also end the runs early, and say so themselves.
+    if found.runs.is_interrupted && summary.failed.is_empty() {
+        parts.push("then interrupted".to_owned());
+    }
+    parts.join(", ")
+}
+
+/// What a pass rests on.
+fn remarks(found: &Exploration<'_>) -> Vec<Line> {
+    let summary = found.summary;
+    let mut remarks =
+        Vec::from_iter(gaps::about_runs(found).iter().flat_map(|warning| report::warning(warning)));
+    remarks
+        .extend(found.found.known.objection.iter().flat_map(|objection| report::paragraph(objection.text())));
+    if found.tested.is_some_and(|tested| matches!(tested.program.audit(), Audit::ByItself)) {
+        remarks
+            .push(Line::plain("disks were checked with your own reader, so bugs in that reader are missed"));
+    }
+    let allowed = summary.allowed.iter().filter(|(_, times)| 0 < **times);
+    let allowed = allowed.map(|(rule, _)| rule.as_str()).collect::<Vec<_>>();
+    if !allowed.is_empty() {
+        remarks.push(Line::plain(format!(
+            "rules that were broken but are declared as deviations: {}",
+            allowed.join(", ")
+        )));
+    }
+    remarks
+}

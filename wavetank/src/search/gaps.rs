@@ -1,0 +1,133 @@
+//! Finds the faults and checks that have tested nothing in the runs of a search.
+//!
+//! Each reason is an observation: a declaration, a setting, a [trial](wavetank_sim::trial) or a counter. Counters
+//! alone never show that an implementation lacks a feature, since a few seeds may not have reached it.
+
+use serde::Serialize;
+use wavetank_sim::{
+    checking::invariants,
+    limits::cutoff::Cutoff,
+    random::{explore::Summary, swarm::FaultModel, trial::Feature},
+};
+
+use crate::{report, tested::Tested, warning::blind_spot::BlindSpots};
+
+/// A fault or a check that has tested nothing.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub(crate) struct Gap {
+    pub(crate) name: String,
+    pub(crate) is_check: bool,
+    pub(crate) reason: Reason,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Reason {
+    /// The check was never exercised, or the fault was planned and never took effect.
+    Idle,
+    /// It needs a feature that the implementation has refused, or declared that it lacks.
+    Refused(#[serde(skip)] Feature),
+    /// All rules of the check are for particular designs, and none has applied.
+    NoRuleApplied,
+    /// The check cannot interpret the implementation's messages, which has its own warning.
+    Blind,
+    /// The user has turned off the fault, or the one that the check needs.
+    TurnedOff,
+    /// No run has planned the fault.
+    NotDrawn,
+    /// The fault needs a capability that the implementation does not offer.
+    NotOffered,
+}
+
+impl Gap {
+    /// Whether more seeds or other settings would not close it.
+    pub(crate) fn is_of_implementation(&self) -> bool {
+        matches!(self.reason, Reason::Refused(_) | Reason::NoRuleApplied)
+    }
+}
+
+/// The gaps that are listed together.
+pub(crate) struct AlikeGaps<'g> {
+    pub(crate) first: &'g Gap,
+    pub(crate) names: Vec<&'g str>,
+}
+
+/// Groups gaps by their reason, with faults apart from checks unless both need one feature.
+pub(crate) fn by_reason(gaps: &[Gap]) -> Vec<AlikeGaps<'_>> {
+    let key = |gap: &Gap| (gap.reason, gap.is_check && !gap.is_of_implementation());
+    let mut groups = Vec::<AlikeGaps<'_>>::new();
+    for gap in gaps {
+        match groups.iter_mut().find(|alike| key(alike.first) == key(gap)) {
+            Some(alike) => alike.names.push(&gap.name),
+            None => groups.push(AlikeGaps { first: gap, names: vec![&gap.name] }),
+        }
+    }
+    groups
+}
+
+impl AlikeGaps<'_> {
+    pub(crate) fn is_unplanned(&self) -> bool {
+        matches!(self.first.reason, Reason::TurnedOff | Reason::NotDrawn | Reason::NotOffered)
+    }
+
+    /// Describes the gaps in a line. `advice` follows those that are only idle.
+    pub(crate) fn text(&self, advice: &str) -> String {
+        let names = self.names.join(", ");
+        let kinds = report::counted(self.names.len() as u64, "kind");
+        match self.first.reason {
+            Reason::Idle if self.first.is_check => {
+                format!("checks that were never exercised: {names} ({advice})")
+            }
+            Reason::Idle => format!("faults that never took effect: {names} ({advice})"),
+            Reason::Refused(feature) => format!("{names}: the implementation has no support for {feature}"),
+            Reason::NoRuleApplied => {
+                format!("{names}: none of these rules applied, since they are for particular designs")
+            }
+            Reason::Blind => format!("{names}: the messages of the implementation could not be interpreted"),
+            Reason::TurnedOff if self.first.is_check => {
+                format!("checks that need a fault which you turned off: {names}")
+            }
+            Reason::TurnedOff => format!("{kinds} of faults that you turned off"),
+            Reason::NotDrawn => format!("{kinds} of faults that these seeds did not draw"),
+            Reason::NotOffered => {
+                format!("{kinds} of faults that need another kind of implementation, or a declaration")
+            }
+        }
+    }
+}
+
+/// Returns the gaps that the counters show by themselves.
+pub(super) fn counted(summary: &Summary) -> impl Iterator<Item = Gap> {
+    let gap = |is_check| move |name: &str| Gap { name: name.to_owned(), is_check, reason: Reason::Idle };
+    summary.idle_faults().into_iter().map(gap(false)).chain(summary.idle_checks().into_iter().map(gap(true)))
+}
+
+/// Returns all gaps. Once the current cutoff is due, no more features are tried.
+pub(super) fn of(summary: &Summary, tested: &Tested, blind_spots: &BlindSpots) -> Vec<Gap> {
+    let turned_off = tested.model.absent_faults();
+    let is_unplanned = |name: &&str| summary.faults.get(*name).is_none_or(|it| it.armed + it.effective == 0);
+    let unplanned = FaultModel::reported_names().into_iter().filter(is_unplanned).filter_map(|name| {
+        let reason = match FaultModel::is_offered(name, &*tested.program) {
+            _ if tested.model.turned_off.iter().any(|off| off == name) => Reason::TurnedOff,
+            Some(false) => Reason::NotOffered,
+            Some(true) if turned_off.contains(&name) => Reason::TurnedOff,
+            Some(true) => Reason::NotDrawn,
+            None => return None,
+        };
+        Some(Gap { name: name.to_owned(), is_check: false, reason })
+    });
+    let explained = |gap: Gap| {
+        let feature = Feature::needed_by(&gap.name);
+        let is_refused = |feature: &Feature| Cutoff::current().apply(|| tested.lacks(*feature)) == Some(true);
+        let is_off = feature.is_some() && turned_off.iter().any(|fault| Feature::needed_by(fault) == feature);
+        let reason = match feature.filter(is_refused) {
+            _ if blind_spots.affect(&gap.name) => Reason::Blind,
+            Some(feature) => Reason::Refused(feature),
+            None if is_off => Reason::TurnedOff,
+            None if invariants::depends_on_design(&gap.name) => Reason::NoRuleApplied,
+            None => gap.reason,
+        };
+        Gap { reason, ..gap }
+    };
+    counted(summary).chain(unplanned).map(explained).collect()
+}

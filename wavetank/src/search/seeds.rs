@@ -1,0 +1,255 @@
+//! Runs the seeds of a search. Stops early if the implementation hangs or turns out to be nondeterministic, since
+//! further runs would be useless.
+
+use std::{ops::RangeInclusive, time::Duration};
+
+use rayon::prelude::*;
+use wavetank_sim::{
+    cluster::{Keep, event::Fingerprint, implementation::Capability},
+    limits::{cutoff::Cutoff, stopwatch::Stopwatch},
+    random::{
+        explore::Summary,
+        run::{Report, Verdict},
+    },
+};
+
+use super::{Observer, Search};
+use crate::{
+    determinism,
+    hangs::{self, Hangs},
+    known::{self, Source},
+    tested::Tested,
+};
+
+/// This many seeds are run twice at the beginning. So is every seed that fails.
+pub(crate) const REPEATED_SEEDS: usize = 3;
+
+/// How many seeds each thread runs between two reports of progress.
+const BATCH_PER_THREAD: u64 = 8;
+
+/// How many seeds are run before their events are counted. This is the same on every computer, and so is the result.
+const SEEDS_BETWEEN_COUNTS: u64 = 64;
+
+/// If short terms are preferred, only one in this many other seeds is run. These runs still have two thirds
+/// of the events. For each event, both kinds find about as many failures, but only these find a stuck cluster.
+const TIMED_SEEDS_APART: u64 = 6;
+
+/// A seed that is cut off is reported if it has run for this many times the average, and at least this long.
+const LONG_RUN_FACTOR: u32 = 10;
+const LONG_RUN: Duration = Duration::from_secs(2);
+
+/// Which seeds to run, and when to stop.
+#[derive(Clone)]
+pub(crate) struct Seeds {
+    /// Tells apart the commands and tests that share a file of known failures.
+    pub(crate) name: String,
+    pub(crate) range: RangeInclusive<u64>,
+    /// The time limit, which includes the time of stored runs.
+    pub(crate) until: Option<Duration>,
+    pub(crate) enough: Enough,
+    /// Whether most seeds are left out whose runs wait for timers, so that short terms get a third of the time.
+    pub(crate) prefers_short_terms: bool,
+    /// Whether the [observer](Observer::wants_more_seeds) may ask for more seeds.
+    pub(crate) may_double: bool,
+    /// How many of the first seeds are run twice.
+    pub(crate) repeated: usize,
+}
+
+/// What ends the runs before their last seed and their time limit.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Enough {
+    Never,
+    /// A failure, and [some more seeds](Summary::has_seen_enough) for a shorter run of its kind.
+    Failure,
+    /// A failure, or this many events.
+    Events(u64),
+}
+
+/// The runs of a search.
+#[derive(Default)]
+pub(crate) struct Runs {
+    pub(crate) summary: Summary,
+    /// The time that they took, in this process and earlier ones.
+    pub(crate) wall: Duration,
+    /// Whether they have ended before any of their limits.
+    pub(crate) is_interrupted: bool,
+    /// The seeds that were cut off after far more time than others take, with that time. They may be in an endless loop.
+    pub(crate) unfinished: Vec<(u64, Duration)>,
+    /// A seed that gave two different runs, with their hashes.
+    pub(crate) unrepeatable: Option<(u64, Fingerprint, Fingerprint)>,
+}
+
+struct SeedRun {
+    seed: u64,
+    /// `None` if the run was cut off.
+    report: Option<Report>,
+    time: Duration,
+    /// The hash of its repetition, if that was a different run.
+    other_hash: Option<Fingerprint>,
+}
+
+/// Whether a problem on the host has ended the run. Such a run is not expected to be reproducible.
+fn is_disturbed(report: &Report) -> bool {
+    matches!(&report.verdict, Verdict::Fail(violation) if violation.is_of_host())
+}
+
+impl Seeds {
+    /// The key under which known failures have their rates.
+    pub(crate) fn fingerprint(&self, tested: &Tested) -> String {
+        known::fingerprint(&self.name, &*tested.program, &|seed| tested.options(seed))
+    }
+
+    pub(crate) fn count(&self) -> u64 {
+        (self.range.end() - self.range.start()).saturating_add(1)
+    }
+
+    pub(super) fn doubled(&self) -> Self {
+        let range = *self.range.start()..=self.range.end().saturating_add(self.count());
+        Self { range, ..self.clone() }
+    }
+
+    fn are_enough(&self, summary: &Summary) -> bool {
+        match self.enough {
+            Enough::Never => false,
+            Enough::Failure => summary.has_seen_enough(),
+            Enough::Events(events) => events <= summary.events || !summary.failed.is_empty(),
+        }
+    }
+
+    /// Adds the seeds that `runs` does not have yet.
+    pub(super) fn run(&self, search: &Search<'_>, runs: &mut Runs, observer: &mut dyn Observer) {
+        let tested = search.tested;
+        let leaves_out = self.prefers_short_terms
+            && tested.program.offers(Capability::VisibleState)
+            && tested.model.has_short_terms();
+        let is_run = |seed: &u64| {
+            // Not the first of these seeds, since the first runs are repeated in new processes.
+            !leaves_out
+                || seed % TIMED_SEEDS_APART == TIMED_SEEDS_APART - 1
+                || 0 < tested.options(*seed).faults.short_terms
+        };
+        let repeated = Vec::from_iter(self.range.clone().filter(is_run).take(self.repeated));
+        let mut left = self.range.clone().skip(runs.summary.runs() as usize).filter(is_run).peekable();
+        let hangs = Hangs::default();
+        let cutoff =
+            search.cutoff(self.until.map(|until| until.saturating_sub(runs.wall))).or(&hangs.cutoff());
+        // Threads wait for the longest run of a batch, so runs of very different lengths need larger ones.
+        let usual_size = if leaves_out {
+            SEEDS_BETWEEN_COUNTS
+        } else {
+            BATCH_PER_THREAD * rayon::current_num_threads() as u64
+        };
+        let counts_events = matches!(self.enough, Enough::Events(_));
+        let mut times = Vec::new();
+        while left.peek().is_some() && !cutoff.is_due() && runs.unrepeatable.is_none() {
+            let since_count = runs.summary.runs() % SEEDS_BETWEEN_COUNTS;
+            if (!counts_events || since_count == 0) && self.are_enough(&runs.summary) {
+                break;
+            }
+            let size =
+                if counts_events { usual_size.min(SEEDS_BETWEEN_COUNTS - since_count) } else { usual_size };
+            let batch = Vec::from_iter(left.by_ref().take(size as usize));
+            let stopwatch = Stopwatch::start();
+            let run =
+                |seed: &u64| run_seed(search, *seed, repeated.contains(seed), &cutoff, &hangs, observer);
+            let batch = batch.par_iter().map(run).collect::<Vec<_>>();
+            times.extend(batch.iter().map(|run| (run.seed, run.time, run.report.is_some())));
+            let wall = stopwatch.elapsed();
+            let (mut summary, stored) = runs.add_up(batch, |summary| observer.store(summary, wall));
+            search.gate.set_aside(&mut summary);
+            runs.summary.append(summary);
+            runs.wall += wall;
+            observer.seeds_ended(runs);
+            if stored.is_break() {
+                break;
+            }
+        }
+        let is_time_over =
+            self.until.is_some() && cutoff.is_due() && !search.interrupt.is_due() && !hangs.are_too_many();
+        runs.is_interrupted =
+            runs.summary.runs() < self.count() && !self.are_enough(&runs.summary) && !is_time_over;
+        runs.unfinished = unfinished(&times);
+    }
+}
+
+impl Runs {
+    /// Adds up a batch. `store` gets its runs before the first one that was cut off, because stored seeds have no gaps.
+    fn add_up<T>(&mut self, batch: Vec<SeedRun>, store: impl FnOnce(&Summary) -> T) -> (Summary, T) {
+        let differing =
+            batch.iter().find_map(|run| Some((run.seed, run.report.as_ref()?.hash, run.other_hash?)));
+        self.unrepeatable = differing;
+        let mut summary = Summary::default();
+        let mut reports = batch.into_iter().map(|run| Some((run.seed, run.report?)));
+        for (seed, report) in reports.by_ref().map_while(|run| run) {
+            summary.add(seed, report);
+        }
+        let stored = store(&summary);
+        // A later seed may have failed meanwhile, which the user must be told.
+        for (seed, report) in reports.flatten().filter(|(_, report)| report.verdict.violation().is_some()) {
+            summary.add(seed, report);
+        }
+        (summary, stored)
+    }
+}
+
+/// Runs a seed, and once more if it has a new failure or `is_repeated`.
+fn run_seed(
+    Search { tested, gate, .. }: &Search<'_>,
+    seed: u64,
+    is_repeated: bool,
+    cutoff: &Cutoff,
+    hangs: &Hangs,
+    observer: &dyn Observer,
+) -> SeedRun {
+    let run = || cutoff.apply(|| tested.run(seed, Keep::default()));
+    let observed = || observer.run_seed(seed, &run);
+    let stopwatch = Stopwatch::start();
+    let (mut report, has_hung) = match tested.program.declaration().shares_subprocess {
+        // If a run has its own processes, a hang says nothing about other seeds.
+        false => hangs::noticed(observed),
+        true => hangs.watch(|| format!("seed {seed}"), observed),
+    };
+    let time = stopwatch.elapsed();
+    let mut other_hash = None;
+    if let Some(report) = report.as_mut().filter(|report| !has_hung && !is_disturbed(report)) {
+        let is_new =
+            report.verdict.violation().is_some_and(|violation| !gate.excuses(violation, Source::Seed(seed)));
+        if is_repeated {
+            // What a program draws when it starts differs only in another process.
+            wavetank_pipe::end_programs();
+        }
+        let again = (is_repeated || is_new).then(run).flatten().filter(|again| !is_disturbed(again));
+        other_hash = again.map(|again| again.hash).filter(|hash| *hash != report.hash);
+        if other_hash.is_some() {
+            let traced = || {
+                wavetank_pipe::end_programs();
+                let again = cutoff.apply(|| tested.run(seed, Keep { trace: true, ..Keep::default() }))?;
+                Some((again.verdict, again.trace))
+            };
+            report.verdict = Verdict::Fail(determinism::unrepeatable(&format!("seed {seed}"), traced));
+        }
+    }
+    SeedRun { seed, report, time, other_hash }
+}
+
+/// Takes the seed and the time of each run, and whether it has finished.
+fn unfinished(times: &[(u64, Duration, bool)]) -> Vec<(u64, Duration)> {
+    let (finished, cut_off): (Vec<&(u64, Duration, bool)>, Vec<_>) =
+        times.iter().partition(|(.., has_finished)| *has_finished);
+    let total = finished.iter().map(|(_, time, _)| *time).sum::<Duration>();
+    let long = LONG_RUN.max(total.checked_div(finished.len() as u32).unwrap_or_default() * LONG_RUN_FACTOR);
+    cut_off.into_iter().map(|&(seed, time, _)| (seed, time)).filter(|(_, time)| long <= *time).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_seed_that_ran_far_longer_than_the_others_is_reported() {
+        let times = [(0, 1, true), (1, 3, true), (2, 5, false), (3, 120, false)];
+        let times =
+            times.map(|(seed, seconds, has_finished)| (seed, Duration::from_secs(seconds), has_finished));
+        assert_eq!(unfinished(&times), [(3, Duration::from_secs(120))]);
+    }
+}

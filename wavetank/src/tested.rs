@@ -1,0 +1,76 @@
+//! An implementation under test, with everything else that decides its runs.
+
+use std::{slice, sync::Arc};
+
+use wavetank_sim::{
+    checking::checks::MakeCheck,
+    cluster::{Keep, Subject, implementation::Implementation},
+    environment::{
+        choices::{Choices, Random},
+        client::{MakeRecorder, Workload, recorder},
+    },
+    random::{
+        run::{self, Report},
+        swarm::{FaultModel, RunOptions},
+        trial::Feature,
+    },
+};
+
+#[derive(Clone)]
+pub(crate) struct Tested {
+    pub(crate) program: Arc<dyn Implementation>,
+    /// Makes a recorder for each run, which chooses the clients' operations and checks the answers.
+    pub(crate) recorder: MakeRecorder,
+    /// The user's own checks, in addition to the built-in ones.
+    pub(crate) checks: Vec<MakeCheck>,
+    pub(crate) model: FaultModel,
+    pub(crate) has_strict_disks: bool,
+}
+
+impl Tested {
+    pub(crate) fn new(program: Arc<dyn Implementation>, workload: impl Workload) -> Self {
+        Self {
+            program,
+            recorder: Arc::new(move || recorder(workload.clone())),
+            checks: Vec::new(),
+            model: FaultModel::default(),
+            has_strict_disks: false,
+        }
+    }
+
+    /// Another implementation with the same settings.
+    pub(crate) fn with(&self, program: Arc<dyn Implementation>) -> Self {
+        Self { program, ..self.clone() }
+    }
+
+    /// The same implementation, whose random runs do not have these faults.
+    pub(crate) fn without(&self, faults: &[String]) -> Self {
+        Self { model: self.model.clone().without(faults), ..self.clone() }
+    }
+
+    pub(crate) fn name(&self) -> &str {
+        self.program.name()
+    }
+
+    pub(crate) fn subject(&self) -> Subject<'_> {
+        Subject::of(slice::from_ref(&self.program), &self.recorder, &self.checks)
+    }
+
+    /// The configuration that a seed stands for.
+    pub(crate) fn options(&self, seed: u64) -> RunOptions {
+        let choices = &mut Choices::new(Random::new(seed));
+        let mut options = RunOptions::choose_from(&self.model, &*self.program, choices);
+        options.tank.disk.strict = self.has_strict_disks.then(Default::default);
+        options
+    }
+
+    pub(crate) fn run(&self, seed: u64, keep: Keep) -> Report {
+        run::run(&self.options(seed), self.subject(), seed, keep)
+    }
+
+    /// Whether the implementation has declared that it lacks a feature, or refuses it in a trial.
+    pub(crate) fn lacks(&self, feature: Feature) -> bool {
+        let is_declared = feature == Feature::MembershipChanges && !self.program.declared().members_change;
+        is_declared || feature.is_in(self.subject(), &self.options(0).tank) == Some(false)
+    }
+}

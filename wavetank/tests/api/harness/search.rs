@@ -1,0 +1,109 @@
+//! A test and the command run one search, and obey the same variables.
+
+use std::{collections::BTreeSet, env, fs, path::PathBuf};
+
+use planted::adapters::ForgetsVoteAtRestart;
+use serde_json::Value;
+use wavetank::{Failure, Harness};
+
+use super::{assert_says, this_test_with};
+
+fn temporary(name: &str) -> PathBuf {
+    PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(name)
+}
+
+fn faulty() -> Harness {
+    Harness::implementation(planted::adapter::<ForgetsVoteAtRestart>()).quiet()
+}
+
+/// Runs this subcommand in the test with this name, and returns its lines of JSON.
+fn command_in(test: &str, words: &str, more: &[(&str, &str)]) -> Vec<Value> {
+    let words = format!("{words} --json");
+    let (_, told) = this_test_with(&format!("search::{test}"), &[&[("WAVETANK", &*words)], more].concat());
+    let lines = Vec::from_iter(told.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok()));
+    assert!(!lines.is_empty(), "{told}");
+    lines
+}
+
+#[test]
+fn both_find_the_same_failures() {
+    let harness = faulty().seeds(0..16).directory(temporary("same-failures"));
+    let found = harness.try_run();
+    if env::var_os("WAVETANK").is_some() {
+        return;
+    }
+    let Err(Failure::Run(failed)) = found else { panic!("{found:?}") };
+    let folder = temporary("same failures of the command");
+    _ = fs::remove_dir_all(&folder);
+    let words = format!("explore --seeds 16 --output '{}'", folder.display());
+    let lines = command_in("both_find_the_same_failures", &words, &[]);
+
+    let group = lines.iter().find(|line| line.get("others").is_some()).unwrap();
+    assert_eq!(group["seed"], failed.seed);
+    let scenario = failed.short.as_ref().unwrap().found.scenario.as_ref().unwrap();
+    assert!(
+        fs::read_to_string(group["file"].as_str().unwrap())
+            .unwrap()
+            .starts_with(scenario.source().trim_end())
+    );
+    let wavetank::harness::Origin::Explored { kinds, .. } = &failed.origin else { panic!() };
+    assert_eq!(lines.last().unwrap()["failed"], kinds.values().sum::<u64>());
+}
+
+#[test]
+fn both_find_the_same_gaps() {
+    const NAME: &str = "both_find_the_same_gaps";
+    let known = temporary("same-gaps.ron");
+    let harness = faulty().known_failures(&known);
+    if env::var_os("WAVETANK").is_some() {
+        return drop(harness.try_run());
+    }
+    _ = fs::remove_file(&known);
+    command_in(NAME, "explore --seeds 40", &[("WAVETANK_ACCEPT", "1")]);
+    assert!(fs::read_to_string(&known).unwrap().contains("signature"), "the command obeys the variable");
+
+    // A test runs as many seeds again before it gives up. It accepts gaps if known failures end most of them.
+    let idle = (0..38).find_map(|first| match harness.clone().seeds(first..first + 1).try_run() {
+        Err(Failure::Idle { checks, faults, runs: 2 }) => Some((first, [checks, faults].concat())),
+        _ => None,
+    });
+    let (first, idle) = idle.unwrap();
+    let lines = command_in(NAME, &format!("explore --first-seed {first} --seeds 2"), &[]);
+    let gaps = lines.last().unwrap()["not_tested"].as_array().unwrap();
+    let of_command =
+        gaps.iter().filter(|gap| gap["reason"] == "idle").map(|gap| gap["name"].as_str().unwrap());
+    assert_eq!(BTreeSet::from_iter(of_command), idle.iter().map(String::as_str).collect());
+}
+
+#[test]
+fn every_entry_point_obeys_the_variables() {
+    let scope = temporary("obeyed-scope.ron");
+    if let Ok(entry) = env::var("ENTRY") {
+        let harness = Harness::named("raft-core").seeds(0..1);
+        return match &*entry {
+            "exhaustive" => drop(harness.exhaustive(scope)),
+            "exam" => harness.exam(),
+            "play" => drop(harness.play("settle")),
+            "replay" => drop(harness.replay(0)),
+            "cluster" => drop(harness.cluster(1)),
+            _ => drop(harness.run()),
+        };
+    }
+    fs::write(scope, r#"Scenario(story: "s", cluster: (voters: 1), may: (campaign: 1))"#).unwrap();
+    let scenario = temporary("two words.ron");
+    fs::write(&scenario, r#"Scenario(story: "s", script: [elect(n3), settle, expect(leader(n3))])"#).unwrap();
+    let scenario = scenario.to_str().unwrap();
+    let name = "search::every_entry_point_obeys_the_variables";
+    for entry in ["exhaustive", "exam", "play", "replay", "cluster", "run"] {
+        for (variable, expected) in [
+            (("WAVETANK_SCENARIO", scenario), "n3 → n1  RequestVote"),
+            (("WAVETANK", &*format!("run '{scenario}'")), "1 scenario on raft-core: 1 passed"),
+        ] {
+            let (has_passed, told) = this_test_with(name, &[("ENTRY", entry), variable]);
+            assert!(has_passed && told.contains(expected), "{entry} with {variable:?}: {told}");
+        }
+    }
+    let (has_passed, told) = this_test_with(name, &[("ENTRY", "run"), ("WAVETANK", "run 'two")]);
+    assert!(!has_passed);
+    assert_says(&told, &["quotation mark"]);
+}
