@@ -61,20 +61,21 @@ type envelope struct {
 }
 
 type answer struct {
-	Role    Role              `json:"role"`
-	Term    uint64            `json:"term"`
-	Vote    ID                `json:"vote,omitempty"`
-	Leader  ID                `json:"leader,omitempty"`
-	Commit  uint64            `json:"commit"`
-	Log     *newEntries       `json:"log,omitempty"`
-	Store   map[string][]byte `json:"store,omitempty"`
-	Send    []send            `json:"send,omitempty"`
-	Reads   []read            `json:"reads,omitempty"`
-	Refuse  string            `json:"refuse,omitempty"`
-	Pending bool              `json:"pending,omitempty"`
-	Refused []string          `json:"refused,omitempty"`
-	Reached []string          `json:"reached,omitempty"`
-	Threads []preempt.Thread  `json:"threads,omitempty"`
+	Role     Role              `json:"role"`
+	Term     uint64            `json:"term"`
+	Vote     ID                `json:"vote,omitempty"`
+	Leader   ID                `json:"leader,omitempty"`
+	Commit   uint64            `json:"commit"`
+	Log      *newEntries       `json:"log,omitempty"`
+	Store    map[string][]byte `json:"store,omitempty"`
+	Send     []send            `json:"send,omitempty"`
+	Reads    []read            `json:"reads,omitempty"`
+	Refuse   string            `json:"refuse,omitempty"`
+	Pending  bool              `json:"pending,omitempty"`
+	Refused  []string          `json:"refused,omitempty"`
+	Reached  []string          `json:"reached,omitempty"`
+	Threads  []preempt.Thread  `json:"threads,omitempty"`
+	Progress []Progress        `json:"progress,omitempty"`
 	preempt.News
 	Ticks int64 `json:"ticks"`
 }

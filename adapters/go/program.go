@@ -29,8 +29,8 @@ import (
 )
 
 // A Raft is a running instance of the library. Every method except Status is called in its own
-// goroutine and may block. A Raft may also implement [Reader], [Changer], [Transferer], [Campaigner]
-// and [SnapshotTaker].
+// goroutine and may block. A Raft may also implement [Reader], [Changer], [Transferer], [Campaigner],
+// [SnapshotTaker] and [ProgressReporter].
 type Raft interface {
 	// Status is called after each input, while all goroutines are blocked. It must not block:
 	// see [Server.Try].
@@ -72,6 +72,20 @@ type SnapshotTaker interface {
 	// TakeSnapshot takes a snapshot of all applied entries and removes them from the library's log.
 	// An error returned immediately counts as a refusal.
 	TakeSnapshot() error
+}
+
+// A ProgressReporter shows a leader's indexes for its followers. wavetank warns if a match index
+// decreases within a term, or if a next index is not above it.
+type ProgressReporter interface {
+	// Progress is called after [Raft.Status] if the server is the leader. It must not block.
+	Progress() []Progress
+}
+
+// Progress is what a leader believes about the log of one follower.
+type Progress struct {
+	To    ID     `json:"to"`
+	Match uint64 `json:"match"`
+	Next  uint64 `json:"next,omitempty"` // zero if the library does not expose it
 }
 
 // An ID identifies a server. IDs start at 1, and zero means no server.

@@ -2,6 +2,7 @@ package wavetank
 
 import (
 	"bufio"
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -247,6 +248,11 @@ func (s *Server) finishAnswer() {
 	s.out.Pending = s.openRequests > 0 && !s.IsPreempted()
 	s.out.Leader = status.Leader
 	s.out.Commit = status.Commit
+	if reporter, ok := s.raft.(ProgressReporter); ok && status.Role == Leader {
+		s.out.Progress = reporter.Progress()
+		// They may come from a map, and each answer is a part of the run's hash.
+		slices.SortFunc(s.out.Progress, func(a, b Progress) int { return cmp.Compare(a.To, b.To) })
+	}
 	s.out.News = s.goroutines.TakeNews()
 	s.beginWrite(&s.out)
 

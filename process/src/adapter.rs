@@ -557,6 +557,11 @@ pub trait Adapter: Sized + 'static {
         None
     }
 
+    /// See [`Process::progress`](crate::Process::progress).
+    fn progress(&self) -> Vec<crate::FollowerProgress> {
+        Vec::new()
+    }
+
     /// Returns a reason if the replica must not take snapshots even though a
     /// [`configuration`](Self::configuration) is available.
     fn lacks_snapshots(&self) -> Option<&'static str> {

@@ -65,7 +65,7 @@ pub use declaration::{Declaration, DeclarationSyntax, Vocabulary};
 pub use declaration::{DeclaredFields, Integration};
 pub use log_store::{DiskQueue, LogStore, StoreError, StoreEvent};
 pub use message_kind::MessageKind;
-pub use observation::{Description, Observation, Promise, Role};
+pub use observation::{Description, FollowerProgress, Observation, Promise, Role};
 pub use options::{CommitQuorum, RaftOptions, Setup, SnapshotOptions, Tuning};
 pub use process::{
     Choose, ClientId, Context, Control, Input, Label, LocalTime, Outcome, Output, Process, ProgramMistake,

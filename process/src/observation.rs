@@ -62,6 +62,19 @@ impl Observation {
     pub const NOT_RESTORED: u128 = u128::from_be_bytes(*b"not restored yet");
 }
 
+/// What a leader believes about the log of one follower (paper, Figure 2).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct FollowerProgress {
+    /// The follower.
+    pub to: NodeId,
+    /// The highest index that the follower is known to hold: the paper's `matchIndex`.
+    #[serde(rename = "match")]
+    pub matched: LogIndex,
+    /// The index of the next entry to send: the paper's `nextIndex`. `None` if the Raft does not expose it.
+    pub next: Option<LogIndex>,
+}
+
 /// A promise that a message makes to other servers. The sender must be able to keep the promise
 /// after a crash, so the corresponding write must be durable before the message is sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

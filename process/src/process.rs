@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     fs::{self, disk::Operation, simulated::disk::Files},
-    observation::Observation,
+    observation::{FollowerProgress, Observation},
     preemption::Preemption,
     service::{Instruction, Notice, Pending, Remains, Status},
     state_hasher::StateHasher,
@@ -493,6 +493,12 @@ pub trait Process {
     /// configuration or cannot do so at the moment.
     fn configuration_in_force(&self) -> Option<Configuration> {
         None
+    }
+
+    /// Returns a leader's match and next indexes for its followers. The checks warn if a match index
+    /// decreases within a term, or if a next index is not above it. This is only called on a leader.
+    fn progress(&self) -> Vec<FollowerProgress> {
+        Vec::new()
     }
 
     /// Returns the snapshot that covers the entries removed from the [log](Self::log), if there is

@@ -445,6 +445,10 @@ impl<A: Adapter, L: LogStore, S: StateMachine> Process for Replica<A, L, S> {
         running.raft.configuration_in_force().filter(|_| !hides_commit)
     }
 
+    fn progress(&self) -> Vec<crate::FollowerProgress> {
+        self.running().map(|running| running.raft.progress()).unwrap_or_default()
+    }
+
     fn preemption(&mut self) -> Option<&mut Preemption> {
         if let Phase::Running(running) = &mut self.phase { running.raft.preemption() } else { None }
     }

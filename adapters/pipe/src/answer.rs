@@ -8,7 +8,7 @@ use serde::{
     de::{Error as _, MapAccess, Visitor},
 };
 use serde_json::value::RawValue;
-use wavetank_process::{Role, preemption::Preempted, service::Thread};
+use wavetank_process::{FollowerProgress, Role, preemption::Preempted, service::Thread};
 
 use crate::{
     declaration::ProgramDeclaration,
@@ -26,6 +26,8 @@ pub(crate) struct ProgramAnswer<'a> {
     pub(crate) commit: u64,
     /// The members by which the server counts.
     pub(crate) members: Option<JsonMembers>,
+    /// A leader's indexes for its followers.
+    pub(crate) progress: Vec<FollowerProgress>,
     pub(crate) log: Option<NewEntries>,
     pub(crate) send: Vec<Outgoing<'a>>,
     /// The snapshot that came with a message, and that replaces the log.
@@ -127,6 +129,7 @@ enum AnswerField {
     Leader,
     Commit,
     Members,
+    Progress,
     Log,
     Send,
     Install,
@@ -148,7 +151,7 @@ enum AnswerField {
 /// The names of these fields, for the message about an unknown one.
 const FIELD_NAMES: &str = "`role`, `term`, `vote`, `leader`, `commit`, `log`, `send`, `install`, `reads`, \
                            `refuse`, `refused`, `store`, `reached`, `places`, `preempted`, `ticks`, \
-                           `pending`, `members`, `fail`, `applied`, `threads`";
+                           `pending`, `members`, `progress`, `fail`, `applied`, `threads`";
 
 // This is not derived: serde cannot both refuse unknown fields and leave some to another type.
 impl<'a> Deserialize<'a> for ProgramAnswer<'a> {
@@ -179,6 +182,7 @@ impl<'a> Visitor<'a> for AnswerVisitor {
                 AnswerField::Vote => answer.vote = fields.next_value()?,
                 AnswerField::Leader => answer.leader = fields.next_value()?,
                 AnswerField::Members => answer.members = fields.next_value()?,
+                AnswerField::Progress => answer.progress = fields.next_value()?,
                 AnswerField::Log => answer.log = fields.next_value()?,
                 AnswerField::Send => answer.send = fields.next_value()?,
                 AnswerField::Install => answer.install = fields.next_value()?,

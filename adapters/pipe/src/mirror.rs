@@ -3,8 +3,8 @@
 use bytes::Bytes;
 use raft_core::{Configuration, EntryId, HardState, LogIndex, LogSlice, SnapshotMeta, Term};
 use wavetank_process::{
-    Committed, Observation, Outputs, Persist, Role, SnapshotSend, Values, branches, preemption::Preemption,
-    service::Thread,
+    Committed, FollowerProgress, Observation, Outputs, Persist, Role, SnapshotSend, Values, branches,
+    preemption::Preemption, service::Thread,
 };
 use xxhash_rust::xxh3::xxh3_128;
 
@@ -36,6 +36,8 @@ pub(crate) struct Mirror {
     pub(crate) members: Option<Configuration>,
     /// The members that the program has reported in its last answer.
     pub(crate) reported_members: Option<Configuration>,
+    /// The indexes for its followers that it has reported there.
+    pub(crate) progress: Vec<FollowerProgress>,
     pub(crate) snapshots: ServerSnapshots,
     pub(crate) writes: PendingWrites,
     pub(crate) reads: OpenReads,
@@ -92,6 +94,7 @@ impl Mirror {
             ticks: 1,
             members: (declaration.takes_snapshots() || declaration.common.members_change).then_some(members),
             reported_members: None,
+            progress: Vec::new(),
             snapshots: ServerSnapshots::new(snapshot),
             writes: PendingWrites::none(log.last_index(), commit),
             reads: OpenReads::new(declaration.supports(Extra::RepeatedRead)),
@@ -148,6 +151,7 @@ impl Mirror {
         self.preemption.new_places.extend(answer.places);
         self.preemption.preempted.extend(answer.preempted);
         self.threads = answer.threads;
+        self.progress = answer.progress;
         Ok(answer.refuse)
     }
 

@@ -9,8 +9,8 @@ use raft_core::{
     SnapshotOutcome,
 };
 use wavetank_process::{
-    Adapter, Boot, Declaration, Description, LastingFault, Observation, Outputs, ProgramMistake, Recovered,
-    Refusal, RequestId, Role, Semantics, Setup, Values,
+    Adapter, Boot, Declaration, Description, FollowerProgress, LastingFault, Observation, Outputs,
+    ProgramMistake, Recovered, Refusal, RequestId, Role, Semantics, Setup, Values,
     preemption::{Preemption, PreemptionOrder},
     service::Thread,
 };
@@ -336,6 +336,10 @@ impl Adapter for Piped {
     /// configuration.
     fn configuration_in_force(&self) -> Option<Configuration> {
         self.mirror.reported_members.clone().filter(|_| self.mirror.writes.is_empty())
+    }
+
+    fn progress(&self) -> Vec<FollowerProgress> {
+        self.mirror.progress.clone()
     }
 
     fn lacks_snapshots(&self) -> Option<&'static str> {

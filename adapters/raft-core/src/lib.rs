@@ -19,8 +19,8 @@ use raft_core::{
     SnapshotOutcome, StepError, Ticks, TransferError, Write,
 };
 use wavetank_process::{
-    Adapter, Boot, Committed, Declaration, Description, LastingFault, Observation, Outputs, Persist,
-    ReadOutcome, Recovered, Refusal, RequestId, Role, Semantics, StateHasher,
+    Adapter, Boot, Committed, Declaration, Description, FollowerProgress, LastingFault, Observation, Outputs,
+    Persist, ReadOutcome, Recovered, Refusal, RequestId, Role, Semantics, StateHasher,
     logging::{self, Level},
 };
 
@@ -113,6 +113,13 @@ impl Adapter for RaftCore {
             "traffic-normal",
             "pipelining-resumed",
             "transfer-after-promotion",
+            "isolated-leader-steps-down",
+            "acknowledged-committed",
+            "stable-leader-answers",
+            "voter-campaigns",
+            "only-voters-campaign",
+            "match-kept",
+            "next-above-match",
         ];
         declaration.enforces.extend(rules.map(str::to_owned));
     }
@@ -330,6 +337,13 @@ impl Adapter for RaftCore {
             applied: self.raft.applied(),
             machine_digest: 0,
         }
+    }
+
+    fn progress(&self) -> Vec<FollowerProgress> {
+        let members = self.raft.members();
+        members
+            .map(|(to, it)| FollowerProgress { to, matched: it.matched(), next: Some(it.next()) })
+            .collect()
     }
 
     fn fork(&self) -> Option<Self> {

@@ -8,8 +8,8 @@ use raft_core::{
     ConfChange, Configuration, EntryId, LogIndex, LogSlice, NodeId, SnapshotMeta, SnapshotOutcome,
 };
 use wavetank_process::{
-    Adapter, Boot, Declaration, Description, LastingFault, Observation, Outputs, ReadOutcome, Recovered,
-    Refusal, RequestId, Semantics,
+    Adapter, Boot, Declaration, Description, FollowerProgress, LastingFault, Observation, Outputs,
+    ReadOutcome, Recovered, Refusal, RequestId, Semantics,
 };
 
 use crate::{
@@ -254,6 +254,14 @@ impl Adapter for RaftRs {
 
     fn observe(&self) -> Observation {
         observation::observe(&self.node.raft)
+    }
+
+    fn progress(&self) -> Vec<FollowerProgress> {
+        let report = |(id, progress): (&u64, &raft::Progress)| {
+            let (matched, next) = (LogIndex(progress.matched), LogIndex(progress.next_idx));
+            Some(FollowerProgress { to: NodeId::new(*id)?, matched, next: Some(next) })
+        };
+        self.node.raft.prs().iter().filter_map(report).collect()
     }
 
     fn digest(&self) -> u128 {

@@ -8,8 +8,8 @@ use serde::{
     de::{DeserializeOwned, IgnoredAny},
 };
 use wavetank_process::{
-    Boot, Declaration, LastingFault, Observation, Outcome, Semantics, Setup, StateMachine as _,
-    raft_core::ConfChange, unframe_command,
+    Boot, Declaration, FollowerProgress, LastingFault, Observation, Outcome, Semantics, Setup,
+    StateMachine as _, raft_core::ConfChange, unframe_command,
 };
 use wavetank_store::Kv;
 
@@ -222,6 +222,12 @@ pub trait Application: Send + Sync + Sized + 'static {
     /// A server may restore its state machine after it starts, but must not respond to clients
     /// until it has done so.
     fn observe(storage: &Self::Storage, server: Option<&Self>) -> Observation;
+
+    /// Returns a leader's match and next indexes for its followers, so that the checks can compare them.
+    /// Like [`observe`](Self::observe), this is called while all tasks and threads are paused.
+    fn progress(&self) -> Vec<FollowerProgress> {
+        Vec::new()
+    }
 
     /// Returns a view of the log in the storage. For a [`Store`](crate::Store), return
     /// `Some(storage)`.

@@ -10,8 +10,8 @@ use std::{
 
 use tokio::runtime::{Builder, Runtime};
 use wavetank_process::{
-    Boot, Context, Declaration, Description, Input, Label, LastingFault, LocalTime, Observation, Output,
-    Process, Role, Semantics, Server, Setup, branches, message,
+    Boot, Context, Declaration, Description, FollowerProgress, Input, Label, LastingFault, LocalTime,
+    Observation, Output, Process, Role, Semantics, Server, Setup, branches, message,
     raft_core::{Configuration, Entry, EntryId, LogIndex, LogSlice, SnapshotMeta, Term},
 };
 
@@ -252,6 +252,10 @@ impl<A: Application> Process for Tokio<A> {
             };
             Some(stored.map_or(shown, |stored| stored.complete(shown)))
         })
+    }
+
+    fn progress(&self) -> Vec<FollowerProgress> {
+        self.show(|_| self.server().map(A::progress)).unwrap_or_default()
     }
 
     fn contents(&self) -> BTreeMap<String, String> {

@@ -236,6 +236,18 @@ impl Twist for ReadsLocally {
     }
 }
 
+/// Neither answers nor refuses the reads that it has forwarded as a follower.
+#[derive(Clone, Debug, Default)]
+pub struct LosesForwardedReads;
+
+impl Twist for LosesForwardedReads {
+    fn drained(&mut self, core: &mut RaftCore, outputs: &mut Outputs) {
+        if core.observe().role == Role::Follower {
+            outputs.reads.clear();
+        }
+    }
+}
+
 /// Applies entries as soon as they are in its log.
 #[derive(Clone, Debug, Default)]
 pub struct AppliesOnAppend;

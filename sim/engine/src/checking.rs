@@ -10,4 +10,5 @@ pub mod audit;
 pub(crate) mod rules;
 pub mod checks;
 pub(crate) mod refusals;
+pub(crate) mod progress;
 pub mod invariants;

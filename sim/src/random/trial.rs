@@ -204,15 +204,21 @@ pub fn keep_warnings<W>(warnings: &mut BTreeMap<String, W>, has: impl Fn(Feature
     warnings.retain(|rule, _| match rule.as_str() {
         // A leader with a lease counts from when it sent a message, however late the reply arrives.
         "answer-confirmed" | "leadership-kept" => has(Feature::Leases) == Some(false),
-        "deaf-leader-steps-down" => has(Feature::CheckQuorum) == Some(true),
+        "deaf-leader-steps-down" | "isolated-leader-steps-down" => has(Feature::CheckQuorum) == Some(true),
         // Without CheckQuorum, a protected leader that cannot commit would stay for ever.
         "pre-vote-withheld" => has(Feature::CheckQuorum) == Some(true),
         "vote-request-ignored" => has(Feature::LeaderStickiness) == Some(true),
         _ => true,
     });
-    // In a Raft without leases, both warnings are about the same bug.
-    if warnings.contains_key("answer-confirmed") {
-        warnings.remove("answer-recent");
+    // Both warnings of a pair are about the same bug. For the first pair, that is so in a Raft without leases.
+    for (kept, dropped) in [
+        ("answer-confirmed", "answer-recent"),
+        ("deaf-leader-steps-down", "isolated-leader-steps-down"),
+        ("request-answered", "stable-leader-answers"),
+    ] {
+        if warnings.contains_key(kept) {
+            warnings.remove(dropped);
+        }
     }
 }
 

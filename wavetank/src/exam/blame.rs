@@ -154,7 +154,7 @@ fn fit(answer: &Answer) -> Fit {
 /// on what it declares.
 const RELATED_CHECKS: [&[&str]; 4] = [
     &[names::FRESH_ANSWERS, names::LINEARIZABILITY],
-    &[names::CATCH_UP, names::STEP_DOWN, names::LIVENESS],
+    &[names::CATCH_UP, names::STEP_DOWN, names::LIVENESS, names::PROGRESS],
     &[names::ELECTION_QUORUM, names::ELECTION_SAFETY, names::VOTES],
     &[
         names::COMMIT_DURABILITY,

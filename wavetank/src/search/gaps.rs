@@ -10,7 +10,7 @@ use wavetank_sim::{
     random::{explore::Summary, swarm::FaultModel, trial::Feature},
 };
 
-use crate::{report, tested::Tested, warning::blind_spot::BlindSpots};
+use crate::{tested::Tested, warning::blind_spot::BlindSpots};
 
 /// A fault or a check that has tested nothing.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -73,7 +73,11 @@ impl AlikeGaps<'_> {
     /// Describes the gaps in a line. `advice` follows those that are only idle.
     pub(crate) fn text(&self, advice: &str) -> String {
         let names = self.names.join(", ");
-        let kinds = report::counted(self.names.len() as u64, "kind");
+        let kinds = if self.names.len() == 1 {
+            "1 kind of fault".to_owned()
+        } else {
+            format!("{} kinds of faults", self.names.len())
+        };
         match self.first.reason {
             Reason::Idle if self.first.is_check => {
                 format!("checks that were never exercised: {names} ({advice})")
@@ -87,10 +91,10 @@ impl AlikeGaps<'_> {
             Reason::TurnedOff if self.first.is_check => {
                 format!("checks that need a fault which you turned off: {names}")
             }
-            Reason::TurnedOff => format!("{kinds} of faults that you turned off"),
-            Reason::NotDrawn => format!("{kinds} of faults that these seeds did not draw"),
+            Reason::TurnedOff => format!("{kinds} that you turned off"),
+            Reason::NotDrawn => format!("{kinds} that these seeds did not draw"),
             Reason::NotOffered => {
-                format!("{kinds} of faults that need another kind of implementation, or a declaration")
+                format!("{kinds} that would need another kind of implementation, or a declaration")
             }
         }
     }

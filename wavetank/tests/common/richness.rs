@@ -86,7 +86,7 @@ fn assert_faults_strike(summary: &Summary) {
 fn assert_checks_decide(summary: &Summary) {
     let runs = summary.runs();
     let built_in = checks::built_in();
-    let checks = built_in.iter().map(|check| check.name()).chain(["Linearizability", "Liveness"]);
+    let checks = built_in.iter().map(|check| check.name()).chain(["Linearizability", "Liveness", "Progress"]);
     assert_eq!(summary.checks.keys().map(String::as_str).collect::<BTreeSet<_>>(), checks.collect());
     for (name, counters) in &summary.checks {
         assert!(0 < counters.non_trivial, "{name} never had anything to decide: {counters:?}");

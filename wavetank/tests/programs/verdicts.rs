@@ -4,6 +4,7 @@
 mod program;
 mod correct;
 mod warnings;
+mod progress;
 mod declared;
 mod short_terms;
 mod reports;

@@ -19,7 +19,7 @@ use rayon::prelude::*;
 use wavetank::{
     Harness, checks,
     explore::explore_implementation,
-    implementation::Implementation,
+    implementation::{Implementation, enforcing},
     kv::{self, KeyValue, Reply},
     linearizability::{self, Budget, Ending, History, Precision, check, formats::json_lines},
     run::{Keep, Verdict, run_seed},
@@ -96,6 +96,9 @@ broken_variants! {
         adapter::<adapters::RefusesAfterAppending>() => first "Linearizability" within 2;
     reading_without_a_quorum_is_seen_at_once:
         adapter::<adapters::ReadsLocally>() => first "FreshAnswers" within 3;
+    losing_forwarded_reads_violates_progress:
+        enforcing(adapter::<adapters::LosesForwardedReads>(), "stable-leader-answers").unwrap()
+            => first "Progress" within 10;
     never_campaigning_violates_liveness:
         adapter::<adapters::NeverCampaigns>() => first "Liveness" within 3;
     showing_less_than_is_written_is_a_mistake_of_the_adapter:
@@ -224,6 +227,7 @@ fn every_check_was_seen_to_fire() {
     all.extend([
         "Linearizability",
         "Liveness",
+        "Progress",
         "Observation",
         "ImpossibleMessage",
         "Flood",

@@ -25,8 +25,8 @@
 //! the check in `docs/checks.md`.
 //!
 //! Checks only run in response to facts. To enforce a time limit, read [`ObservedServer::clock`]
-//! when the leader sends a heartbeat, as `step_down.rs` does. Before writing a check that requires
-//! progress, consider whether a correct leader could make that progress without a quorum.
+//! when the leader sends a heartbeat, as `catch_up.rs` does. A built-in rule that requires progress is
+//! better written as an obligation in `checking/progress.rs`, which knows when a server is excused.
 
 mod configurations;
 mod appended;

@@ -21,6 +21,11 @@ const OTHERS: &[(&str, &str)] = &[
          replaced (paper, §5.2; dissertation, §3.10, §4).",
     ),
     (
+        names::PROGRESS,
+        "throughout a run, a leader commits what a quorum has acknowledged and answers its clients, and \
+         a server campaigns if it is a voter that hears from no leader (paper, Figure 2; dissertation, §4.2.1, §6.4).",
+    ),
+    (
         names::OBSERVATION,
         "`observe` returns the Raft's in-memory state, and the disk is never ahead of that state. A \
          violation indicates a bug in `observe`.",
@@ -42,7 +47,7 @@ const OTHERS: &[(&str, &str)] = &[
 ];
 
 /// The checks whose invariant has several parts, each with the source of these.
-const SOURCES: [(&str, &str); 9] = [
+const SOURCES: [(&str, &str); 10] = [
     (names::MONOTONIC, "paper, Figure 2"),
     (names::PROMISES, "paper, Figure 2"),
     (names::COMMIT_DURABILITY, "paper, §5.3, §6"),
@@ -52,6 +57,7 @@ const SOURCES: [(&str, &str); 9] = [
     (names::STEP_DOWN, "dissertation, §4.2.3, §6.2"),
     (names::FRESH_ANSWERS, "dissertation, §6.4"),
     (names::LIVENESS, "dissertation, §3, §4"),
+    (names::PROGRESS, "paper, Figure 2; dissertation, §4.2.1, §6.4"),
 ];
 
 /// The checks that still count after a mistake of an operator. Raft guarantees nothing then. But no

@@ -30,6 +30,7 @@ pub const FRESH_ANSWERS: &str = "FreshAnswers";
 // The simulator itself checks these.
 pub const LINEARIZABILITY: &str = "Linearizability";
 pub const LIVENESS: &str = "Liveness";
+pub const PROGRESS: &str = "Progress";
 pub const OBSERVATION: &str = "Observation";
 pub const IMPOSSIBLE_MESSAGE: &str = "ImpossibleMessage";
 pub const PANIC: &str = "Panic";
@@ -85,7 +86,7 @@ pub fn is_about_safety(check: &str) -> bool {
 /// event.
 #[doc(hidden)] // Internal.
 pub fn is_about_inaction(check: &str) -> bool {
-    matches!(check, LIVENESS | CATCH_UP | EXPECTATION)
+    matches!(check, LIVENESS | PROGRESS | CATCH_UP | EXPECTATION)
 }
 
 /// Whether this check demands that a server reacts to its inputs in time.

@@ -44,7 +44,7 @@ const fn rule(name: &'static str, check: &'static str, text: &'static str) -> Ru
 }
 
 /// All rules.
-pub const RULES: [Rule; 37] = [
+pub const RULES: [Rule; 44] = [
     rule("vote-kept", names::MONOTONIC, "A server keeps its vote until the term ends."),
     rule(
         "committed-kept",
@@ -167,6 +167,34 @@ pub const RULES: [Rule; 37] = [
         names::LINEARIZABILITY,
         "An application does not refuse a command that is committed, even if no client sees its effect.",
     ),
+    rule(
+        "isolated-leader-steps-down",
+        names::STEP_DOWN,
+        "With CheckQuorum, a leader without a quorum steps down, whatever its heartbeat interval.",
+    ),
+    rule(
+        "acknowledged-committed",
+        names::PROGRESS,
+        "A leader commits an entry of its term as soon as a quorum has acknowledged it.",
+    ),
+    rule(
+        "stable-leader-answers",
+        names::PROGRESS,
+        "A request or a forwarded read that reaches a stable leader is answered or refused if the messages \
+         arrive.",
+    ),
+    rule("voter-campaigns", names::PROGRESS, "A voter that hears from no leader campaigns."),
+    rule(
+        "only-voters-campaign",
+        names::PROGRESS,
+        "A server only campaigns if it votes in its current, its previous or a pending configuration.",
+    ),
+    rule(
+        "match-kept",
+        names::PROGRESS,
+        "A leader's match index for a member does not decrease within a term.",
+    ),
+    rule("next-above-match", names::PROGRESS, "A leader's next index for a member is above its match index."),
     // The remaining rules need a cluster without other faults, so only scenarios check them.
     rule(
         "leader-undisturbed",
@@ -255,8 +283,8 @@ fn demanding_field(rule: &str, semantics: &Semantics) -> Option<(&'static str, b
 /// [`Semantics`] promises what these rules demand, so a Raft that sets all of them may break these.
 fn needs_enforcing(rule: &str) -> bool {
     matches!(rule, "pre-vote-log-compared" | "pre-vote-withheld" | "vote-request-ignored")
-        || rule == "refused-not-committed"
-        || RULES.iter().any(|known| known.name == rule && known.check == names::LIVENESS)
+        || matches!(rule, "refused-not-committed" | "isolated-leader-steps-down")
+        || find(rule).is_ok_and(|rule| matches!(rule.check, names::LIVENESS | names::PROGRESS))
 }
 
 /// Returns the name of the [`Semantics`] field that makes this rule mandatory, or `None` if no
@@ -269,7 +297,7 @@ pub fn declaration(rule: &str) -> Option<&'static str> {
 /// correct implementations do not have. Such a check may never be exercised, regardless of the
 /// number of runs.
 pub fn depends_on_design(check: &str) -> bool {
-    matches!(check, names::STEP_DOWN | names::FRESH_ANSWERS | names::CATCH_UP)
+    matches!(check, names::STEP_DOWN | names::FRESH_ANSWERS | names::CATCH_UP | names::PROGRESS)
 }
 
 /// What follows if an implementation breaks a rule.
@@ -286,14 +314,18 @@ pub(crate) enum Consequence<'a> {
 impl<'a> Consequence<'a> {
     /// Returns what follows if an implementation with these declarations breaks the rule.
     pub(crate) fn of(rule: &'a str, semantics: &Semantics, enforces: &BTreeSet<String>) -> Self {
-        // To allow a rule also allows what only a narrower rule reports.
-        let wider = match rule {
-            "committed-by-new-members" => Some("committed-on-majority"),
-            "refused-not-committed" => Some("refusal-final"),
-            "answer-recent" if !enforces.contains(rule) => Some("answer-confirmed"),
-            _ => None,
+        // To allow a rule also allows the same behaviour where another rule reports it.
+        let related: &[&str] = match rule {
+            "committed-by-new-members" => &["committed-on-majority"],
+            "refused-not-committed" => &["refusal-final"],
+            "answer-recent" if !enforces.contains(rule) => &["answer-confirmed"],
+            "isolated-leader-steps-down" => &["deaf-leader-steps-down"],
+            "stable-leader-answers" => &["request-answered", "answer-prompt"],
+            "voter-campaigns" => &["leader-replaced"],
+            "only-voters-campaign" => &["campaign-justified"],
+            _ => &[],
         };
-        let mut deviations = [rule].into_iter().chain(wider);
+        let mut deviations = [rule].into_iter().chain(related.iter().copied());
         if let Some(deviation) = deviations.find(|rule| semantics.deviations.contains_key(*rule)) {
             return Self::Allowed(deviation);
         }

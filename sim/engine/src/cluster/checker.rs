@@ -13,12 +13,14 @@ use super::{Unrecognised, campaigns::Campaigns, event::What, position, world::Wo
 use crate::checking::{
     checks::{About, CheckSet, Fact, Found, ObservedServer, Violation},
     invariants, names,
+    progress::Progress,
     refusals::Refusals,
 };
 
 pub(crate) struct Checker {
     checks: CheckSet,
     refusals: Refusals,
+    pub(super) progress: Progress,
     campaigns: Campaigns,
     mistakes: LiteMap<NodeId, Mistake>,
     violation: Option<Violation>,
@@ -33,10 +35,11 @@ struct Mistake {
 }
 
 impl Checker {
-    pub(super) fn new(checks: CheckSet) -> Self {
+    pub(super) fn new(checks: CheckSet, servers: usize) -> Self {
         Self {
             checks,
             refusals: Refusals::default(),
+            progress: Progress::of(servers),
             campaigns: Campaigns::default(),
             mistakes: LiteMap::new(),
             violation: None,
@@ -48,6 +51,7 @@ impl Checker {
         Ok(Self {
             checks: self.checks.fork()?,
             refusals: self.refusals.clone(),
+            progress: self.progress.clone(),
             campaigns: self.campaigns,
             mistakes: self.mistakes.clone(),
             violation: self.violation.clone(),
@@ -95,6 +99,7 @@ impl Checker {
         observed: &[ObservedServer],
         may_be_late: impl Fn() -> bool,
     ) -> Option<Found> {
+        self.progress.note(fact, position(server), observed);
         if self.is_bystander(server) {
             return None;
         }

@@ -128,7 +128,7 @@ impl Cluster {
             service,
             recorder: recorder.into(),
             answers: Answers::of(simulated.len()),
-            checker: Checker::new(CheckSet::new(checks)),
+            checker: Checker::new(CheckSet::new(checks), simulated.len()),
             journal,
             statistics: Default::default(),
             contents: Default::default(),

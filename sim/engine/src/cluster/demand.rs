@@ -125,7 +125,14 @@ impl<'a> Demands<'a> {
             symptom: (kind == CLIENT_NOT_SERVED).then(|| self.outage().into()),
             ..self.concerned_by(demand)
         };
-        let message = format!("{missing}, although {excuse}{}", self.halts());
+        let age = match about.client.filter(|_| rule.is_some()) {
+            // A request that the leader does not owe an answer to has not reached it.
+            Some(client) => {
+                format!(". {}", self.cluster.checker().progress.open_request(client, self.cluster.servers())?)
+            }
+            None => String::new(),
+        };
+        let message = format!("{missing}, although {excuse}{age}{}", self.halts());
         Some((message, about))
     }
 

@@ -1,7 +1,7 @@
 //! Tracks the members of the cluster and the servers that are permanently lost.
 
 use wavetank_process::{
-    LastingFault,
+    InForce, LastingFault,
     raft_core::{ConfChange, MemberChange, NodeId},
 };
 
@@ -84,18 +84,23 @@ impl Cluster {
         self.ids().find(|id| self.is_lost(*id) && members.contains(*id))
     }
 
-    /// The members that are permanently lost or have halted because of their disks, if the others are
-    /// no quorum.
+    /// The voters that are permanently lost or have halted because of their disks, if the others are
+    /// no quorum. A change may be in effect before it is committed, so the longest log counts too.
     pub(crate) fn lost_quorum(&self) -> Option<String> {
-        let members = self.latest_members();
         let is_lost = |server: &SimulatedServer| match server.status() {
             Status::Halted { .. } => !server.disk.is_sound(),
             _ => server.is_lost,
         };
         let is_well = |id| self.simulated.of(id).is_some_and(|server| !is_lost(server));
-        let lost = self.servers().iter().map(|seen| seen.id).filter(|id| members.votes(*id) && !is_well(*id));
-        let lost = lost.collect::<Vec<_>>();
-        (!lost.is_empty() && !members.is_quorum(is_well)).then(|| listed(&lost))
+        let lost_among = |members: &Members| {
+            let lost = self.ids().filter(|id| members.votes(*id) && !is_well(*id)).collect::<Vec<_>>();
+            (!lost.is_empty() && !members.is_quorum(is_well)).then(|| listed(&lost))
+        };
+        let remaining = self.servers().iter().filter(|server| is_well(server.id));
+        let logs = remaining.filter_map(|server| Some((server.written()?.last(), server)));
+        let most_recent = logs.max_by_key(|(last, _)| *last).map(|(_, server)| server);
+        let appended = most_recent.filter(|server| server.semantics.configuration == InForce::WhenAppended);
+        lost_among(self.latest_members()).or_else(|| lost_among(appended?.members()))
     }
 
     /// Whether a change would leave members that can never decide anything again, because too many

@@ -5,12 +5,16 @@
 
 use std::collections::BTreeMap;
 
-use wavetank_process::raft_core::{NodeId, Term};
+use wavetank_process::{
+    Input,
+    raft_core::{NodeId, Term},
+};
 
 use super::{
     Cluster, Demands,
     action::Demand,
     backdrop::{End, HealthyServer},
+    position,
     server::{Activity, START_FAILS, SimulatedServer},
     state_lines,
     view::View,
@@ -49,7 +53,14 @@ impl View for RaftView {
 
     fn observe(&self, activity: Activity<'_>, server: &mut SimulatedServer, world: &mut World) {
         match activity {
-            Activity::FinishedInput => server.observe(world),
+            Activity::FinishedInput => {
+                server.observe(world);
+                server.check_progress(world);
+            }
+            Activity::Gets(Input::Request { id, bytes }) => {
+                let (event, position) = (world.journal.shown_events(), position(server.id()));
+                world.checker.progress.note_request((*id, bytes), event, position, &world.observed);
+            }
             Activity::AnsweredClient => server.expect_restored(world),
             // The state and the disk of a Raft show everything else.
             _ => (),
@@ -57,7 +68,9 @@ impl View for RaftView {
     }
 
     fn check_counters(&self, world: &World) -> BTreeMap<String, CheckCounters> {
-        world.checker.checks().counters()
+        let mut counters = world.checker.checks().counters();
+        counters.insert(names::PROGRESS.to_owned(), world.checker.progress.counters());
+        counters
     }
 
     fn meets(&self, demand: Demand, cluster: &Cluster) -> bool {

@@ -12,6 +12,7 @@ mod log_limit;
 mod reports;
 mod preemption;
 mod observe;
+mod progress;
 mod file_history;
 mod syncs;
 mod disk_requests;

@@ -137,6 +137,9 @@ impl World {
         let before = self.network.counters();
         let sent = self.network.send((event, now), ends, packet, &mut self.choices);
         self.count_unnoticed(to, before);
+        if let (Some(from), Some(to)) = (from.server(), to.server()) {
+            self.checker.progress.note_departure([from, to], sent.in_flight().next().map(|(id, _)| id));
+        }
         if let Sent::InFlight { message: (id, _), .. } = &sent {
             self.journal.note_message(|| self.network.message(*id).cloned());
         }

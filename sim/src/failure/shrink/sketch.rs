@@ -463,7 +463,7 @@ impl Sketch<'_> {
 
 /// Whether this check finds, after a wait without a recovery phase, that something does not happen.
 fn ends_with_wait(check: &str) -> bool {
-    matches!(check, names::CATCH_UP | names::STEP_DOWN)
+    matches!(check, names::CATCH_UP | names::STEP_DOWN | names::PROGRESS)
 }
 
 /// Whether all members but this one run, and have an entry. Before their first one, the servers of some

@@ -33,10 +33,11 @@ type Finding = fn(&Period<'_>, &HealthyServer) -> Option<Stall>;
 type FindingForMember = fn(&Period<'_>, &HealthyServer, &HealthyServer) -> Option<Stall>;
 
 /// What is looked for while there is no leader, for each server whose log could win an election.
-const WITHOUT_LEADER: [Finding; 7] = [
+const WITHOUT_LEADER: [Finding; 8] = [
     election::majority_is_not_enough,
     election::voter_is_not_asked,
     election::votes_are_split,
+    election::term_is_behind,
     election::voter_is_silent,
     election::voter_refuses,
     election::no_campaign,

@@ -28,10 +28,11 @@ pub(crate) fn raft(name: &str, edits: &[Edit], semantics: &str) -> Arc<dyn Imple
 /// The command line of such a Raft.
 pub(crate) fn command(name: &str, edits: &[Edit], semantics: &str) -> String {
     needs::program("node");
-    // Each test decides whether this is declared.
+    // Each test decides what is declared and enforced.
+    let enforced = ("  enforces: [", "  // [");
     let declaration = ("confirms_answers: true", semantics);
     let example = include_str!("../../../../examples/js-raft/raft.js");
-    let source = edited(&edited(example, &[declaration]), edits);
+    let source = edited(&edited(example, &[declaration, enforced]), edits);
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("verdicts");
     fs::create_dir_all(&folder).expect("there is room");
     let file = folder.join(format!("{name}.js"));

@@ -21,7 +21,7 @@ const OLD_REPLY_CONFIRMS: Edit =
     ("peer.round = Math.max(peer.round, reply.round ?? 0);", "peer.round = this.round;");
 
 /// A leader counts its ticks, and notes for each follower when it sent the last answered message.
-const CLOCK: [Edit; 3] = [
+pub(super) const CLOCK: [Edit; 3] = [
     ("    this.elapsed += ticks;\n", "    this.elapsed += ticks;\n    this.now = (this.now ?? 0) + ticks;\n"),
     ("...request, round: this.round", "...request, round: this.round, sent: this.now ?? 0"),
     (
@@ -32,7 +32,7 @@ const CLOCK: [Edit; 3] = [
 
 /// Followers return that time, and protect their leader for an election timeout: an operator cannot
 /// force an election, and a server that restarts waits.
-const LEASE_FOLLOWERS: [Edit; 6] = [
+pub(super) const LEASE_FOLLOWERS: [Edit; 6] = [
     ("round: request.round,", "round: request.round, sent: request.sent,"),
     ("ok: false, round: 0 }", "ok: false, round: 0, sent: undefined }"),
     NO_CAMPAIGN,
@@ -55,7 +55,7 @@ const HALF_A_TIMEOUT: Edit = (
 const FOR_EVER: Edit = (CONFIRMS, "this.majority((id) => id === this.id || this.peer(id).heard > -Infinity)");
 
 /// A leader steps down if too few followers have answered for an election timeout.
-const CHECK_QUORUM: Edit = (
+pub(super) const CHECK_QUORUM: Edit = (
     "      if (this.elapsed >= this.heartbeatTicks) this.broadcast();",
     "      for (const p of this.peers.values()) p.since ??= this.now;
       const isHeard = (p) => this.now - Math.max(p.since, p.heard ?? 0) < this.electionTicks;
@@ -175,7 +175,7 @@ fn a_warning_has_a_seed_its_steps_and_the_line_that_makes_it_a_failure() {
 /// Plays steps on a Raft with a bug, and on the same Raft without it. The bug must break this rule, and
 /// only if the rule is enforced may that fail the run.
 #[track_caller]
-fn assert_watched(rule: &str, design: &[Edit], bug: &[Edit], cluster: &str, steps: &str) {
+pub(super) fn assert_watched(rule: &str, design: &[Edit], bug: &[Edit], cluster: &str, steps: &str) {
     let broken = raft(rule, &[design, bug].concat(), "");
     assert_passes(&broken, cluster, steps);
     let found = violation(&implementation::enforcing(broken, rule).unwrap(), cluster, steps);

@@ -299,7 +299,7 @@ impl ObservedServer {
     }
 
     /// Every configuration that was in force on this server at some time during an event, in order.
-    pub(super) fn in_force(
+    pub(crate) fn in_force(
         &self,
         before: &Observation,
         now: &Observation,
@@ -322,7 +322,7 @@ impl ObservedServer {
 
     /// The configurations that the server's log leads to, committed or not, each with the index of
     /// its change. Empty without an auditor.
-    pub(super) fn configurations_in_log(&self, now: &Observation) -> Vec<(LogIndex, Arc<Members>)> {
+    pub(crate) fn configurations_in_log(&self, now: &Observation) -> Vec<(LogIndex, Arc<Members>)> {
         let founding = self.configurations.at(LogIndex(0));
         self.written().map(|log| appended::configurations(log, founding, now.last.index)).unwrap_or_default()
     }
@@ -364,7 +364,7 @@ impl ObservedServer {
     }
 
     /// The configurations that have been in force on this server since it booted, the latest first.
-    pub(super) fn latest_configurations(&self) -> impl Iterator<Item = &Arc<Members>> {
+    pub(crate) fn latest_configurations(&self) -> impl Iterator<Item = &Arc<Members>> {
         self.configurations.iter().rev().map(|(_, members)| members)
     }
 

@@ -7,7 +7,8 @@
 //!
 //! No other check would detect a violation. A cluster that frequently deposes healthy leaders is
 //! slow, but still serves clients between elections. A leader that can send messages but not
-//! receive them prevents the other servers from electing a new leader.
+//! receive them prevents the other servers from electing a new leader. That it steps down in time is an
+//! obligation, so `progress/leader.rs` checks it under this check's name.
 
 use std::sync::Arc;
 
@@ -27,14 +28,12 @@ use crate::{
     environment::time::Span,
 };
 
-/// Checks three rules for implementations that [declare
+/// Checks two rules for implementations that [declare
 /// them](wavetank_process::Semantics::steps_down_as_etcd):
 ///
 /// - A leader that is still a voter only steps down within its term if it has not heard from a
 ///   quorum for an election timeout, or if its disk is lagging. A newly added server is treated as
 ///   having been in contact.
-/// - With CheckQuorum, a leader stops sending heartbeats once it has not heard from a quorum for
-///   several election timeouts.
 /// - A follower that has heard from its leader within the last half election timeout does not start
 ///   an election, unless the leader or an operator asked it to.
 ///
@@ -87,29 +86,11 @@ struct Leader {
     heard: LiteMap<NodeId, [LocalTime; 2]>,
     /// What the leader's clock showed when its leadership began, or when its members last changed.
     since: LocalTime,
-    heartbeats: Heartbeats,
-    /// The same for an implementation that only gets warnings.
-    watched_heartbeats: Unhashed<Heartbeats>,
     /// The last members that the leader knew, and (below) what its clock showed when new members
     /// were added.
     members: Option<Arc<Members>>,
     added: LiteMap<NodeId, LocalTime>,
-    /// What the leader's clock showed at the last message of any kind from each server.
-    contact: Unhashed<LiteMap<NodeId, LocalTime>>,
 }
-
-/// When a leader has sent heartbeats, by its own clock.
-#[derive(Clone, Copy, Debug, Default, Hash)]
-struct Heartbeats {
-    last: LocalTime,
-    /// When the leader began to send them without a pause.
-    awake_since: LocalTime,
-}
-
-/// The most election timeouts for which a leader may go on without a quorum. It checks its quorum
-/// once in an election timeout, which may be random and up to twice as long. So it may take four
-/// timeouts until it steps down. One more timeout is allowed.
-const SILENT_TIMEOUTS: u64 = 5;
 
 /// A reply counts for an election timeout, minus one `MARGIN`-th of it. A leader checks at a tick,
 /// and may have checked slightly later the last time.
@@ -207,43 +188,6 @@ impl Leader {
         let is_recent = |at: &LocalTime| since < *at && *at < now;
         self.heard.get(&id).is_some_and(|times| times.iter().any(is_recent))
             || self.added.get(&id).is_some_and(is_recent)
-    }
-
-    /// A leader sends a heartbeat.
-    fn check_heartbeat(&mut self, server: &ObservedServer) -> Finding {
-        if !server.checks_quorum {
-            return Finding::Unconcerned;
-        }
-        let Span(timeout) = server.election_timeout;
-        let Heartbeats { last, awake_since } =
-            if server.gives_up_as_etcd { &mut self.heartbeats } else { &mut self.watched_heartbeats.0 };
-        // After a pause or a jump of its clock, a server may have dropped the ticks that it has missed.
-        if last.after(timeout / 2) <= server.clock {
-            *awake_since = server.clock;
-        }
-        *last = server.clock;
-        let awake_since = *awake_since;
-        let members = server.members();
-        let Some(now) = server.observation.filter(|shown| shown.role == Role::Leader) else {
-            return Finding::Unconcerned;
-        };
-        let since = ago(server, server.election_timeout * SILENT_TIMEOUTS);
-        if since <= self.since.max(awake_since) || !members.votes(server.id) {
-            return Finding::Unconcerned;
-        }
-        let next = LocalTime(server.clock.0 + 1);
-        let has_contact = |id: NodeId| self.contact.0.get(&id).is_some_and(|at| since < *at);
-        let is_heard = |id| id == server.id || self.has_heard(id, since, next) || has_contact(id);
-        if members.is_commit_quorum(server.declared.setup.commit_quorum, is_heard) {
-            // An implementation that does not declare CheckQuorum may have none.
-            return if server.gives_up_as_etcd { Finding::Holds } else { Finding::Trivial };
-        }
-        Finding::violated(format!(
-            "{} is still the leader of {}, although it has not heard from a majority of {members} for \
-             {SILENT_TIMEOUTS} election timeouts",
-            server.id, now.term
-        ))
-        .breaks("deaf-leader-steps-down")
     }
 }
 
@@ -440,10 +384,9 @@ impl BuiltIn for StepDown {
             self.note_message(position, server, *from, message);
         }
         let leader = &mut self.leaders[position];
-        if let Fact::Received { from, message } = fact
+        if let Fact::Received { message, .. } = fact
             && !server.gives_up_as_etcd
         {
-            leader.contact.0.insert(*from, server.clock);
             if !message.known_kind().is_of_leader() {
                 self.followers[position].other_message.0 = server.clock;
             }
@@ -470,15 +413,6 @@ impl BuiltIn for StepDown {
             Fact::Received { message, .. } if message.is_named(MessageKind::TimeoutNow) => {
                 self.followers[position].told = server.clock;
                 Finding::Unconcerned
-            }
-            Fact::Sent { message, .. } if message.is_named(MessageKind::Heartbeat) => {
-                leader.check_heartbeat(server)
-            }
-            // Most Rafts send `AppendEntries` without entries instead.
-            Fact::Sent { message, .. }
-                if message.is_named(MessageKind::AppendEntries) && !server.gives_up_as_etcd =>
-            {
-                leader.check_heartbeat(server)
             }
             Fact::Sent { to, message } if message.is_named(MessageKind::RequestPreVoteReply) => {
                 self.check_pre_vote(position, *to, message, cluster)

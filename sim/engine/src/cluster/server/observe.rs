@@ -72,7 +72,11 @@ impl SimulatedServer {
     }
 
     /// Reads something that the checks need. A panic fails the run.
-    fn inspect_or_fail<T>(&self, world: &mut World, read: fn(&dyn Process) -> Option<T>) -> Option<T> {
+    pub(super) fn inspect_or_fail<T>(
+        &self,
+        world: &mut World,
+        read: fn(&dyn Process) -> Option<T>,
+    ) -> Option<T> {
         let read = self.inspect(|process| panics::catch(|| read(process)).transpose())?;
         read.inspect_err(|panic| self.violate_by(world, panic)).ok()
     }

@@ -133,6 +133,29 @@ pub(super) fn votes_are_split(period: &Period<'_>, candidate: &HealthyServer) ->
     Some(Stall::during(period, &seen, rule))
 }
 
+pub(super) fn term_is_behind(period: &Period<'_>, candidate: &HealthyServer) -> Option<Stall> {
+    let id = candidate.id;
+    free_voters(period, candidate).find_map(|voter| {
+        let own_term = period.first_state(voter.id).term;
+        let asked = period.arrived(id, voter.id).into_iter().filter(|message| asks_for_vote(message));
+        let terms = asked.map(|request| request.term).collect::<Option<Vec<_>>>()?;
+        let latest = *terms.iter().max().filter(|latest| REPEATED <= terms.len() && **latest < own_term)?;
+        let reaction = if period.answers(voter.id, id) {
+            format!("{id} does not adopt that term from its replies")
+        } else {
+            format!("{} never replies", voter.id)
+        };
+        let seen = format!(
+            "the term of {id} is behind: it requests votes for at most {latest}, but {} is in {own_term}, and \
+             {reaction}",
+            voter.id
+        );
+        let rule = "a server rejects a request from an earlier term with its own term, and the candidate adopts \
+                    that term (paper, Figure 2)";
+        Some(Stall::during(period, &seen, rule))
+    })
+}
+
 pub(super) fn voter_is_silent(period: &Period<'_>, candidate: &HealthyServer) -> Option<Stall> {
     let id = candidate.id;
     let voter = free_voters(period, candidate)

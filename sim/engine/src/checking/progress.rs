@@ -1,0 +1,211 @@
+//! Checks throughout a run that each server does what it has to do.
+//!
+//! A retry or the next election repairs many bugs before the recovery phase could notice them. So this check
+//! keeps an [obligation](obligations) for each thing that a server owes, from the event that begins it until the
+//! server fulfils it, something excuses it, or it is overdue:
+//!
+//! | obligation | begins when | is excused by |
+//! |---|---|---|
+//! | [commit](leader) | a quorum has acknowledged an entry of the leader's term | the end of the term, new members, a lost message |
+//! | [answer](requests) | a request reaches an established leader | the end of the term, a lost message |
+//! | [campaign](elections) | a voter's election timer may have restarted | the next such event |
+//! | [step down](leader) | a leader has last heard from a quorum | the next contact, new members |
+//!
+//! A crash excuses all obligations of its server. Two rules need no waiting, and are checked here because they
+//! share the state: only voters campaign, and a leader's indexes for its followers are consistent.
+//!
+//! None of this state distinguishes the states of a [search](crate::exhaustive).
+
+mod obligations;
+mod transit;
+mod leader;
+mod requests;
+mod elections;
+
+use wavetank_process::{
+    Description, FollowerProgress, LocalTime, Observation, Role,
+    raft_core::{LogIndex, NodeId},
+};
+
+use self::{
+    leader::Office,
+    obligations::{Duty, Moment, Obligation, Obligations},
+    requests::Request,
+    transit::Transit,
+};
+use super::checks::{About, CheckCounters, Fact, ObservedServer};
+use crate::environment::{client::Recorder, network::MessageId, time::Span};
+
+/// A server that has carried out everything that an input has caused.
+pub(crate) struct Step<'a> {
+    pub(crate) server: &'a ObservedServer,
+    pub(crate) position: usize,
+    pub(crate) cluster: &'a [ObservedServer],
+    pub(crate) now: Observation,
+    /// The number of the event, as reports show it.
+    pub(crate) event: u64,
+    /// The server's clock. It is ahead of the time of the input if the process has blocked.
+    pub(crate) clock: LocalTime,
+    /// When the process wants to run again.
+    pub(crate) deadline: Option<LocalTime>,
+    /// Whether the process waits for nothing but new inputs, and has no fault.
+    pub(crate) is_idle: bool,
+    /// Whether one of its threads is held, or has just been.
+    pub(crate) may_be_late: bool,
+    /// What a leader reports about its followers.
+    pub(crate) followers: Vec<FollowerProgress>,
+    pub(crate) tick: Span,
+    pub(crate) heartbeat: Span,
+    pub(crate) recorder: &'a dyn Recorder,
+}
+
+impl Step<'_> {
+    /// Whether all designs agree on the server's members, because its log has no change that is not applied.
+    fn has_settled_members(&self) -> bool {
+        let Observation { last, applied, .. } = self.now;
+        let Some(log) = self.server.written() else {
+            return last.index <= applied || !self.server.declared.members_change;
+        };
+        let last_change = log.changes.keys().next_back().copied().unwrap_or(LogIndex(0));
+        log.last() == last && last_change.max(log.base.index) <= applied
+    }
+}
+
+/// A rule that a server has broken.
+pub(crate) struct Broken {
+    pub(crate) rule: &'static str,
+    pub(crate) message: String,
+    pub(crate) about: About,
+}
+
+/// What is known about the running process of a server.
+#[derive(Clone, Default)]
+struct Watched {
+    /// Its last step, and its state after it.
+    moment: Moment,
+    shown: Option<Observation>,
+    /// Until when the time after that step counts as waiting. `None` if it does not count.
+    awake_until: Option<LocalTime>,
+    /// The message or the request that it is handling.
+    message: Option<(NodeId, Description)>,
+    request: Option<Request>,
+    /// Whether it has sent something with which it may restart its election timer.
+    has_canvassed: bool,
+    office: Option<Office>,
+}
+
+/// See the [module documentation](self).
+#[derive(Clone, Default)]
+pub(crate) struct Progress {
+    /// By the server's position.
+    servers: Vec<Watched>,
+    obligations: Obligations,
+    transit: Transit,
+    /// How long the first candidate of the run had waited.
+    first_timeout: Option<Span>,
+}
+
+impl Progress {
+    pub(crate) fn of(servers: usize) -> Self {
+        Self { servers: vec![Watched::default(); servers], ..Self::default() }
+    }
+
+    pub(crate) fn counters(&self) -> CheckCounters {
+        self.obligations.counters()
+    }
+
+    /// Notes a fact about the server at `position`. The next [step](Self::check) draws the conclusions.
+    pub(crate) fn note(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) {
+        let (server, watched) = (&cluster[position], &mut self.servers[position]);
+        match *fact {
+            Fact::Received { from, message } => watched.message = Some((from, message.clone())),
+            Fact::Sent { to, message } => {
+                match &mut watched.office {
+                    Some(office) => office.note_sent(message, server),
+                    None => watched.has_canvassed |= elections::may_restart_timer_by_sending(message),
+                }
+                self.note_forwarding(position, to, message, cluster);
+            }
+            Fact::Crashed => {
+                *watched = Watched::default();
+                self.obligations.excuse_all_of(server.id);
+            }
+            _ => (),
+        }
+    }
+
+    /// A server has sent a message to another. It has no id if the network has dropped it.
+    pub(crate) fn note_departure(&mut self, ends: [NodeId; 2], id: Option<MessageId>) {
+        self.transit.add(ends, id);
+    }
+
+    /// A message reaches a server that handles it immediately.
+    pub(crate) fn note_arrival(&mut self, id: MessageId) {
+        self.transit.remove(id);
+    }
+
+    /// The server has refused the message that it is handling.
+    pub(crate) fn note_refused_message(&mut self, position: usize) {
+        self.servers[position].message = None;
+    }
+
+    /// Begins and ends the obligations of a server, and returns the rules that it has broken.
+    pub(crate) fn check(&mut self, step: &Step<'_>) -> Vec<Broken> {
+        let (id, now) = (step.server.id, step.now);
+        let watched = &mut self.servers[step.position];
+        // A process that is paused, or whose clock jumps, may drop the ticks after its deadline.
+        let woke = watched.awake_until.map_or(LocalTime(0), |until| until.min(step.server.clock));
+        watched.moment = Moment {
+            event: step.event,
+            clock: step.clock,
+            awake: watched.moment.awake + Span(woke.0.saturating_sub(watched.moment.clock.0)),
+            inputs: step.server.inputs,
+            messages: self.transit.sent(),
+        };
+        let moment = watched.moment;
+        let before = watched.shown.replace(now);
+        let stance = |shown: Observation| (shown.role, shown.term, shown.leader);
+        if before.map(stance) != Some(stance(now)) {
+            self.obligations.excuse_all_of(id);
+            watched.office = (now.role == Role::Leader).then(|| Office::new(step, moment));
+        }
+
+        let mut broken = Vec::new();
+        if now.role == Role::Leader {
+            self.check_leader(step, &mut broken);
+            self.count_round(step);
+        } else {
+            self.watch_election_timer(step, before);
+        }
+        broken.extend(before.and_then(|before| elections::check_candidate(step, &before)));
+
+        let watched = &mut self.servers[step.position];
+        // A leader that sends heartbeats runs its timers, even if its disk is busy.
+        let is_beating = watched.office.as_ref().is_some_and(|office| office.is_beating(step));
+        let is_awake = (step.is_idle || is_beating) && !step.may_be_late;
+        watched.awake_until = is_awake.then(|| step.deadline.unwrap_or(LocalTime(u64::MAX)));
+        (watched.message, watched.request, watched.has_canvassed) = (None, None, false);
+        let is_timer_due = step.deadline.is_some_and(|deadline| deadline <= step.clock);
+        if is_awake && !is_timer_due {
+            let first_timeout = self.first_timeout;
+            let is_overdue = |obligation: &Obligation| obligation.is_overdue(step, &moment, first_timeout);
+            for obligation in self.obligations.take_overdue(id, is_overdue) {
+                broken.extend(self.accuse(&obligation, step));
+            }
+        }
+        broken
+    }
+
+    /// Describes an obligation that is overdue, unless a closer look excuses it.
+    #[cold]
+    fn accuse(&mut self, obligation: &Obligation, step: &Step<'_>) -> Option<Broken> {
+        let Broken { rule, message, about } = match &obligation.duty {
+            Duty::Commit(index) => self.late_commit(step, *index, obligation.began)?,
+            Duty::StepDown => self.deaf_leader(step, obligation.began)?,
+            Duty::Answer(request) => request.unanswered(step),
+            Duty::Campaign => elections::silent_voter(step),
+        };
+        let message = format!("{message}. {}", obligation.age(&self.servers[step.position].moment));
+        Some(Broken { rule, message, about })
+    }
+}

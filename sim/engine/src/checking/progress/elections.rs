@@ -1,0 +1,82 @@
+//! When a server has to campaign, and when it must not.
+
+use wavetank_process::{Description, MessageKind, Observation, Promise, Role};
+
+use super::{Broken, Progress, Step, obligations::Duty};
+use crate::checking::checks::About;
+
+/// Whether a server may restart its election timer when it gets this message: it may come from a leader.
+fn may_restart_timer_by_receiving(message: &Description) -> bool {
+    use MessageKind::{RequestPreVote, RequestPreVoteReply, RequestVote, RequestVoteReply};
+    !matches!(message.known_kind(), RequestPreVote | RequestPreVoteReply | RequestVote | RequestVoteReply)
+}
+
+/// The same for a message that it sends: it may campaign with it, or support a candidate.
+pub(super) fn may_restart_timer_by_sending(message: &Description) -> bool {
+    use MessageKind::{Other, RequestPreVote, RequestPreVoteReply, RequestVote};
+    matches!(message.promise, Promise::Vote { .. })
+        || matches!(message.known_kind(), RequestPreVote | RequestPreVoteReply | RequestVote | Other)
+}
+
+impl Progress {
+    /// Begins the obligation to campaign again whenever a server that is not the leader may restart its timer.
+    pub(super) fn watch_election_timer(&mut self, step: &Step<'_>, before: Option<Observation>) {
+        let (id, now) = (step.server.id, step.now);
+        let watched = &self.servers[step.position];
+        if now.role != Role::Follower {
+            self.first_timeout.get_or_insert(watched.moment.awake);
+        }
+        // In some designs, a server learns its members from its first entry. Others do not campaign while a
+        // change of members is not applied.
+        let must_campaign =
+            0 < now.last.index.0 && step.server.members().votes(id) && step.has_settled_members();
+        let has_restarted = watched.has_canvassed
+            || watched.message.as_ref().is_some_and(|(_, message)| may_restart_timer_by_receiving(message))
+            || before.is_none_or(|before| before.vote != now.vote);
+        let is_open = self.obligations.has(id, |duty| matches!(duty, Duty::Campaign));
+        if is_open && (has_restarted || !must_campaign) {
+            self.obligations.excuse(|it| it.server == id && matches!(it.duty, Duty::Campaign));
+        }
+        if must_campaign && (has_restarted || !is_open) {
+            self.obligations.begin(id, Duty::Campaign, watched.moment);
+        }
+    }
+}
+
+/// Describes a voter that does not campaign.
+pub(super) fn silent_voter(step: &Step<'_>) -> Broken {
+    let message = format!(
+        "{}, a {} in {}, does not campaign, although it is a voter of {}, hears from no leader and grants no vote",
+        step.server.id,
+        step.now.role.name(),
+        step.now.term,
+        step.server.members()
+    );
+    Broken { rule: "voter-campaigns", message, about: About::default() }
+}
+
+/// Describes a server that has just begun a campaign without being a voter. A server that was removed or
+/// demoted may still be needed, as long as it does not know that the change is committed (dissertation, §4.2.2).
+pub(super) fn check_candidate(step: &Step<'_>, before: &Observation) -> Option<Broken> {
+    /// Its configuration and the one before it.
+    const RECENT: usize = 2;
+    let (server, id, now) = (step.server, step.server.id, &step.now);
+    if before.role != Role::Follower || now.role == Role::Follower {
+        return None;
+    }
+    let in_log = server.configurations_in_log(now);
+    let pending = in_log.iter().filter(|(index, _)| now.applied < *index).map(|(_, members)| members);
+    let mut known =
+        server.in_force(before, now).chain(server.latest_configurations().take(RECENT)).chain(pending);
+    let is_log_known = server.written().is_some_and(|log| log.last().index >= before.last.index);
+    if known.any(|members| members.votes(id)) || !(is_log_known || now.last.index <= now.applied) {
+        return None;
+    }
+    let message = format!(
+        "{id} became a {} in {}, although it is not a voter of {}, nor of its previous or a pending configuration",
+        now.role.name(),
+        now.term,
+        server.members()
+    );
+    Some(Broken { rule: "only-voters-campaign", message, about: About::default() })
+}

@@ -1,0 +1,255 @@
+//! What a leader owes because of what it has heard, or has not heard, from its followers.
+
+use std::{
+    collections::{BTreeSet, VecDeque},
+    sync::Arc,
+};
+
+use litemap::LiteMap;
+use wavetank_process::{
+    Description, FollowerProgress, LocalTime, MessageKind, Promise,
+    raft_core::{LogIndex, NodeId},
+};
+
+use super::{
+    Broken, Progress, Step,
+    obligations::{DEAF_TIMEOUTS, Duty, Moment, Obligation},
+};
+use crate::checking::{
+    checks::{About, ObservedServer},
+    members::{Members, listed},
+};
+
+/// How many half election timeouts an [`Office`] looks back. A remote call may time out only after ten timeouts.
+const HALVES_KEPT: usize = 24;
+
+/// What a leader has learned in its term.
+#[derive(Clone)]
+pub(super) struct Office {
+    /// An entry of its term, usually the first.
+    pub(super) own_entry: Option<LogIndex>,
+    members: Arc<Members>,
+    pub(super) followers: LiteMap<NodeId, Follower>,
+    /// When its present [round](super::requests) began, and where its log ended then.
+    pub(super) round: (Moment, LogIndex),
+    /// The same for moments that are half an election timeout apart, the oldest first.
+    past: VecDeque<(Moment, LogIndex)>,
+    last_heartbeat: LocalTime,
+    /// Since when it has sent heartbeats at least twice in an election timeout.
+    beats_since: LocalTime,
+}
+
+/// What a leader has learned from one server, since its members last changed.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Follower {
+    acknowledged: LogIndex,
+    /// The input with which it has last rejected entries.
+    rejected: Option<u64>,
+    /// The last message that shows that the server can be reached.
+    heard: Moment,
+    /// Whether it has replied in the present round.
+    pub(super) has_replied: bool,
+    /// The match index that the leader has last reported, and in which event.
+    reported: (LogIndex, u64),
+}
+
+impl Office {
+    pub(super) fn new(step: &Step<'_>, now: Moment) -> Self {
+        Self {
+            own_entry: None,
+            members: Arc::clone(step.server.shared_members()),
+            followers: LiteMap::new(),
+            round: (now, step.now.last.index),
+            past: VecDeque::from([(now, LogIndex(0))]),
+            last_heartbeat: now.clock,
+            beats_since: now.clock,
+        }
+    }
+
+    pub(super) fn note_sent(&mut self, message: &Description, leader: &ObservedServer) {
+        // Most Rafts send `AppendEntries` without entries instead.
+        let is_heartbeat = message.is_named(MessageKind::Heartbeat)
+            || !leader.gives_up_as_etcd && message.is_named(MessageKind::AppendEntries);
+        if is_heartbeat {
+            if self.last_heartbeat.after(leader.election_timeout.0 / 2) <= leader.clock {
+                self.beats_since = leader.clock;
+            }
+            self.last_heartbeat = leader.clock;
+        }
+    }
+
+    pub(super) fn is_beating(&self, step: &Step<'_>) -> bool {
+        step.clock < self.last_heartbeat.after(step.server.election_timeout.0 / 2)
+    }
+
+    fn note_received(&mut self, from: NodeId, message: &Description, step: &Step<'_>, now: Moment) {
+        let follower = self.followers.entry(from).or_default();
+        let is_current = message.term == step.now.term && !step.server.discards_reply;
+        let is_reply = is_current && message.known_kind().is_reply_to_leader();
+        follower.has_replied |= is_reply;
+        // Other designs may count any message.
+        if is_reply || !step.server.gives_up_as_etcd {
+            follower.heard = now;
+        }
+        match message.promise {
+            Promise::Holds { index } if is_reply => follower.acknowledged = follower.acknowledged.max(index),
+            _ if message.is_named(MessageKind::AppendEntriesReply) => follower.rejected = Some(now.inputs),
+            _ => (),
+        }
+    }
+
+    fn note_time(&mut self, step: &Step<'_>, now: Moment) {
+        let half = step.server.election_timeout.0 / 2;
+        if self.past.back().is_none_or(|(then, _)| then.clock.after(half) <= now.clock) {
+            if HALVES_KEPT < self.past.len() {
+                self.past.pop_front();
+            }
+            self.past.push_back((now, step.now.last.index));
+        }
+    }
+
+    /// The next entry that the leader can commit, if it has not.
+    fn uncommitted(&self, step: &Step<'_>) -> Option<LogIndex> {
+        let index = self.own_entry?.max(step.now.commit.next());
+        // Some leaders commit only what they have stored themselves.
+        let stored = step.server.durable().map_or(step.now.last, |log| log.last());
+        let holds =
+            |id| id == step.server.id || self.followers.get(&id).is_some_and(|it| index <= it.acknowledged);
+        let is_stored = stored.term == step.now.term && index <= stored.index;
+        (is_stored && self.members.is_quorum(holds) && step.has_settled_members()).then_some(index)
+    }
+
+    /// Compares what the leader reports about a follower with its last report.
+    fn check_indexes(&mut self, report: &FollowerProgress, step: &Step<'_>) -> Option<Broken> {
+        let FollowerProgress { to, matched, next } = *report;
+        let (leader, term) = (step.server.id, step.now.term);
+        let (before, event) = self.followers.get(&to).map(|follower| follower.reported).unwrap_or_default();
+        let (rule, wrong) = match next {
+            Some(next) if next <= matched => (
+                "next-above-match",
+                format!("a next index of {next}, which is not above its match index {matched}"),
+            ),
+            _ if matched < before => {
+                ("match-kept", format!("a match index of {matched}, but it was {before} at event {event}"))
+            }
+            _ if before < matched => {
+                self.followers.entry(to).or_default().reported = (matched, step.event);
+                return None;
+            }
+            _ => return None,
+        };
+        // One decrease breaks the rule once.
+        self.followers.entry(to).or_default().reported = (matched, step.event);
+        let message = format!("for its follower {to}, {leader}, the leader of {term}, reports {wrong}");
+        Some(Broken { rule, message, about: About::default().servers([to]).indexes([matched]) })
+    }
+}
+
+impl Progress {
+    /// Begins and ends a leader's obligations to commit and to step down, and checks the indexes that it reports.
+    pub(super) fn check_leader(&mut self, step: &Step<'_>, broken: &mut Vec<Broken>) {
+        let (id, now) = (step.server.id, step.now);
+        let watched = &mut self.servers[step.position];
+        let Some(office) = &mut watched.office else { return };
+        if now.last.term == now.term {
+            office.own_entry.get_or_insert(now.last.index);
+        }
+        office.note_time(step, watched.moment);
+        if let Some((from, message)) = &watched.message {
+            office.note_received(*from, message, step, watched.moment);
+        }
+        self.obligations
+            .fulfil(|it| it.server == id && matches!(it.duty, Duty::Commit(index) if index <= now.commit));
+        let members = step.server.shared_members();
+        // A server that is removed and added again starts afresh, and both may happen in one event.
+        if !Arc::ptr_eq(members, &office.members) {
+            office.members = Arc::clone(members);
+            office.followers.clear();
+            self.obligations
+                .excuse(|it| it.server == id && matches!(it.duty, Duty::Commit(_) | Duty::StepDown));
+        }
+
+        if step.is_idle
+            && let Some(index) = office.uncommitted(step)
+            && !self.obligations.has(id, |duty| matches!(duty, Duty::Commit(_)))
+        {
+            self.obligations.begin(id, Duty::Commit(index), watched.moment);
+        }
+        if step.server.checks_quorum
+            && !self.obligations.has(id, |duty| matches!(duty, Duty::StepDown))
+            && members.votes(id)
+        {
+            self.obligations.begin(id, Duty::StepDown, watched.moment);
+        }
+        if !step.followers.is_empty() && step.has_settled_members() {
+            let reports =
+                step.followers.iter().filter(|report| report.to != id && members.contains(report.to));
+            broken.extend(reports.filter_map(|report| office.check_indexes(report, step)));
+        }
+    }
+
+    /// Describes a leader that has not heard from a quorum since `began`. If it has, its obligation begins again
+    /// at that contact. To find this out after each message would be slow.
+    pub(super) fn deaf_leader(&mut self, step: &Step<'_>, began: Moment) -> Option<Broken> {
+        const NARROW_RULE: &str = "deaf-leader-steps-down";
+        let (server, id) = (step.server, step.server.id);
+        let Some(office) = &self.servers[step.position].office else { return None };
+        let is_contact = |moment: &Moment| {
+            let is_heard = |other| {
+                other == id || office.followers.get(&other).is_some_and(|it| moment.inputs <= it.heard.inputs)
+            };
+            began.inputs < moment.inputs
+                && office.members.is_commit_quorum(server.declared.setup.commit_quorum, is_heard)
+        };
+        // A lone voter is always in contact with itself.
+        let moments =
+            office.followers.values().map(|it| it.heard).chain([self.servers[step.position].moment]);
+        if let Some(contact) = moments.filter(is_contact).max_by_key(|moment| moment.inputs) {
+            self.obligations.excuse(|it: &Obligation| it.server == id && matches!(it.duty, Duty::StepDown));
+            self.obligations.begin(id, Duty::StepDown, contact);
+            return None;
+        }
+        // A declaration of etcd's design has never covered a leader with slow heartbeats.
+        let has_beaten = office.beats_since.after((server.election_timeout * DEAF_TIMEOUTS).0) < step.clock;
+        let is_narrow =
+            has_beaten && office.is_beating(step) || server.declared.enforces.contains(NARROW_RULE);
+        Some(Broken {
+            rule: if is_narrow { NARROW_RULE } else { "isolated-leader-steps-down" },
+            message: format!(
+                "{id} is still the leader of {}, although it has not heard from a majority of {} for \
+                 {DEAF_TIMEOUTS} election timeouts",
+                step.now.term, office.members
+            ),
+            about: About::default(),
+        })
+    }
+
+    /// Describes a leader that has not committed an entry that it can commit. A leader with remote calls may
+    /// not read a reply if the call has timed out, or if an earlier call to that follower has failed. So only
+    /// prompt acknowledgements on an undisturbed link count.
+    pub(super) fn late_commit(&self, step: &Step<'_>, index: LogIndex, began: Moment) -> Option<Broken> {
+        let id = step.server.id;
+        let office = self.servers[step.position].office.as_ref()?;
+        let (long_ago, _) = office.past.front()?;
+        let (lately, last_then) = office.past.iter().nth_back(1).or(office.past.back())?;
+        let has_acknowledged = |(other, follower): &(&NodeId, &Follower)| {
+            index <= follower.acknowledged
+                && follower.rejected < Some(lately.inputs)
+                && self.transit.has_delivered([id, **other], &(long_ago.messages..began.messages))
+        };
+        let followers = office.followers.iter().filter(has_acknowledged).map(|(other, _)| *other);
+        let holders = BTreeSet::from_iter(followers.chain([id]));
+        if index <= *last_then || !office.members.is_quorum(|other| holders.contains(&other)) {
+            return None;
+        }
+        let message = format!(
+            "{id}, the leader of {}, has not committed its entry at index {index}, although it knows that {} hold \
+             it, which is a majority of {}",
+            step.now.term,
+            listed(&holders),
+            office.members
+        );
+        let about = About::default().servers(holders).indexes([index]);
+        Some(Broken { rule: "acknowledged-committed", message, about })
+    }
+}

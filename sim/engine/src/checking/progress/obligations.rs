@@ -1,0 +1,162 @@
+//! The open obligations of all servers, and how long a server may take for each.
+//!
+//! Time alone proves little, because a server may be paused or wait for its disk. So an obligation is only
+//! overdue if its server was awake for long enough, and has handled enough inputs.
+
+use wavetank_process::{
+    LocalTime,
+    raft_core::{LogIndex, NodeId},
+};
+
+use super::{Step, requests::Request};
+use crate::{checking::checks::CheckCounters, environment::time::Span};
+
+/// The most election timeouts for which a leader may continue without a quorum. It checks its quorum
+/// once in an election timeout, which may be random and up to twice as long. So it may take four
+/// timeouts until it steps down. One more timeout is allowed.
+pub(super) const DEAF_TIMEOUTS: u64 = 5;
+
+/// The most election timeouts for which a voter may stay silent. Some designs first wait for the lease of their
+/// leader, or only look at their timer now and then, and each of these waits may take two timeouts.
+const SILENT_TIMEOUTS: u64 = 5;
+
+/// The [rounds](super::requests) for which a request may stay open. The first began before the request. In
+/// the second a forwarded read arrives, and the other two are for its confirmation and its answer.
+const ROUNDS_TO_ANSWER: u64 = 4;
+
+/// A leader may hold requests until it gives up a transfer, after at most two election timeouts.
+const ROUNDS_OF_TRANSFER: u64 = 4;
+
+/// A moment in the life of a process.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Moment {
+    pub(super) event: u64,
+    pub(super) clock: LocalTime,
+    /// For how long nothing has kept the process from acting.
+    pub(super) awake: Span,
+    /// How many inputs the server has handled.
+    pub(super) inputs: u64,
+    /// How many messages all servers have sent.
+    pub(super) messages: u64,
+}
+
+/// What a server has to do.
+#[derive(Clone)]
+pub(super) enum Duty {
+    Commit(LogIndex),
+    Answer(Request),
+    Campaign,
+    StepDown,
+}
+
+#[derive(Clone)]
+pub(super) struct Obligation {
+    pub(super) server: NodeId,
+    pub(super) duty: Duty,
+    pub(super) began: Moment,
+    /// The rounds in which the server could have answered.
+    pub(super) rounds: u64,
+    /// Whether it can no longer become overdue, because it has been, or because a message is missing.
+    pub(super) is_waived: bool,
+}
+
+impl Obligation {
+    /// Returns whether the server has had enough opportunity. `first_timeout` is how long the first candidate of
+    /// the run had waited.
+    pub(super) fn is_overdue(&self, step: &Step<'_>, now: &Moment, first_timeout: Option<Span>) -> bool {
+        let timeout = step.server.election_timeout;
+        let waited = now.awake.saturating_sub(self.began.awake);
+        let has_had_input = self.began.inputs < now.inputs;
+        match self.duty {
+            // Many Rafts commit in another task, or at their next tick.
+            Duty::Commit(_) => step.is_idle && has_had_input && step.tick < waited,
+            Duty::Answer(_) => {
+                let has_transferred = Some(step.now.term) <= step.server.transfer_requested_in;
+                let held = if has_transferred { ROUNDS_OF_TRANSFER } else { 0 };
+                step.is_idle && ROUNDS_TO_ANSWER + held <= self.rounds
+            }
+            Duty::Campaign => {
+                // A Raft may ignore the timeouts in its settings.
+                let own_timeout = first_timeout.filter(|first| timeout * 2 + step.tick < *first);
+                step.is_idle && own_timeout.unwrap_or(timeout) * SILENT_TIMEOUTS < waited
+            }
+            Duty::StepDown => timeout * DEAF_TIMEOUTS < waited,
+        }
+    }
+
+    /// Says since when it is open, as a sentence.
+    pub(super) fn age(&self, now: &Moment) -> String {
+        const MICROSECOND: u64 = 1_000;
+        let time = Span::from_micros(now.clock.0.saturating_sub(self.began.clock.0) / MICROSECOND);
+        let inputs = now.inputs - self.began.inputs;
+        format!(
+            "This obligation began at event {}, and has been open for {time}, in which {} handled {inputs} input{}",
+            self.began.event,
+            self.server,
+            if inputs == 1 { "" } else { "s" }
+        )
+    }
+}
+
+/// The open obligations of all servers. There are few: two for each server, and one for each waiting client.
+#[derive(Clone, Default)]
+pub(super) struct Obligations {
+    open: Vec<Obligation>,
+    /// An obligation counts as exercised if it is fulfilled.
+    counters: CheckCounters,
+}
+
+impl Obligations {
+    pub(super) fn counters(&self) -> CheckCounters {
+        self.counters
+    }
+
+    pub(super) fn iter(&self) -> impl Iterator<Item = &Obligation> {
+        self.open.iter()
+    }
+
+    pub(super) fn of_server(&mut self, server: NodeId) -> impl Iterator<Item = &mut Obligation> {
+        self.open.iter_mut().filter(move |obligation| obligation.server == server)
+    }
+
+    pub(super) fn has(&self, server: NodeId, is_meant: impl Fn(&Duty) -> bool) -> bool {
+        self.iter().any(|obligation| obligation.server == server && is_meant(&obligation.duty))
+    }
+
+    pub(super) fn begin(&mut self, server: NodeId, duty: Duty, began: Moment) {
+        self.counters.evaluations += 1;
+        self.open.push(Obligation { server, duty, began, rounds: 0, is_waived: false });
+    }
+
+    pub(super) fn fulfil(&mut self, is_meant: impl Fn(&Obligation) -> bool) {
+        let before = self.open.len();
+        self.excuse(is_meant);
+        self.counters.non_trivial += (before - self.open.len()) as u64;
+    }
+
+    pub(super) fn excuse(&mut self, is_meant: impl Fn(&Obligation) -> bool) {
+        self.open.retain(|obligation| !is_meant(obligation));
+    }
+
+    /// Excuses what a server owes, and the answers to the reads that it has forwarded.
+    pub(super) fn excuse_all_of(&mut self, server: NodeId) {
+        self.excuse(|obligation| {
+            let has_forwarded = matches!(&obligation.duty, Duty::Answer(request) if request.server == server);
+            obligation.server == server || has_forwarded
+        });
+    }
+
+    /// Returns the obligations of a server that are overdue for the first time. They stay open.
+    pub(super) fn take_overdue(
+        &mut self,
+        server: NodeId,
+        is_overdue: impl Fn(&Obligation) -> bool,
+    ) -> Vec<Obligation> {
+        let mut overdue = Vec::new();
+        for obligation in self.of_server(server).filter(|it| !it.is_waived && is_overdue(it)) {
+            obligation.is_waived = true;
+            overdue.push(obligation.clone());
+        }
+        overdue
+    }
+}

@@ -1,0 +1,160 @@
+//! The answers that a leader owes.
+//!
+//! A Raft need not repeat a message that is lost, since the client retries. So an answer is only due after
+//! several *rounds* in which all messages have arrived. A round lasts for at least half an election timeout, and
+//! until a quorum has replied. By its end, the leader must have applied what its log held at its start.
+//!
+//! The identifier of a forwarded read is private to the Raft. So such a read is followed from end to end: the
+//! follower that has forwarded it has to answer the client, and the leader's rounds count.
+
+use bytes::Bytes;
+use wavetank_process::{ClientId, Description, MessageKind, RequestId, raft_core::NodeId};
+
+use super::{
+    Broken, Progress, Step,
+    obligations::{Duty, Moment, Obligation},
+};
+use crate::checking::checks::{About, ObservedServer};
+
+/// A client's request to one server.
+#[derive(Clone)]
+pub(super) struct Request {
+    id: RequestId,
+    bytes: Bytes,
+    /// The server that has to answer: the leader, or the follower that has forwarded the request.
+    pub(super) server: NodeId,
+    event: u64,
+}
+
+impl Request {
+    /// Describes this request as one that was not answered in time.
+    pub(super) fn unanswered(&self, step: &Step<'_>) -> Broken {
+        let Self { id, server, .. } = *self;
+        let (leader, term) = (step.server.id, step.now.term);
+        let command = step.recorder.request(&self.bytes).unwrap_or_default();
+        let path = if server == leader {
+            "it".to_owned()
+        } else {
+            format!("it forwarded the read to {leader}, which")
+        };
+        let message = format!(
+            "{server} neither answered nor refused {} #{} `{command}`, although {path} has been the leader of \
+             {term} throughout, and its messages to a majority have arrived",
+            id.client, id.sequence
+        );
+        let about = About { client: Some(id.client), ..About::default() }.servers([server]);
+        Broken { rule: "stable-leader-answers", message, about }
+    }
+}
+
+/// The request that this obligation is about, if any.
+fn request_of(obligation: &Obligation) -> Option<&Request> {
+    if let Duty::Answer(request) = &obligation.duty { Some(request) } else { None }
+}
+
+impl Progress {
+    /// The server at `position` is about to handle a request.
+    pub(crate) fn note_request(
+        &mut self,
+        (id, bytes): (RequestId, &Bytes),
+        event: u64,
+        position: usize,
+        cluster: &[ObservedServer],
+    ) {
+        let server = cluster[position].id;
+        let is_of_client = |request: &&Request| request.server == server && request.id.client == id.client;
+        // A server may keep only the latest request of each client, and answer all its attempts together.
+        if self.obligations.iter().filter_map(request_of).filter(is_of_client).any(|open| id <= open.id) {
+            return;
+        }
+        self.obligations.excuse(|it| request_of(it).filter(is_of_client).is_some());
+        let request = Request { id, bytes: bytes.clone(), server, event };
+        if self.servers[position].office.is_some() {
+            self.owe_answer(request, position, cluster);
+        } else {
+            self.servers[position].request = Some(request);
+        }
+    }
+
+    /// A server sends a message, with which it may forward the read that it is handling.
+    pub(super) fn note_forwarding(
+        &mut self,
+        position: usize,
+        to: NodeId,
+        message: &Description,
+        cluster: &[ObservedServer],
+    ) {
+        let Some(request) =
+            self.servers[position].request.take_if(|_| message.is_named(MessageKind::ReadIndex))
+        else {
+            return;
+        };
+        let term = cluster[position].observation.map(|shown| shown.term);
+        let is_receiver =
+            |other: &ObservedServer| other.id == to && other.observation.map(|it| it.term) == term;
+        if let Some(leader) = cluster.iter().position(is_receiver) {
+            self.owe_answer(request, leader, cluster);
+        }
+    }
+
+    /// Begins an obligation, if the server at `position` is an established leader. A new leader may drop
+    /// requests until it has committed an entry of its term.
+    fn owe_answer(&mut self, request: Request, position: usize, cluster: &[ObservedServer]) {
+        let (leader, watched) = (&cluster[position], &self.servers[position]);
+        let own_entry = watched.office.as_ref().and_then(|office| office.own_entry);
+        let is_established = own_entry.zip(leader.observation).is_some_and(|(own, now)| own <= now.commit);
+        if is_established && leader.members().contains(request.server) {
+            let began = Moment {
+                event: request.event,
+                clock: leader.clock,
+                messages: self.transit.sent(),
+                ..watched.moment
+            };
+            self.obligations.begin(leader.id, Duty::Answer(request), began);
+        }
+    }
+
+    /// A server answers or refuses a request.
+    pub(crate) fn note_reply(&mut self, server: NodeId, id: RequestId) {
+        self.obligations
+            .fulfil(|it| request_of(it).is_some_and(|open| (open.server, open.id) == (server, id)));
+    }
+
+    /// If a leader still owes this client an answer, says since when.
+    pub(crate) fn open_request(&self, client: ClientId, cluster: &[ObservedServer]) -> Option<String> {
+        let is_of_client =
+            |it: &&Obligation| request_of(it).is_some_and(|request| request.id.client == client);
+        let obligation = self.obligations.iter().find(is_of_client)?;
+        let leader = cluster.iter().position(|server| server.id == obligation.server)?;
+        Some(obligation.age(&self.servers[leader].moment))
+    }
+
+    /// If the leader's round is over, counts it for each of its open requests, and begins the next one.
+    pub(super) fn count_round(&mut self, step: &Step<'_>) {
+        let (id, members) = (step.server.id, step.server.members());
+        let watched = &mut self.servers[step.position];
+        let Some(office) = &mut watched.office else { return };
+        let (round, last) = office.round;
+        let length = (step.server.election_timeout / 2).max(step.heartbeat);
+        let has_replied =
+            |other| other == id || office.followers.get(&other).is_some_and(|it| it.has_replied);
+        if watched.moment.awake < round.awake + length || !members.is_quorum(has_replied) {
+            return;
+        }
+        for obligation in self.obligations.of_server(id) {
+            let Duty::Answer(Request { server, .. }) = obligation.duty else { continue };
+            let messages = obligation.began.messages..round.messages;
+            let is_connected = |other| other == id || self.transit.has_delivered([id, other], &messages);
+            // A leader that has lost its vote is about to step down.
+            let is_served = members.votes(id) && members.contains(server) && is_connected(server);
+            obligation.is_waived |=
+                !is_served || !members.is_quorum(|other| has_replied(other) && is_connected(other));
+
+            let mut answering = step.cluster.iter().filter(|other| [id, server].contains(&other.id));
+            let has_applied = answering.all(|other| other.observation.is_some_and(|now| last <= now.applied));
+            obligation.rounds = if has_applied { obligation.rounds + 1 } else { 0 };
+        }
+        office.round = (watched.moment, step.now.last.index);
+        office.followers.iter_mut().for_each(|(_, follower)| follower.has_replied = false);
+    }
+}
