@@ -78,6 +78,11 @@ impl<C: Types> Network<C> {
         self.emit(Output::Send { to, bytes: message::encode(&Message { call, body }) });
     }
 
+    /// Whether a task still waits for the reply to this call.
+    pub(crate) fn is_awaited(&self, call: u64) -> bool {
+        self.with_wire(|wire| wire.calls.get(&call).is_some_and(|caller| !caller.is_closed()))
+    }
+
     /// Passes a reply on to the task that waits for it. The task may have timed out.
     pub(crate) fn answered(&self, call: u64, reply: Reply<C>) {
         if let Some(caller) = self.with_wire(|wire| wire.calls.remove(&call)) {

@@ -524,6 +524,11 @@ impl<A: Application> Process for Openraft<A> {
         applied?.ok().map(|(_, members)| self.members(&members))
     }
 
+    fn discards(&self, bytes: &[u8]) -> bool {
+        let message = message::decode::<Message<A::Types>>(bytes);
+        matches!(message, Ok(Message { call, body: Body::Reply(_) }) if !self.network.is_awaited(call))
+    }
+
     fn snapshot(&self) -> Option<SnapshotMeta> {
         let (_, kept) = self.shown()?;
         let last = entry_id(kept.snapshot.last_log_id?);

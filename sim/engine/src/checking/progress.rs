@@ -84,13 +84,16 @@ struct Watched {
     /// Its last step, and its state after it.
     moment: Moment,
     shown: Option<Observation>,
-    /// Until when the time after that step counts as waiting. `None` if it does not count.
-    awake_until: Option<LocalTime>,
+    /// Whether the time after that step counts as waiting, and when its next timer is due.
+    is_awake: bool,
+    deadline: Option<LocalTime>,
     /// The message or the request that it is handling.
     message: Option<(NodeId, Description)>,
     request: Option<Request>,
     /// Whether it has sent something with which it may restart its election timer.
     has_canvassed: bool,
+    /// Whether it has ever asked for votes or pre-votes.
+    has_campaigned: bool,
     office: Option<Office>,
 }
 
@@ -124,6 +127,7 @@ impl Progress {
                     Some(office) => office.note_sent(message, server),
                     None => watched.has_canvassed |= elections::may_restart_timer_by_sending(message),
                 }
+                watched.has_campaigned |= elections::asks_for_vote(message);
                 self.note_forwarding(position, to, message, cluster);
             }
             Fact::Crashed => {
@@ -154,11 +158,12 @@ impl Progress {
         let (id, now) = (step.server.id, step.now);
         let watched = &mut self.servers[step.position];
         // A process that is paused, or whose clock jumps, may drop the ticks after its deadline.
-        let woke = watched.awake_until.map_or(LocalTime(0), |until| until.min(step.server.clock));
+        let woke = watched.deadline.map_or(step.server.clock, |deadline| deadline.min(step.server.clock));
+        let waited = if watched.is_awake { woke.0.saturating_sub(watched.moment.clock.0) } else { 0 };
         watched.moment = Moment {
             event: step.event,
             clock: step.clock,
-            awake: watched.moment.awake + Span(woke.0.saturating_sub(watched.moment.clock.0)),
+            awake: watched.moment.awake + Span(waited),
             inputs: step.server.inputs,
             messages: self.transit.sent(),
         };
@@ -183,12 +188,12 @@ impl Progress {
         // A leader that sends heartbeats runs its timers, even if its disk is busy.
         let is_beating = watched.office.as_ref().is_some_and(|office| office.is_beating(step));
         let is_awake = (step.is_idle || is_beating) && !step.may_be_late;
-        watched.awake_until = is_awake.then(|| step.deadline.unwrap_or(LocalTime(u64::MAX)));
+        (watched.is_awake, watched.deadline) = (is_awake, step.deadline);
         (watched.message, watched.request, watched.has_canvassed) = (None, None, false);
         let is_timer_due = step.deadline.is_some_and(|deadline| deadline <= step.clock);
         if is_awake && !is_timer_due {
-            let first_timeout = self.first_timeout;
-            let is_overdue = |obligation: &Obligation| obligation.is_overdue(step, &moment, first_timeout);
+            let silence = elections::longest_silence(step, watched.has_campaigned, self.first_timeout);
+            let is_overdue = |obligation: &Obligation| obligation.is_overdue(step, &moment, silence);
             for obligation in self.obligations.take_overdue(id, is_overdue) {
                 broken.extend(self.accuse(&obligation, step));
             }

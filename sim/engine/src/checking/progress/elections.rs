@@ -3,7 +3,27 @@
 use wavetank_process::{Description, MessageKind, Observation, Promise, Role};
 
 use super::{Broken, Progress, Step, obligations::Duty};
-use crate::checking::checks::About;
+use crate::{checking::checks::About, environment::time::Span};
+
+/// The most election timeouts for which a voter may stay silent. Some designs first wait for the lease of their
+/// leader, or only look at their timer now and then, and each of these waits may take two timeouts.
+const SILENT_TIMEOUTS: u64 = 5;
+
+/// A server that has lost an election may let others go first, for this many more timeouts.
+const BACKOFF_TIMEOUTS: u64 = 5;
+
+/// Returns for how long a voter may stay silent. `first_timeout` is how long the first candidate of the run had
+/// waited, which shows if a Raft ignores the timeouts in its settings.
+pub(super) fn longest_silence(step: &Step<'_>, has_campaigned: bool, first_timeout: Option<Span>) -> Span {
+    let timeout = step.server.election_timeout;
+    let own_timeout = first_timeout.filter(|first| timeout * 2 + step.tick < *first);
+    let backoff = if has_campaigned { BACKOFF_TIMEOUTS } else { 0 };
+    own_timeout.unwrap_or(timeout) * (SILENT_TIMEOUTS + backoff)
+}
+
+pub(super) fn asks_for_vote(message: &Description) -> bool {
+    message.is_named(MessageKind::RequestVote) || message.is_named(MessageKind::RequestPreVote)
+}
 
 /// Whether a server may restart its election timer when it gets this message: it may come from a leader.
 fn may_restart_timer_by_receiving(message: &Description) -> bool {

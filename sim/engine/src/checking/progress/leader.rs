@@ -43,8 +43,8 @@ pub(super) struct Office {
 #[derive(Clone, Copy, Default)]
 pub(super) struct Follower {
     acknowledged: LogIndex,
-    /// The input with which it has last rejected entries.
-    rejected: Option<u64>,
+    /// The last input that was a rejection, or a reply that the leader may not have read.
+    doubtful: Option<u64>,
     /// The last message that shows that the server can be reached.
     heard: Moment,
     /// Whether it has replied in the present round.
@@ -93,7 +93,7 @@ impl Office {
         }
         match message.promise {
             Promise::Holds { index } if is_reply => follower.acknowledged = follower.acknowledged.max(index),
-            _ if message.is_named(MessageKind::AppendEntriesReply) => follower.rejected = Some(now.inputs),
+            _ if message.is_named(MessageKind::AppendEntriesReply) => follower.doubtful = Some(now.inputs),
             _ => (),
         }
     }
@@ -157,6 +157,10 @@ impl Progress {
         office.note_time(step, watched.moment);
         if let Some((from, message)) = &watched.message {
             office.note_received(*from, message, step, watched.moment);
+            // The timer may have ended the call before the process read this reply.
+            if watched.deadline.is_some_and(|deadline| deadline <= step.server.clock) {
+                office.followers.entry(*from).or_default().doubtful = Some(watched.moment.inputs);
+            }
         }
         self.obligations
             .fulfil(|it| it.server == id && matches!(it.duty, Duty::Commit(index) if index <= now.commit));
@@ -234,7 +238,7 @@ impl Progress {
         let (lately, last_then) = office.past.iter().nth_back(1).or(office.past.back())?;
         let has_acknowledged = |(other, follower): &(&NodeId, &Follower)| {
             index <= follower.acknowledged
-                && follower.rejected < Some(lately.inputs)
+                && follower.doubtful < Some(lately.inputs)
                 && self.transit.has_delivered([id, **other], &(long_ago.messages..began.messages))
         };
         let followers = office.followers.iter().filter(has_acknowledged).map(|(other, _)| *other);

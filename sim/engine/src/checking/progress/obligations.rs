@@ -16,10 +16,6 @@ use crate::{checking::checks::CheckCounters, environment::time::Span};
 /// timeouts until it steps down. One more timeout is allowed.
 pub(super) const DEAF_TIMEOUTS: u64 = 5;
 
-/// The most election timeouts for which a voter may stay silent. Some designs first wait for the lease of their
-/// leader, or only look at their timer now and then, and each of these waits may take two timeouts.
-const SILENT_TIMEOUTS: u64 = 5;
-
 /// The [rounds](super::requests) for which a request may stay open. The first began before the request. In
 /// the second a forwarded read arrives, and the other two are for its confirmation and its answer.
 const ROUNDS_TO_ANSWER: u64 = 4;
@@ -61,10 +57,8 @@ pub(super) struct Obligation {
 }
 
 impl Obligation {
-    /// Returns whether the server has had enough opportunity. `first_timeout` is how long the first candidate of
-    /// the run had waited.
-    pub(super) fn is_overdue(&self, step: &Step<'_>, now: &Moment, first_timeout: Option<Span>) -> bool {
-        let timeout = step.server.election_timeout;
+    /// Returns whether the server has had enough opportunity. As a voter, it may stay silent for `silence`.
+    pub(super) fn is_overdue(&self, step: &Step<'_>, now: &Moment, silence: Span) -> bool {
         let waited = now.awake.saturating_sub(self.began.awake);
         let has_had_input = self.began.inputs < now.inputs;
         match self.duty {
@@ -75,12 +69,8 @@ impl Obligation {
                 let held = if has_transferred { ROUNDS_OF_TRANSFER } else { 0 };
                 step.is_idle && ROUNDS_TO_ANSWER + held <= self.rounds
             }
-            Duty::Campaign => {
-                // A Raft may ignore the timeouts in its settings.
-                let own_timeout = first_timeout.filter(|first| timeout * 2 + step.tick < *first);
-                step.is_idle && own_timeout.unwrap_or(timeout) * SILENT_TIMEOUTS < waited
-            }
-            Duty::StepDown => timeout * DEAF_TIMEOUTS < waited,
+            Duty::Campaign => step.is_idle && silence < waited,
+            Duty::StepDown => step.server.election_timeout * DEAF_TIMEOUTS < waited,
         }
     }
 

@@ -48,9 +48,11 @@ impl SimulatedServer {
             recorder: &*world.recorder,
         };
         for Broken { rule, message, about } in world.checker.progress.check(&step) {
-            let check = rules::find(rule).expect("it is one of the rules").check;
+            let found = rules::find(rule).expect("it is one of the rules");
+            let check = found.check;
             if !world.checker.excuses(check) && world.checker.breaks(rule, &world.observed[self.id]) {
-                let about = About { rule: Some(rule.to_owned()), ..about };
+                let about =
+                    About { rule: Some(rule.to_owned()), clause: Some(found.as_clause().into()), ..about };
                 world.violate(check, message, about.servers([self.id]).terms([now.term]));
             }
         }
