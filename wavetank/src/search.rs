@@ -82,7 +82,7 @@ pub(crate) trait Observer: Sync {
     }
 
     /// Gets the failures before they are shrunk, which can take minutes.
-    fn grouped(&mut self, _groups: &[Group], _summary: &Summary) {}
+    fn grouped(&mut self, _groups: &mut [Group], _summary: &Summary) {}
 
     fn shrinking(&mut self, outcome: &Outcome, progress: Progress<'_>);
 

@@ -325,7 +325,7 @@ impl Observer for Terminal<'_> {
         bar.progress.aside(|| self.printed.print_news(summary, self.watch.shown, self.output));
     }
 
-    fn grouped(&mut self, _: &[Group], _: &Summary) {
+    fn grouped(&mut self, _: &mut [Group], _: &Summary) {
         self.bar = Mutex::default();
         if let Some(journal) = self.watch.journal.as_mut().filter(|_| self.stored.is_ok()) {
             self.stored = journal.write();

@@ -49,12 +49,18 @@ impl Observer for Notes<'_> {
     }
 
     /// Describes each kind of failure in a few lines.
-    fn grouped(&mut self, groups: &[Group], summary: &Summary) {
+    fn grouped(&mut self, groups: &mut [Group], summary: &Summary) {
+        // These runs come before shrinking, so that the test ends soon after its time for shrinking.
+        for (place, group) in groups.iter_mut().enumerate() {
+            if place == 0 || names::is_about_inaction(&group.violation().check) {
+                group.traced = Some(self.tested.run(group.seed(), Keep { trace: true, ..Keep::default() }));
+            }
+        }
         if self.harness.expects_failure {
             return;
         }
         let mut lines = Vec::new();
-        for group in groups {
+        for group in &*groups {
             let violation = group.violation();
             let share = format!("{} of {} seeds", group.outcomes.len(), summary.looked_at());
             let name = self.tested.name();
@@ -65,13 +71,9 @@ impl Observer for Notes<'_> {
             )));
             let mut details =
                 Vec::from_iter(violation.finding().lines().take(MESSAGE_LINES).map(report::shortened));
-            if names::is_about_inaction(&violation.check) {
-                let traced = self.tested.run(group.seed(), Keep { trace: true, ..Keep::default() });
-                let stall = Stall::of(violation, &traced.trace);
-                details.extend(
-                    stall.map(|stall| format!("where it is stuck: {}", report::shortened(&stall.seen))),
-                );
-            }
+            let stall = group.traced.as_ref().and_then(|traced| Stall::of(violation, &traced.trace));
+            details
+                .extend(stall.map(|stall| format!("where it is stuck: {}", report::shortened(&stall.seen))));
             lines.extend(details.iter().flat_map(|line| report::indented(line)));
         }
         if let Some(second) = groups.get(1) {
@@ -137,9 +139,11 @@ impl Harness {
             eprintln!("{}", groups[0].violation().message);
             return Err(Failure::NotRepeatable { seed, first, second });
         }
-        let cause = groups.into_iter().next().map(|group| (group.seed(), group.shrunk));
-        if let Some((seed, shrunk)) = cause.or_else(|| Some((self.first_unjudged(&summary)?.seed, None))) {
-            let report = tested.run(seed, Keep { trace: true, ..Keep::default() });
+        let cause = groups.into_iter().next().map(|group| (group.seed(), group.shrunk, group.traced));
+        if let Some((seed, shrunk, traced)) =
+            cause.or_else(|| Some((self.first_unjudged(&summary)?.seed, None, None)))
+        {
+            let report = traced.unwrap_or_else(|| tested.run(seed, Keep { trace: true, ..Keep::default() }));
             let origin = Origin::Explored {
                 kinds: summary.kinds(),
                 first: summary.first_failures(),

@@ -54,7 +54,7 @@ pub(crate) struct Group {
     pub(crate) earlier_file: Option<PathBuf>,
     /// Whether shrinking was cut off before it had a result.
     pub(crate) is_cut_off: bool,
-    /// That run with its trace, if there is no shrunk one.
+    /// That run with its trace, if there is no shrunk one or the observer has made it.
     pub(crate) traced: Option<Report>,
 }
 
@@ -110,7 +110,7 @@ impl Search<'_> {
         };
         let mut groups =
             Vec::from_iter(kinds(summary.failed.iter().filter(counts)).into_iter().map(new_group));
-        observer.grouped(&groups, summary);
+        observer.grouped(&mut groups, summary);
 
         let explained = if is_of_all { groups.len() } else { groups.len().min(usize::from(!has_cause)) };
         self.reuse_scenarios(&mut groups);
@@ -151,6 +151,7 @@ impl Search<'_> {
                 minimize::of_report(&whole, options, subject, Some(outcome.seed), None, limit, show);
             if group.shrunk.is_some() || place == 0 {
                 group.outcomes.swap(0, place);
+                group.traced.take_if(|_| 0 < place);
                 group.recorded = Some(whole);
             }
             if group.shrunk.is_some() || limit.cutoff.is_due() {

@@ -174,7 +174,11 @@ impl Seeds {
 
 impl Runs {
     /// Adds up a batch. `store` gets its runs before the first one that was cut off, because stored seeds have no gaps.
-    fn add_up<T>(&mut self, batch: Vec<SeedRun>, store: impl FnOnce(&Summary) -> T) -> (Summary, T) {
+    fn add_up<T>(&mut self, mut batch: Vec<SeedRun>, store: impl FnOnce(&Summary) -> T) -> (Summary, T) {
+        // The runs after one that is not repeatable prove nothing.
+        if let Some(place) = batch.iter().position(|run| run.other_hash.is_some()) {
+            batch.truncate(place + 1);
+        }
         let differing =
             batch.iter().find_map(|run| Some((run.seed, run.report.as_ref()?.hash, run.other_hash?)));
         self.unrepeatable = differing;

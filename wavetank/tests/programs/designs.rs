@@ -137,7 +137,9 @@ fn a_leader_that_commits_slowly_is_overloaded_and_not_stuck() {
         let counts_ticks = ("if ('ticks' in line) return", COUNTS_TICKS);
         let limit = format!("let index = Math.min(this.last(), {committable}); index > this.commit");
         let commits_slowly = ("let index = this.last(); index > this.commit", &*limit);
-        let raft = program("slow", &edited(&read(RAFTS[0]), &[counts_ticks, commits_slowly]), "");
+        let commits_in_batches = ("'acknowledged-committed', ", "");
+        let edits = [counts_ticks, commits_slowly, commits_in_batches];
+        let raft = program("slow", &edited(&read(RAFTS[0]), &edits), "");
         let (exit, told) = wavetank(&["run", "overloaded.ron", "--implementation", &raft]);
         assert_eq!(exit, Some(code), "{told}");
         assert!(told.contains(words), "{told}");

@@ -92,8 +92,8 @@ struct Watched {
     request: Option<Request>,
     /// Whether it has sent something with which it may restart its election timer.
     has_canvassed: bool,
-    /// Whether it has ever asked for votes or pre-votes.
-    has_campaigned: bool,
+    /// Whether a voter with a more recent log has ever replied to it as a candidate.
+    has_trailed: bool,
     office: Option<Office>,
 }
 
@@ -121,13 +121,15 @@ impl Progress {
     pub(crate) fn note(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) {
         let (server, watched) = (&cluster[position], &mut self.servers[position]);
         match *fact {
-            Fact::Received { from, message } => watched.message = Some((from, message.clone())),
+            Fact::Received { from, message } => {
+                watched.message = Some((from, message.clone()));
+                watched.has_trailed |= elections::shows_better_log(message, [server.id, from], cluster);
+            }
             Fact::Sent { to, message } => {
                 match &mut watched.office {
                     Some(office) => office.note_sent(message, server),
                     None => watched.has_canvassed |= elections::may_restart_timer_by_sending(message),
                 }
-                watched.has_campaigned |= elections::asks_for_vote(message);
                 self.note_forwarding(position, to, message, cluster);
             }
             Fact::Crashed => {
@@ -192,7 +194,7 @@ impl Progress {
         (watched.message, watched.request, watched.has_canvassed) = (None, None, false);
         let is_timer_due = step.deadline.is_some_and(|deadline| deadline <= step.clock);
         if is_awake && !is_timer_due {
-            let silence = elections::longest_silence(step, watched.has_campaigned, self.first_timeout);
+            let silence = elections::longest_silence(step, watched.has_trailed, self.first_timeout);
             let is_overdue = |obligation: &Obligation| obligation.is_overdue(step, &moment, silence);
             for obligation in self.obligations.take_overdue(id, is_overdue) {
                 broken.extend(self.accuse(&obligation, step));

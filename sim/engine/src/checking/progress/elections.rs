@@ -1,28 +1,39 @@
 //! When a server has to campaign, and when it must not.
 
-use wavetank_process::{Description, MessageKind, Observation, Promise, Role};
+use wavetank_process::{Description, MessageKind, Observation, Promise, Role, raft_core::NodeId};
 
 use super::{Broken, Progress, Step, obligations::Duty};
-use crate::{checking::checks::About, environment::time::Span};
+use crate::{
+    checking::checks::{About, ObservedServer},
+    environment::time::Span,
+};
 
 /// The most election timeouts for which a voter may stay silent. Some designs first wait for the lease of their
 /// leader, or only look at their timer now and then, and each of these waits may take two timeouts.
 const SILENT_TIMEOUTS: u64 = 5;
 
-/// A server that has lost an election may let others go first, for this many more timeouts.
+/// A candidate that has learned of a more recent log may let others go first, for this many more timeouts.
 const BACKOFF_TIMEOUTS: u64 = 5;
 
 /// Returns for how long a voter may stay silent. `first_timeout` is how long the first candidate of the run had
 /// waited, which shows if a Raft ignores the timeouts in its settings.
-pub(super) fn longest_silence(step: &Step<'_>, has_campaigned: bool, first_timeout: Option<Span>) -> Span {
+pub(super) fn longest_silence(step: &Step<'_>, has_trailed: bool, first_timeout: Option<Span>) -> Span {
     let timeout = step.server.election_timeout;
     let own_timeout = first_timeout.filter(|first| timeout * 2 + step.tick < *first);
-    let backoff = if has_campaigned { BACKOFF_TIMEOUTS } else { 0 };
+    let backoff = if has_trailed { BACKOFF_TIMEOUTS } else { 0 };
     own_timeout.unwrap_or(timeout) * (SILENT_TIMEOUTS + backoff)
 }
 
-pub(super) fn asks_for_vote(message: &Description) -> bool {
-    message.is_named(MessageKind::RequestVote) || message.is_named(MessageKind::RequestPreVote)
+/// Whether this message may tell a candidate that the voter has a more recent log.
+pub(super) fn shows_better_log(message: &Description, ends: [NodeId; 2], cluster: &[ObservedServer]) -> bool {
+    if !message.is_named(MessageKind::RequestVoteReply) && !message.is_named(MessageKind::RequestPreVoteReply)
+    {
+        return false;
+    }
+    let last = |id| Some(cluster.iter().find(|server| server.id == id)?.observation?.last);
+    let [candidate, voter] = ends.map(last);
+    // The voter may have crashed since it replied.
+    voter.is_none() || candidate < voter
 }
 
 /// Whether a server may restart its election timer when it gets this message: it may come from a leader.
