@@ -9,7 +9,7 @@
 //! - A fault or check that requires a missing feature is never exercised, regardless of the number
 //!   of runs.
 //! - Some [warnings](crate::invariants::Warnings) do not apply to an implementation that uses
-//!   leases, or that lacks CheckQuorum or leader stickiness.
+//!   leases, or that lacks CheckQuorum, leader stickiness or prompt elections.
 //! - Checks rely on the implementation's descriptions of its messages. If these omit a message kind
 //!   or promise that every Raft has, the checks have a [`BlindSpot`].
 //!
@@ -59,6 +59,9 @@ pub enum Feature {
     CheckQuorum,
     /// Servers ignore vote requests while they are in contact with their leader (§4.2.3).
     LeaderStickiness,
+    /// A follower campaigns within two election timeouts of its leader's last message (§3.4). Some designs
+    /// wait for a lease first.
+    PromptElections,
 }
 
 impl Feature {
@@ -88,6 +91,7 @@ impl Feature {
             Self::Leases => trial.reads_alone()?,
             Self::CheckQuorum => trial.steps_down_alone(),
             Self::LeaderStickiness => trial.outlasts_candidate()?,
+            Self::PromptElections => trial.campaigns_promptly()?,
         };
         trial.cluster.violation().is_none().then_some(is_there)
     }
@@ -103,6 +107,7 @@ impl fmt::Display for Feature {
             Self::Leases => "leases",
             Self::CheckQuorum => "CheckQuorum",
             Self::LeaderStickiness => "leader stickiness",
+            Self::PromptElections => "prompt elections",
         })
     }
 }
@@ -208,6 +213,7 @@ pub fn keep_warnings<W>(warnings: &mut BTreeMap<String, W>, has: impl Fn(Feature
         // Without CheckQuorum, a protected leader that cannot commit would stay for ever.
         "pre-vote-withheld" => has(Feature::CheckQuorum) == Some(true),
         "vote-request-ignored" => has(Feature::LeaderStickiness) == Some(true),
+        "voter-campaigns" => has(Feature::PromptElections) == Some(true),
         _ => true,
     });
     // Both warnings of a pair are about the same bug. For the first pair, that is so in a Raft without leases.
@@ -386,6 +392,19 @@ impl Trial {
         Some(!is_deposed)
     }
 
+    /// Whether a follower that is cut off asks for votes or pre-votes, under any name, when its timer is due.
+    fn campaigns_promptly(&mut self) -> Option<bool> {
+        let follower = self.follower()?;
+        self.cut_off(follower);
+        let earlier = self.cluster.messages().len();
+        let has_asked = |cluster: &Cluster| {
+            let mut sent = cluster.messages()[earlier..].iter();
+            sent.any(|message| message.from == follower.into() && !message.payload.known_kind().is_reply())
+        };
+        let options = self.cluster.options();
+        Some(self.pass(options.longest_election_timeout() + options.tick * 2, has_asked))
+    }
+
     /// Lets no more messages of other servers reach this one.
     fn cut_off(&mut self, to: NodeId) {
         for from in self.cluster.ids() {
@@ -418,6 +437,7 @@ mod tests {
             Feature::MembershipChanges,
             Feature::LeadershipTransfers,
             Feature::PreVotes,
+            Feature::PromptElections,
             Feature::Snapshots,
             Feature::CheckQuorum,
             Feature::LeaderStickiness,

@@ -92,8 +92,6 @@ struct Watched {
     request: Option<Request>,
     /// Whether it has sent something with which it may restart its election timer.
     has_canvassed: bool,
-    /// Whether a voter with a more recent log has ever replied to it as a candidate.
-    has_trailed: bool,
     office: Option<Office>,
 }
 
@@ -104,8 +102,6 @@ pub(crate) struct Progress {
     servers: Vec<Watched>,
     obligations: Obligations,
     transit: Transit,
-    /// How long the first candidate of the run had waited.
-    first_timeout: Option<Span>,
 }
 
 impl Progress {
@@ -121,10 +117,7 @@ impl Progress {
     pub(crate) fn note(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) {
         let (server, watched) = (&cluster[position], &mut self.servers[position]);
         match *fact {
-            Fact::Received { from, message } => {
-                watched.message = Some((from, message.clone()));
-                watched.has_trailed |= elections::shows_better_log(message, [server.id, from], cluster);
-            }
+            Fact::Received { from, message } => watched.message = Some((from, message.clone())),
             Fact::Sent { to, message } => {
                 match &mut watched.office {
                     Some(office) => office.note_sent(message, server),
@@ -194,8 +187,7 @@ impl Progress {
         (watched.message, watched.request, watched.has_canvassed) = (None, None, false);
         let is_timer_due = step.deadline.is_some_and(|deadline| deadline <= step.clock);
         if is_awake && !is_timer_due {
-            let silence = elections::longest_silence(step, watched.has_trailed, self.first_timeout);
-            let is_overdue = |obligation: &Obligation| obligation.is_overdue(step, &moment, silence);
+            let is_overdue = |obligation: &Obligation| obligation.is_overdue(step, &moment);
             for obligation in self.obligations.take_overdue(id, is_overdue) {
                 broken.extend(self.accuse(&obligation, step));
             }

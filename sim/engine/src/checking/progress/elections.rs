@@ -1,40 +1,9 @@
 //! When a server has to campaign, and when it must not.
 
-use wavetank_process::{Description, MessageKind, Observation, Promise, Role, raft_core::NodeId};
+use wavetank_process::{Description, MessageKind, Observation, Promise, Role};
 
 use super::{Broken, Progress, Step, obligations::Duty};
-use crate::{
-    checking::checks::{About, ObservedServer},
-    environment::time::Span,
-};
-
-/// The most election timeouts for which a voter may stay silent. Some designs first wait for the lease of their
-/// leader, or only look at their timer now and then, and each of these waits may take two timeouts.
-const SILENT_TIMEOUTS: u64 = 5;
-
-/// A candidate that has learned of a more recent log may let others go first, for this many more timeouts.
-const BACKOFF_TIMEOUTS: u64 = 5;
-
-/// Returns for how long a voter may stay silent. `first_timeout` is how long the first candidate of the run had
-/// waited, which shows if a Raft ignores the timeouts in its settings.
-pub(super) fn longest_silence(step: &Step<'_>, has_trailed: bool, first_timeout: Option<Span>) -> Span {
-    let timeout = step.server.election_timeout;
-    let own_timeout = first_timeout.filter(|first| timeout * 2 + step.tick < *first);
-    let backoff = if has_trailed { BACKOFF_TIMEOUTS } else { 0 };
-    own_timeout.unwrap_or(timeout) * (SILENT_TIMEOUTS + backoff)
-}
-
-/// Whether this message may tell a candidate that the voter has a more recent log.
-pub(super) fn shows_better_log(message: &Description, ends: [NodeId; 2], cluster: &[ObservedServer]) -> bool {
-    if !message.is_named(MessageKind::RequestVoteReply) && !message.is_named(MessageKind::RequestPreVoteReply)
-    {
-        return false;
-    }
-    let last = |id| Some(cluster.iter().find(|server| server.id == id)?.observation?.last);
-    let [candidate, voter] = ends.map(last);
-    // The voter may have crashed since it replied.
-    voter.is_none() || candidate < voter
-}
+use crate::checking::checks::About;
 
 /// Whether a server may restart its election timer when it gets this message: it may come from a leader.
 fn may_restart_timer_by_receiving(message: &Description) -> bool {
@@ -54,9 +23,6 @@ impl Progress {
     pub(super) fn watch_election_timer(&mut self, step: &Step<'_>, before: Option<Observation>) {
         let (id, now) = (step.server.id, step.now);
         let watched = &self.servers[step.position];
-        if now.role != Role::Follower {
-            self.first_timeout.get_or_insert(watched.moment.awake);
-        }
         // In some designs, a server learns its members from its first entry. Others do not campaign while a
         // change of members is not applied.
         let must_campaign =

@@ -16,6 +16,14 @@ use crate::{checking::checks::CheckCounters, environment::time::Span};
 /// timeouts until it steps down. One more timeout is allowed.
 pub(super) const DEAF_TIMEOUTS: u64 = 5;
 
+/// The most election timeouts for which a voter may stay silent. Its timer runs for up to two, and some Rafts then
+/// start it again if they have heard from the leader in the last one. Slower designs get no warning, because
+/// a trial recognises them.
+const SILENT_TIMEOUTS: u64 = 3;
+
+/// A timer may start a tick late, and end a tick late.
+const LATE_TICKS: u64 = 2;
+
 /// The [rounds](super::requests) for which a request may stay open. The first began before the request. In
 /// the second a forwarded read arrives, and the other two are for its confirmation and its answer.
 const ROUNDS_TO_ANSWER: u64 = 4;
@@ -57,8 +65,9 @@ pub(super) struct Obligation {
 }
 
 impl Obligation {
-    /// Returns whether the server has had enough opportunity. As a voter, it may stay silent for `silence`.
-    pub(super) fn is_overdue(&self, step: &Step<'_>, now: &Moment, silence: Span) -> bool {
+    /// Returns whether the server has had enough opportunity.
+    pub(super) fn is_overdue(&self, step: &Step<'_>, now: &Moment) -> bool {
+        let timeout = step.server.election_timeout;
         let waited = now.awake.saturating_sub(self.began.awake);
         let has_had_input = self.began.inputs < now.inputs;
         match self.duty {
@@ -69,8 +78,8 @@ impl Obligation {
                 let held = if has_transferred { ROUNDS_OF_TRANSFER } else { 0 };
                 step.is_idle && ROUNDS_TO_ANSWER + held <= self.rounds
             }
-            Duty::Campaign => step.is_idle && silence < waited,
-            Duty::StepDown => step.server.election_timeout * DEAF_TIMEOUTS < waited,
+            Duty::Campaign => step.is_idle && timeout * SILENT_TIMEOUTS + step.tick * LATE_TICKS < waited,
+            Duty::StepDown => timeout * DEAF_TIMEOUTS < waited,
         }
     }
 
