@@ -5,6 +5,11 @@
 parts_for_path() {
     case $1 in
         docs/any-language.md | examples/python-raft/*.py) echo python-guide more-tests ;;
+        docs/tutorial.md) echo tutorial ;;
+        .ci/test_guide) echo python-guide ;;
+        .ci/test_go) echo go ;;
+        quality/found/hashicorp-raft/*.ron) echo gates:small ;;
+        quality/found/etcd-server/*.ron | quality/found/nats/*.ron | quality/found/raftexample/*.ron) echo services:small ;;
         # Their code is compiled.
         README.md | docs/*.md) echo tokio ;;
         *.md) ;;

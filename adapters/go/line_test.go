@@ -26,13 +26,14 @@ func TestWriterAgreesWithJSON(t *testing.T) {
 			"a/1": {1}, "b": nil, "c": {},
 			"<": {2}, ">": {3}, "&": {4}, `\`: {5}, `"`: {6}, "\t": {7}, "\u2028": {8},
 		},
-		Reads:   []read{{Read: 1}},
-		Refuse:  "<\"no\">\n…",
-		Pending: true,
-		Refused: []string{"aa"},
-		Reached: []string{"here"},
-		Threads: []preempt.Thread{{}},
-		News:    preempt.News{Places: []string{"f#1"}, Preempted: []preempt.Preempted{{Place: "f#1", Before: "it"}}},
+		Reads:    []read{{Read: 1}},
+		Refuse:   "<\"no\">\n…",
+		Pending:  true,
+		Refused:  []string{"aa"},
+		Reached:  []string{"here"},
+		Threads:  []preempt.Thread{{}},
+		Progress: []Progress{{To: 2, Match: 5, Next: 6}},
+		News:     preempt.News{Places: []string{"f#1"}, Preempted: []preempt.Preempted{{Place: "f#1", Before: "it"}}},
 	}
 	for i, e := range sampleEnvelopes {
 		full.Send = append(full.Send, send{To: ID(i), Early: i == 1, Message: e})

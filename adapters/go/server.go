@@ -249,7 +249,7 @@ func (s *Server) finishAnswer() {
 	s.out.Leader = status.Leader
 	s.out.Commit = status.Commit
 	if reporter, ok := s.raft.(ProgressReporter); ok && status.Role == Leader {
-		s.out.Progress = reporter.Progress()
+		s.out.Progress = slices.Clone(reporter.Progress())
 		// They may come from a map, and each answer is a part of the run's hash.
 		slices.SortFunc(s.out.Progress, func(a, b Progress) int { return cmp.Compare(a.To, b.To) })
 	}

@@ -74,3 +74,20 @@ func TestStaleStatus(t *testing.T) {
 		}
 	}
 }
+
+// A reporter leads, and knows the indexes of two followers.
+type reporter struct{ puppet }
+
+func (reporter) Status() Status { return Status{Role: Leader} }
+
+func (reporter) Progress() []Progress {
+	return []Progress{{To: 3, Match: 1}, {To: 2, Match: 4, Next: 5}}
+}
+
+func TestProgressIsReportedInOrder(t *testing.T) {
+	p := Program{Start: func(s *Server) (Raft, error) { return reporter{puppet{s}}, nil }}
+	const want = `"progress":[{"to":2,"match":4,"next":5},{"to":3,"match":1}]`
+	if got := answersOf(t, p, `"start":{"id":1}`, []string{`"ticks":1`})[1]; !strings.Contains(got, want) {
+		t.Errorf("got %s, want %s in it", got, want)
+	}
+}

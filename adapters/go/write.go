@@ -49,6 +49,9 @@ func (w *writer) answer(a *answer) {
 	if len(a.Threads) > 0 {
 		w.value(`,"threads":`, a.Threads)
 	}
+	if len(a.Progress) > 0 {
+		w.value(`,"progress":`, a.Progress)
+	}
 	if len(a.Places) > 0 {
 		w.value(`,"places":`, a.Places)
 	}

@@ -38,7 +38,7 @@ use crate::{
 };
 use gaps::Gap;
 use groups::{Group, Shrinking, TIME_WITHOUT_SHRINKING};
-use seeds::{Runs, Seeds};
+use seeds::{Enough, Runs, Seeds};
 
 /// How long after a time limit or a signal trials may continue. Without them, some warnings are left out.
 const TIME_FOR_TRIALS: Duration = Duration::from_secs(1);
@@ -76,6 +76,9 @@ pub(crate) trait Observer: Sync {
     /// Gets all runs so far, after each batch.
     fn seeds_ended(&mut self, runs: &Runs);
 
+    /// No more seeds are run. What follows can take minutes.
+    fn all_seeds_ended(&mut self) {}
+
     /// Returns `true` if as many seeds again are to be run, since these gaps may be bad luck.
     fn wants_more_seeds(&self, _summary: &Summary, _gaps: &[Gap]) -> bool {
         false
@@ -85,6 +88,8 @@ pub(crate) trait Observer: Sync {
     fn grouped(&mut self, _groups: &mut [Group], _summary: &Summary) {}
 
     fn shrinking(&mut self, outcome: &Outcome, progress: Progress<'_>);
+
+    fn shrunk(&mut self, _group: &Group) {}
 
     fn note(&self, text: &str);
 }
@@ -132,7 +137,19 @@ impl Search<'_> {
             self.examine(&mut runs.summary, &mut found, observer);
             found.runs = Some(runs);
         }
+        let proves_nothing = |runs: &Runs| {
+            runs.unrepeatable.is_some() || runs.summary.inconclusive.len() as u64 == runs.summary.runs()
+        };
+        // Such a test fails, and leaves its known failures alone.
+        if self.is_of_test() && found.runs.as_ref().is_some_and(proves_nothing) {
+            return found;
+        }
         found.concluded(self.gate)
+    }
+
+    /// Whether this is the search of a test, which ends at a failure.
+    fn is_of_test(&self) -> bool {
+        self.seeds.as_ref().is_some_and(|seeds| seeds.enough == Enough::Failure)
     }
 
     fn ask(&self, found: &mut Findings, observer: &dyn Observer) {
@@ -164,6 +181,7 @@ impl Search<'_> {
         {
             seeds.doubled().run(self, &mut runs, observer);
         }
+        observer.all_seeds_ended();
         let run_without = |faults: &[String], seed| {
             self.interrupt.apply(|| self.tested.without(faults).run(seed, Keep::default()).verdict)
         };
@@ -190,6 +208,8 @@ impl Search<'_> {
         // Failures matter more, so warnings get the time that is left. Without shrinking, there are still trials.
         let left = effort.after(stopwatch.elapsed());
         let for_trials = if effort.is_none() { Some(TIME_WITHOUT_SHRINKING) } else { left.time() };
+        // The trials decide whether a test without failures passes, so time must not.
+        let for_trials = for_trials.filter(|_| !self.is_of_test() || !found.groups.is_empty());
         let trials = self.cutoff(for_trials).delayed(TIME_FOR_TRIALS);
         // An implementation that has only crashed or hung is not tried.
         let is_no_crash = |outcome: &Outcome| outcome.check() != Some(names::PANIC);

@@ -11,7 +11,7 @@ use openraft::{
 use wavetank_tokio::{
     Answer, LogView, Network, ReadBack, Settings,
     process::{
-        Boot, Declaration, InForce, LastingFault, Observation, Outcome, Role, Semantics,
+        Boot, Declaration, FollowerProgress, InForce, LastingFault, Observation, Outcome, Role, Semantics,
         raft_core::{ConfChange, EntryId, LogIndex, NodeId},
         unframe_command,
     },
@@ -288,6 +288,16 @@ impl<A: Application> wavetank_tokio::Application for Server<A> {
             ServerState::Follower | ServerState::Learner | ServerState::Shutdown => Role::Follower,
         };
         Observation { role, leader: metrics.current_leader.and_then(NodeId::new), ..stored }
+    }
+
+    fn progress(&self) -> Vec<FollowerProgress> {
+        let metrics = self.metrics.borrow_watched();
+        let followers = metrics.replication.iter().flatten();
+        let reports = followers.filter_map(|(to, matched)| {
+            let matched = entry_id::<A::Types>(matched.as_ref()).index;
+            Some(FollowerProgress { to: NodeId::new(*to)?, matched, next: None })
+        });
+        reports.collect()
     }
 
     fn view(storage: &Storage) -> Option<&dyn LogView> {

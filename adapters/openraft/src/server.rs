@@ -25,8 +25,8 @@ use raft_core::{
 };
 use tokio::sync::oneshot;
 use wavetank_process::{
-    Boot, Context, Control, Declaration, Description, InForce, Input, Label, LastingFault, LocalTime,
-    Observation, Output, Process, Role, Semantics, Server, message,
+    Boot, Context, Control, Declaration, Description, FollowerProgress, InForce, Input, Label, LastingFault,
+    LocalTime, Observation, Output, Process, Role, Semantics, Server, message,
 };
 use xxhash_rust::xxh3::xxh3_128;
 
@@ -522,6 +522,15 @@ impl<A: Application> Process for Openraft<A> {
         let mut machine = kept.machine.clone();
         let applied = self.runtime.borrow_mut().wait_for(async { machine.applied_state().await });
         applied?.ok().map(|(_, members)| self.members(&members))
+    }
+
+    fn progress(&self) -> Vec<FollowerProgress> {
+        let Phase::Running(Running { metrics, .. }) = &self.phase else { return Vec::new() };
+        let metrics = metrics.borrow_watched();
+        let report = |(to, matched): (&u64, &Option<LogId<LeaderId>>)| {
+            Some(FollowerProgress { to: NodeId::new(*to)?, matched: index(*matched), next: None })
+        };
+        metrics.replication.iter().flatten().filter_map(report).collect()
     }
 
     fn discards(&self, bytes: &[u8]) -> bool {

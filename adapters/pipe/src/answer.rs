@@ -182,7 +182,9 @@ impl<'a> Visitor<'a> for AnswerVisitor {
                 AnswerField::Vote => answer.vote = fields.next_value()?,
                 AnswerField::Leader => answer.leader = fields.next_value()?,
                 AnswerField::Members => answer.members = fields.next_value()?,
-                AnswerField::Progress => answer.progress = fields.next_value()?,
+                AnswerField::Progress => {
+                    answer.progress = fields.next_value::<Option<_>>()?.unwrap_or_default();
+                }
                 AnswerField::Log => answer.log = fields.next_value()?,
                 AnswerField::Send => answer.send = fields.next_value()?,
                 AnswerField::Install => answer.install = fields.next_value()?,

@@ -8,6 +8,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     env, fs,
+    io::{self, Read as _},
     path::{Path, PathBuf},
 };
 
@@ -34,27 +35,38 @@ pub(super) fn digest(bytes: &[u8]) -> String {
     format!("{:032x}", hasher.digest())
 }
 
+/// A digest of a file, which may be too large to hold in memory.
+fn digest_of_file(path: &Path) -> io::Result<String> {
+    const PART_BYTES: u64 = 1 << 20;
+    let (mut file, mut hasher, mut part) = (fs::File::open(path)?, StateHasher::default(), Vec::new());
+    while 0 < file.by_ref().take(PART_BYTES).read_to_end(&mut part)? {
+        hasher.add(&part);
+        part.clear();
+    }
+    Ok(format!("{:032x}", hasher.digest()))
+}
+
 impl Build {
     /// The build of this executable, which contains the built-in implementations, and of these implementations.
     ///
     /// # Errors
-    /// Returns an error if one of their files cannot be read.
+    /// Returns an error if this executable cannot be found.
     pub(super) fn of(programs: &[String]) -> Result<Self, Mistake> {
         let this = env::current_exe()
             .map_err(|source| Mistake::unreadable(Path::new("this executable"), &source))?;
         let words = programs
             .iter()
             .flat_map(|program| shlex::split(&wavetank_pipe::command_line(program)).unwrap_or_default());
-        // A word may be a class path, or an option with its value.
-        let named = words.flat_map(|word| {
-            Vec::from_iter([&*word].into_iter().chain(word.split([':', '='])).map(PathBuf::from))
-        });
+        // A word may be a class path. The value of an option is left out, since it often names a file that runs write.
+        let named = words
+            .flat_map(|word| Vec::from_iter([&*word].into_iter().chain(word.split(':')).map(PathBuf::from)));
         let mut paths = Vec::from_iter([this].into_iter().chain(named));
         paths.extend(binaries::among(programs).iter().flat_map(|service| service.named_files()));
         paths.dedup();
         let mut digests = String::new();
         for path in paths.iter().filter(|path| path.is_file()) {
-            digests += &digest(&fs::read(path).map_err(|source| Mistake::unreadable(path, &source))?);
+            // A file that cannot be read is not read by the runs either.
+            digests += &digest_of_file(path).unwrap_or_default();
         }
         Ok(Self { digest: digest(digests.as_bytes()), files: Vec::new() })
     }
@@ -80,12 +92,19 @@ impl Build {
         })
     }
 
+    /// Returns a file that both have read, with different contents.
+    pub(super) fn differing_file<'b>(&self, other: &'b Self) -> Option<&'b String> {
+        self.files.iter().zip(&other.files).find_map(|(own, other)| {
+            other
+                .iter()
+                .find(|(path, hash)| own.get(*path).is_some_and(|own| own != *hash))
+                .map(|(path, _)| path)
+        })
+    }
+
     /// Adds the files of other results if those are of the same build, and returns whether they are.
     pub(super) fn add(&mut self, other: &Self) -> bool {
-        let agree = |(own, other): (&BTreeMap<_, _>, &BTreeMap<_, _>)| {
-            other.iter().all(|(path, hash)| own.get(path).is_none_or(|own| own == hash))
-        };
-        let is_same = self.digest == other.digest && self.files.iter().zip(&other.files).all(agree);
+        let is_same = self.digest == other.digest && self.differing_file(other).is_none();
         if is_same {
             self.files.resize(self.files.len().max(other.files.len()), BTreeMap::new());
             self.files.iter_mut().zip(&other.files).for_each(|(own, other)| own.extend(other.clone()));

@@ -118,11 +118,17 @@ impl<'a> Exploration<'a> {
         let Findings { known, blind_spots, warnings, unaccepted, .. } = self.found;
         let failures = self.save(folder, effort);
         if self.found.lacks_trials {
-            let notice = "some warnings may be missing because the search for them was cut off: increase --shrink to find them";
-            _ = writeln!(anstream::stderr(), "{notice}");
+            let reason =
+                if self.runs.is_interrupted { "was interrupted" } else { "was cut off: increase --shrink" };
+            _ = writeln!(
+                anstream::stderr(),
+                "some warnings may be missing, because the search for them {reason}"
+            );
         }
+        let no_spots = Default::default();
         let mut findings = summary::findings(self, &failures);
-        findings.add_warnings(warnings, blind_spots);
+        // An exam adds the blind spots itself.
+        findings.add_warnings(warnings, if self.questions.is_none() { blind_spots } else { &no_spots });
         findings.add_known(known, self.implementation);
         if json {
             summary::print_json(self, &failures, output);

@@ -163,7 +163,8 @@ pub(super) fn explore(arguments: &Arguments, output: &mut Output) -> Result<Exit
     };
     // JSON, reports and known failures all need the results of every seed.
     let stops_at_diagnosis = !(*json || has_report_files || gate.has_file());
-    let watch = Watch { journal, code, stops_at_diagnosis, ..Watch::new(shown) };
+    let for_scenarios = folder.as_deref().unwrap_or(FOLDER.as_ref());
+    let watch = Watch { folder: for_scenarios, journal, code, stops_at_diagnosis, ..Watch::new(shown) };
     let Watched { found, code, stored, diagnosis } = watch.run(search, Some(runs), output);
     let profiled = coverage.write(&code);
 
@@ -186,8 +187,7 @@ pub(super) fn explore(arguments: &Arguments, output: &mut Output) -> Result<Exit
         has_report_files,
         ..Exploration::of(tested.name(), Some(tested), &found, &code, Stamp::of([&build]))
     };
-    let (exit, findings) =
-        exploration.print(folder.as_deref().unwrap_or(FOLDER.as_ref()), shrinking.effort, *json, output);
+    let (exit, findings) = exploration.print(for_scenarios, shrinking.effort, *json, output);
     let files = [Some(options.report_files.clone()), folder.as_deref().map(ReportFiles::in_folder)];
     let reported = files.iter().flatten().map(|files| files.write(&findings, &[]));
     Ok(output.written(exit, [stored, profiled].into_iter().chain(reported)))

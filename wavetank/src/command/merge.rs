@@ -177,7 +177,10 @@ fn caveats(
 ) -> Vec<String> {
     let mut caveats = Vec::new();
     if 1 < builds.len() {
-        let named = builds.iter().map(|(build, folder)| format!("{} in {}", build.name(), folder.display()));
+        let named = builds.iter().map(|(build, folder)| {
+            let other_file = builds[0].0.differing_file(build).map(|path| format!(" with another {path}"));
+            format!("{}{} in {}", build.name(), other_file.unwrap_or_default(), folder.display())
+        });
         caveats.push(format!(
             "these results add up different builds, so none has passed all seeds: {}",
             Vec::from_iter(named).join(", ")

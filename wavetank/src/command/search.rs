@@ -5,7 +5,7 @@ use std::{
     io::Write as _,
     mem,
     ops::ControlFlow,
-    path::PathBuf,
+    path::{Path, PathBuf},
     sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
     time::Duration,
 };
@@ -24,6 +24,8 @@ use wavetank_sim::{
 
 use super::{
     diagnosis::Diagnosis,
+    exploration::failures::Reported,
+    files::FOLDER,
     findings::{MAX_FAILURES, ReportFiles},
     implementations,
     known::KnownOptions,
@@ -116,6 +118,8 @@ pub(super) enum Shown {
 /// What the command does while a search runs.
 pub(super) struct Watch<'a> {
     pub(super) shown: Shown,
+    /// Where scenarios are saved.
+    pub(super) folder: &'a Path,
     pub(super) journal: Option<ExplorationJournal>,
     /// The code that the runs have reached.
     pub(super) code: Coverage,
@@ -139,6 +143,7 @@ impl Watch<'_> {
     pub(super) fn new(shown: Shown) -> Self {
         Self {
             shown,
+            folder: Path::new(FOLDER),
             journal: None,
             code: Coverage::default(),
             on_answers: &|_, _| true,
@@ -303,7 +308,9 @@ impl Observer for Terminal<'_> {
 
     fn seeds_ended(&mut self, Runs { summary, wall, .. }: &Runs) {
         let Some(seeds) = &self.search.seeds else {
-            return self.printed.print_news(summary, self.watch.shown, self.output);
+            // The JSON of a merge has no line for a single run.
+            let shown = if self.watch.shown == Shown::Text { Shown::Text } else { Shown::Row };
+            return self.printed.print_news(summary, shown, self.output);
         };
         let (done, all, unit) = match (seeds.enough, seeds.until) {
             (Enough::Events(most), _) => (summary.events.min(most), most, "events"),
@@ -325,7 +332,7 @@ impl Observer for Terminal<'_> {
         bar.progress.aside(|| self.printed.print_news(summary, self.watch.shown, self.output));
     }
 
-    fn grouped(&mut self, _: &mut [Group], _: &Summary) {
+    fn all_seeds_ended(&mut self) {
         self.bar = Mutex::default();
         if let Some(journal) = self.watch.journal.as_mut().filter(|_| self.stored.is_ok()) {
             self.stored = journal.write();
@@ -337,6 +344,12 @@ impl Observer for Terminal<'_> {
         let bar = bar.get_or_insert_with(|| Bar::of(Progress::without_end("runs")));
         let found = so_far(&format!("seed {}", outcome.seed), outcome.check().unwrap_or_default(), left);
         bar.progress.update(runs, &found, bar.stopwatch.elapsed());
+    }
+
+    /// Saves the scenario, in case the command is killed while it shrinks the others. The report saves it again, and
+    /// shows any error.
+    fn shrunk(&mut self, group: &Group) {
+        Reported::save(group, self.search.tested, self.watch.folder, self.search.shrinking.effort);
     }
 
     fn note(&self, text: &str) {

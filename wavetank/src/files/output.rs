@@ -11,6 +11,7 @@ use std::{
 };
 
 use super::{
+    generated,
     io::{self as files, MAX_RUN_BYTES},
     saved::{self, SavedRun},
     scenario,
@@ -65,7 +66,9 @@ impl OutputKind {
             Self::Run => {
                 text.starts_with(saved::HEADER)
                     || text.starts_with("Scenario(\n    implementation: \"")
-                    || implementations_in(path).is_some()
+                    || generated::is_unedited_file(path)
+                    // RON lets a file leave out the name of its type, but wavetank never does.
+                    || (text.contains("Scenario(") || text.contains("done: [")) && implementations_in(path).is_some()
             }
             Self::History => {
                 text.starts_with(r#"{"event":"invoke","op":1,"client":"#) && text.contains("\"time_ns\":")
@@ -103,12 +106,15 @@ impl OutputKind {
 
 /// Whether a text has a mode, and then only lines such as `main.go:3.14,5.2 1 0`. Its last line may be cut off.
 fn is_profile(text: &str) -> bool {
-    let mut lines = text.rsplit_once('\n').unwrap_or_default().0.lines();
+    let is_cut_off = RECOGNISED_BYTES <= text.len() as u64;
+    let mut lines = if is_cut_off { text.rsplit_once('\n').unwrap_or_default().0 } else { text }.lines();
     let is_block = |line: &str| {
         let numbers = line.rsplit_once(':').unwrap_or_default().1.split(['.', ',', ' ']);
         numbers.map(str::parse::<u64>).filter(Result::is_ok).count() == 6
     };
-    matches!(lines.next(), Some(PROFILE_MARK | "mode: count" | "mode: atomic")) && lines.all(is_block)
+    let has_mode = matches!(lines.next(), Some(PROFILE_MARK | "mode: count" | "mode: atomic"));
+    // Without blocks, only wavetank's own mode is no other YAML.
+    has_mode && (lines.clone().next().is_some() || text.trim_end() == PROFILE_MARK) && lines.all(is_block)
 }
 
 /// The implementations that a scenario or a saved run names. `None` for any other file.

@@ -15,6 +15,7 @@ use wavetank_sim::{
 
 use super::{Failure, Harness, Origin, Place, directions, notes::Pace};
 use crate::{
+    determinism,
     exam::catalogue::Question,
     files::mistake,
     known::{Gate, Objection},
@@ -139,11 +140,17 @@ impl Harness {
             eprintln!("{}", groups[0].violation().message);
             return Err(Failure::NotRepeatable { seed, first, second });
         }
-        let cause = groups.into_iter().next().map(|group| (group.seed(), group.shrunk, group.traced));
-        if let Some((seed, shrunk, traced)) =
-            cause.or_else(|| Some((self.first_unjudged(&summary)?.seed, None, None)))
-        {
+        let cause =
+            groups.into_iter().next().map(|group| (group.outcomes[0].clone(), group.shrunk, group.traced));
+        let unjudged = || Some((self.first_unjudged(&summary)?.clone(), None, None));
+        if let Some((Outcome { seed, hash, .. }, shrunk, traced)) = cause.or_else(unjudged) {
             let report = traced.unwrap_or_else(|| tested.run(seed, Keep { trace: true, ..Keep::default() }));
+            if report.hash != hash {
+                let again = || Some(tested.run(seed, Keep { trace: true, ..Keep::default() }));
+                let traced = || again().map(|again| (again.verdict, again.trace));
+                eprintln!("{}", determinism::unrepeatable(&format!("seed {seed}"), traced).message);
+                return Err(Failure::NotRepeatable { seed, first: hash, second: report.hash });
+            }
             let origin = Origin::Explored {
                 kinds: summary.kinds(),
                 first: summary.first_failures(),

@@ -14,7 +14,7 @@ use wavetank_sim::{
     signature::{Signature, StableSignature},
 };
 
-use super::{Observer, Search, seeds::Enough};
+use super::{Observer, Search};
 use crate::{
     exam::{Directness, grouped_by},
     minimize::{self, Effort, Limit, ShrunkFailure},
@@ -97,7 +97,7 @@ impl Search<'_> {
     ) -> Vec<Group> {
         let Shrinking { effort, is_of_all, traced, .. } = self.shrinking;
         // How many more seeds such a search has run depends on the number of threads.
-        let ends_early = self.seeds.as_ref().is_some_and(|seeds| seeds.enough == Enough::Failure);
+        let ends_early = self.is_of_test();
         let counts =
             |outcome: &&Outcome| !ends_early || outcome.seed - summary.first_seed < summary.looked_at();
         let new_group = |alike: Vec<&Outcome>| Group {
@@ -118,7 +118,10 @@ impl Search<'_> {
         let end = self.cutoff(if effort.is_none() { Some(TIME_WITHOUT_SHRINKING) } else { effort.time() });
         let mut kept_events = 0;
         for (place, group) in groups.iter_mut().take(explained).enumerate() {
-            if group.shrunk.is_some() || group.violation().check == names::DETERMINISM {
+            let check = &group.violation().check;
+            // What wavetank refuses is no bug to keep among a test's scenarios.
+            let is_refused = ends_early && check == names::UNSUPPORTED;
+            if group.shrunk.is_some() || check == names::DETERMINISM || is_refused {
                 continue;
             }
             // The first group is reported in full, so it gets the most.
@@ -128,6 +131,7 @@ impl Search<'_> {
                 _ => share.minor_limit(&end),
             };
             self.shrink(group, &limit, &end, observer);
+            observer.shrunk(group);
             if group.shrunk.is_none() && place < traced && kept_events <= MAX_KEPT_EVENTS {
                 let run = || self.tested.run(group.seed(), Keep { trace: true, ..Keep::default() });
                 let whole = limit.of_replay.as_ref().unwrap_or(&end).apply(run);

@@ -17,7 +17,7 @@ use super::{Observer, Search};
 use crate::{
     determinism,
     hangs::{self, Hangs},
-    known::{self, Source},
+    known::{self, Gate, Source},
     tested::Tested,
 };
 
@@ -131,8 +131,9 @@ impl Seeds {
         let repeated = Vec::from_iter(self.range.clone().filter(is_run).take(self.repeated));
         let mut left = self.range.clone().skip(runs.summary.runs() as usize).filter(is_run).peekable();
         let hangs = Hangs::default();
-        let cutoff =
-            search.cutoff(self.until.map(|until| until.saturating_sub(runs.wall))).or(&hangs.cutoff());
+        let in_time = search.cutoff(self.until.map(|until| until.saturating_sub(runs.wall)));
+        // A test ends at its first new failure anyway, and must not pass with only some of its seeds.
+        let cutoff = if search.is_of_test() { in_time } else { in_time.or(&hangs.cutoff()) };
         // Threads wait for the longest run of a batch, so runs of very different lengths need larger ones.
         let usual_size = if leaves_out {
             SEEDS_BETWEEN_COUNTS
@@ -155,7 +156,8 @@ impl Seeds {
             let batch = batch.par_iter().map(run).collect::<Vec<_>>();
             times.extend(batch.iter().map(|run| (run.seed, run.time, run.report.is_some())));
             let wall = stopwatch.elapsed();
-            let (mut summary, stored) = runs.add_up(batch, |summary| observer.store(summary, wall));
+            let (mut summary, stored) =
+                runs.add_up(batch, search.gate, |summary| observer.store(summary, wall));
             search.gate.set_aside(&mut summary);
             runs.summary.append(summary);
             runs.wall += wall;
@@ -174,7 +176,12 @@ impl Seeds {
 
 impl Runs {
     /// Adds up a batch. `store` gets its runs before the first one that was cut off, because stored seeds have no gaps.
-    fn add_up<T>(&mut self, mut batch: Vec<SeedRun>, store: impl FnOnce(&Summary) -> T) -> (Summary, T) {
+    fn add_up<T>(
+        &mut self,
+        mut batch: Vec<SeedRun>,
+        gate: &Gate,
+        store: impl FnOnce(&Summary) -> T,
+    ) -> (Summary, T) {
         // The runs after one that is not repeatable prove nothing.
         if let Some(place) = batch.iter().position(|run| run.other_hash.is_some()) {
             batch.truncate(place + 1);
@@ -188,9 +195,15 @@ impl Runs {
             summary.add(seed, report);
         }
         let stored = store(&summary);
-        // A later seed may have failed meanwhile, which the user must be told.
-        for (seed, report) in reports.flatten().filter(|(_, report)| report.verdict.violation().is_some()) {
-            summary.add(seed, report);
+        // A later seed may have failed meanwhile, which the user must be told. A known failure would distort its rate.
+        for (seed, report) in reports.flatten() {
+            if report
+                .verdict
+                .violation()
+                .is_some_and(|violation| !gate.excuses(violation, Source::Seed(seed)))
+            {
+                summary.add(seed, report);
+            }
         }
         (summary, stored)
     }

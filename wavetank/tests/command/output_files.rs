@@ -152,6 +152,20 @@ fn a_file_is_replaced_whole_or_not_at_all() {
 }
 
 #[test]
+fn a_file_that_only_resembles_an_output_is_kept() {
+    let notes = r#"(story: "my own")"#;
+    let path = file("resembles.cfg", notes);
+    wavetank(&["replay", "1", "--save", &path]).exited(2).complains("refusing to overwrite");
+    assert_eq!(fs::read_to_string(&path).unwrap(), notes);
+    for yaml in ["mode: set\nfoo: bar", "mode: atomic\n"] {
+        let path = file("resembles.yml", yaml);
+        wavetank(&["explore", "--seeds", "1", "--coverage", &path])
+            .exited(2)
+            .complains("refusing to overwrite");
+    }
+}
+
+#[test]
 fn no_output_file_replaces_its_input() {
     let (saved, history) = (path("own.ron"), path("own.jsonl"));
     wavetank(&["replay", "1", "--save", &saved, "--history", &history]).exited(0);

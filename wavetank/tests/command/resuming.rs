@@ -130,7 +130,9 @@ fn explorations_of_earlier_and_later_versions_are_read() {
     let folder = path("kept-by-a-later-version");
     fs::create_dir_all(&folder).expect("it can be made");
     fs::write(Path::new(&folder).join("explored.jsonl"), format!("{newer}\n")).expect("it can be written");
-    assert_eq!(wavetank(&["merge", &folder, "--json"]).exited(3).last_json()["inconclusive"], 1);
+    let merged = wavetank(&["merge", &folder, "--json"]).exited(3);
+    assert_eq!(merged.last_json()["inconclusive"], 1);
+    assert_eq!(merged.stdout.lines().count(), 1, "a single run has no line");
 }
 
 /// A setting that an earlier version did not know has the value by which that version behaved.

@@ -22,7 +22,7 @@ const HEADER: &str = "\
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 struct Revision {
     number: u64,
-    /// The digest of each subject's hashes when the revision began.
+    /// The digest of each subject's hashes at the last update.
     subjects: BTreeMap<String, String>,
 }
 
@@ -31,7 +31,7 @@ impl Revision {
         let subjects =
             BTreeMap::from_iter(self.subjects.keys().map(|name| (name.clone(), digest(name, hashes))));
         let have_all_changed = subjects.iter().all(|(name, digest)| self.subjects[name] != *digest);
-        if have_all_changed { Self { number: self.number + 1, subjects } } else { self.clone() }
+        Self { number: self.number + u64::from(have_all_changed), subjects }
     }
 }
 
@@ -66,6 +66,8 @@ fn a_revision_ends_only_if_all_its_subjects_have_changed() {
     let hashes = "one 0 aa\ntwo 0 bb\nthree 0 cc\n";
     let subjects = ["one", "two"].map(|name| (name.to_owned(), digest(name, hashes)));
     let revision = Revision { number: 1, subjects: subjects.into() };
-    assert_eq!(revision.after("one 0 xx\ntwo 0 bb\nthree 0 xx\n"), revision);
+    let after_one = revision.after("one 0 xx\ntwo 0 bb\nthree 0 xx\n");
+    assert_eq!(after_one.number, 1);
+    assert_eq!(after_one.after("one 0 xx\ntwo 0 xx\n").number, 1, "they have changed at different times");
     assert_eq!(revision.after("one 0 xx\ntwo 0 xx\nthree 0 cc\n").number, 2);
 }

@@ -22,8 +22,9 @@ const OTHERS: &[(&str, &str)] = &[
     ),
     (
         names::PROGRESS,
-        "throughout a run, a leader commits what a quorum has acknowledged and answers its clients, and \
-         a server campaigns if it is a voter that hears from no leader (paper, Figure 2; dissertation, §4.2.1, §6.4).",
+        "throughout a run, a leader commits what a quorum has acknowledged, answers its clients and keeps \
+         consistent indexes for its followers. A voter that hears from no leader campaigns, and no other server \
+         does (paper, Figure 2; dissertation, §4.2.1, §6.4).",
     ),
     (
         names::OBSERVATION,

@@ -84,8 +84,9 @@ struct Watched {
     /// Its last step, and its state after it.
     moment: Moment,
     shown: Option<Observation>,
-    /// Whether the time after that step counts as waiting, and when its next timer is due.
-    is_awake: bool,
+    /// Until when the time after that step counts as waiting.
+    awake_until: LocalTime,
+    /// When its next timer is due.
     deadline: Option<LocalTime>,
     /// The message or the request that it is handling.
     message: Option<(NodeId, Description)>,
@@ -138,7 +139,7 @@ impl Progress {
         self.transit.add(ends, id);
     }
 
-    /// A message reaches a server that handles it immediately.
+    /// A message reaches a server that is not paused.
     pub(crate) fn note_arrival(&mut self, id: MessageId) {
         self.transit.remove(id);
     }
@@ -152,9 +153,7 @@ impl Progress {
     pub(crate) fn check(&mut self, step: &Step<'_>) -> Vec<Broken> {
         let (id, now) = (step.server.id, step.now);
         let watched = &mut self.servers[step.position];
-        // A process that is paused, or whose clock jumps, may drop the ticks after its deadline.
-        let woke = watched.deadline.map_or(step.server.clock, |deadline| deadline.min(step.server.clock));
-        let waited = if watched.is_awake { woke.0.saturating_sub(watched.moment.clock.0) } else { 0 };
+        let waited = watched.awake_until.min(step.server.clock).0.saturating_sub(watched.moment.clock.0);
         watched.moment = Moment {
             event: step.event,
             clock: step.clock,
@@ -164,15 +163,20 @@ impl Progress {
         };
         let moment = watched.moment;
         let before = watched.shown.replace(now);
+        // A voter may get no input at all while it is silent, so it is judged before this one excuses it.
+        let is_silent = |it: &Obligation| matches!(it.duty, Duty::Campaign) && it.is_overdue(step, &moment);
+        let silent = self.obligations.take_overdue(id, is_silent);
+        let mut broken = Vec::from_iter(silent.iter().filter_map(|it| self.accuse(it, step, before)));
+
         let stance = |shown: Observation| (shown.role, shown.term, shown.leader);
         if before.map(stance) != Some(stance(now)) {
             self.obligations.excuse_all_of(id);
-            watched.office = (now.role == Role::Leader).then(|| Office::new(step, moment));
+            self.servers[step.position].office =
+                (now.role == Role::Leader).then(|| Office::new(step, moment));
         }
 
-        let mut broken = Vec::new();
         if now.role == Role::Leader {
-            self.check_leader(step, &mut broken);
+            self.check_leader(step, &before.unwrap_or(now), &mut broken);
             self.count_round(step);
         } else {
             self.watch_election_timer(step, before);
@@ -180,16 +184,21 @@ impl Progress {
         broken.extend(before.and_then(|before| elections::check_candidate(step, &before)));
 
         let watched = &mut self.servers[step.position];
-        // A leader that sends heartbeats runs its timers, even if its disk is busy.
-        let is_beating = watched.office.as_ref().is_some_and(|office| office.is_beating(step));
-        let is_awake = (step.is_idle || is_beating) && !step.may_be_late;
-        (watched.is_awake, watched.deadline) = (is_awake, step.deadline);
+        let awake_until = match &watched.office {
+            _ if step.may_be_late => None,
+            // A process that is paused, or whose clock jumps, may drop the ticks after its deadline.
+            _ if step.is_idle => Some(step.deadline.unwrap_or(LocalTime(u64::MAX))),
+            // A leader that sends heartbeats runs its timers, even if its disk is busy.
+            Some(office) => step.deadline.map(|deadline| deadline.min(office.beats_until(step))),
+            None => None,
+        };
+        (watched.awake_until, watched.deadline) = (awake_until.unwrap_or_default(), step.deadline);
         (watched.message, watched.request, watched.has_canvassed) = (None, None, false);
-        let is_timer_due = step.deadline.is_some_and(|deadline| deadline <= step.clock);
-        if is_awake && !is_timer_due {
+        // Otherwise it is hindered, or has yet to handle a timer that is due.
+        if step.clock < watched.awake_until {
             let is_overdue = |obligation: &Obligation| obligation.is_overdue(step, &moment);
             for obligation in self.obligations.take_overdue(id, is_overdue) {
-                broken.extend(self.accuse(&obligation, step));
+                broken.extend(self.accuse(&obligation, step, before));
             }
         }
         broken
@@ -197,12 +206,21 @@ impl Progress {
 
     /// Describes an obligation that is overdue, unless a closer look excuses it.
     #[cold]
-    fn accuse(&mut self, obligation: &Obligation, step: &Step<'_>) -> Option<Broken> {
+    fn accuse(
+        &mut self,
+        obligation: &Obligation,
+        step: &Step<'_>,
+        before: Option<Observation>,
+    ) -> Option<Broken> {
+        // A message without a description may be any of those that fulfil or excuse an obligation.
+        if step.cluster.iter().any(|server| server.is_mute) {
+            return None;
+        }
         let Broken { rule, message, about } = match &obligation.duty {
             Duty::Commit(index) => self.late_commit(step, *index, obligation.began)?,
             Duty::StepDown => self.deaf_leader(step, obligation.began)?,
             Duty::Answer(request) => request.unanswered(step),
-            Duty::Campaign => elections::silent_voter(step),
+            Duty::Campaign => elections::silent_voter(step, &before?),
         };
         let message = format!("{message}. {}", obligation.age(&self.servers[step.position].moment));
         Some(Broken { rule, message, about })

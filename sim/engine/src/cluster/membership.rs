@@ -2,7 +2,7 @@
 
 use wavetank_process::{
     InForce, LastingFault,
-    raft_core::{ConfChange, MemberChange, NodeId},
+    raft_core::{ConfChange, EntryId, MemberChange, NodeId},
 };
 
 use super::{
@@ -85,7 +85,8 @@ impl Cluster {
     }
 
     /// The voters that are permanently lost or have halted because of their disks, if the others are
-    /// no quorum. A change may be in effect before it is committed, so the longest log counts too.
+    /// no quorum. A change may be in effect before it is committed, so the most recent log counts too,
+    /// unless its server does not lead and another can be elected.
     pub(crate) fn lost_quorum(&self) -> Option<String> {
         let is_lost = |server: &SimulatedServer| match server.status() {
             Status::Halted { .. } => !server.disk.is_sound(),
@@ -96,11 +97,21 @@ impl Cluster {
             let lost = self.ids().filter(|id| members.votes(*id) && !is_well(*id)).collect::<Vec<_>>();
             (!lost.is_empty() && !members.is_quorum(is_well)).then(|| listed(&lost))
         };
-        let remaining = self.servers().iter().filter(|server| is_well(server.id));
-        let logs = remaining.filter_map(|server| Some((server.written()?.last(), server)));
-        let most_recent = logs.max_by_key(|(last, _)| *last).map(|(_, server)| server);
-        let appended = most_recent.filter(|server| server.semantics.configuration == InForce::WhenAppended);
-        lost_among(self.latest_members()).or_else(|| lost_among(appended?.members()))
+        let by_logs = || {
+            let remaining = self.servers().iter().filter(|server| is_well(server.id));
+            let logs =
+                Vec::from_iter(remaining.filter_map(|server| Some((server.written()?.last(), server))));
+            let can_win = |(last, candidate): &(EntryId, &ObservedServer)| {
+                let grants = |id| logs.iter().any(|(own, voter)| voter.id == id && own <= last);
+                candidate.members().votes(candidate.id) && candidate.members().is_quorum(grants)
+            };
+            let (_, latest) =
+                logs.iter().max_by_key(|(last, server)| (*last, self.believes_to_lead(server.id)))?;
+            let decides = self.believes_to_lead(latest.id) || !logs.iter().any(can_win);
+            lost_among(latest.members())
+                .filter(|_| decides && latest.semantics.configuration == InForce::WhenAppended)
+        };
+        lost_among(self.latest_members()).or_else(by_logs)
     }
 
     /// Whether a change would leave members that can never decide anything again, because too many

@@ -115,10 +115,12 @@ impl Cluster {
                 {
                     return server.send_without_process(world, from, answer);
                 }
+                if server.is_up() {
+                    world.checker.progress.note_arrival(id);
+                }
                 // A paused or busy process handles the message later. The checks see the message
                 // only then.
                 if let Some(message) = packet.description.as_ref().filter(|_| server.is_ready()) {
-                    world.checker.progress.note_arrival(id);
                     server.check_arrival(world, from, message, &bytes);
                 }
                 server.handle(world, Input::Message { from, bytes });

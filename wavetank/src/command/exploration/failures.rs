@@ -50,7 +50,7 @@ pub(in crate::command) struct Reported<'g> {
 
 impl<'g> Reported<'g> {
     /// Writes the shrunk run of a group to a folder, if it has no file yet.
-    pub(super) fn save(group: &'g Group, tested: &Tested, folder: &Path, effort: Effort) -> Self {
+    pub(in crate::command) fn save(group: &'g Group, tested: &Tested, folder: &Path, effort: Effort) -> Self {
         let target = Target::of_seed(tested, group.seed());
         let files = match group {
             Group { earlier_file: Some(path), shrunk: Some(shrunk), .. } => {

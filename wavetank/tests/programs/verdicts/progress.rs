@@ -172,3 +172,41 @@ fn a_stall_names_a_candidate_whose_term_is_behind() {
     let words = text.split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(words.contains("the term of n1 is behind") && words.contains("but n2 is in t300"), "{text}");
 }
+
+#[test]
+#[ignore = "needs node"]
+fn a_deaf_leader_fails_under_either_rule_even_after_a_pause() {
+    let steps = r#"campaign(n1), settle, partition([[n1]]), run_for("150ms"), pause(n1), run_for("80ms"), resume(n1),
+        run_for("1s")"#;
+    let heartbeats =
+        ("{ type: 'AppendEntries', prev,", "{ type: entries.length ? 'AppendEntries' : 'Heartbeat', prev,");
+    let understood = (
+        "  receive(from, message) {\n",
+        "  receive(from, message) {\n    if (message.type === 'Heartbeat') message.type = 'AppendEntries';\n",
+    );
+    let declared = raft("deaf-as-etcd", &[heartbeats, understood], "steps_down_as_etcd: true");
+    let wide = implementation::enforcing(raft("deaf", &[], ""), "isolated-leader-steps-down").unwrap();
+    for (program, rule) in [(declared, "deaf-leader-steps-down"), (wide, "isolated-leader-steps-down")] {
+        let found = violation(&program, "heartbeat_ticks: 1", steps);
+        assert_eq!(found.and_then(|found| found.about.rule).as_deref(), Some(rule));
+    }
+}
+
+#[test]
+#[ignore = "needs node"]
+fn a_voter_whose_timer_is_far_too_long_gets_a_warning() {
+    let bug = (
+        "  resetTimer() {\n",
+        "  resetTimer() {\n    if (this.id === 3) return void ([this.elapsed, this.timeout] = [0, 6 * this.electionTicks]);\n",
+    );
+    let steps = r#"campaign(n1), settle, partition([[n3]]), run_for("1s")"#;
+    assert_watched("voter-campaigns", &[], &[bug], "voters: 3", steps);
+}
+
+#[test]
+#[ignore = "needs node"]
+fn a_match_index_must_survive_the_addition_of_another_member() {
+    let bug = ("if (!this.peers.has(id)) this.peers.set", "this.peers.set");
+    let steps = "campaign(n1), settle, change(learn: [n4]), settle_among([n1, n2]), settle_among([n1, n2])";
+    assert_watched("match-kept", &[REPORTS_PROGRESS], &[bug], "voters: 3, spares: 1", steps);
+}

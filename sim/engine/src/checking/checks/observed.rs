@@ -197,7 +197,7 @@ impl ObservedServer {
             // Only the difference between two inputs of the same event matters.
             inputs: _,
             campaign_requested_at,
-            // Only warnings depend on this, and a search reports none.
+            // Only warnings and obligations depend on this, and neither tells states apart.
             transfer_requested_in: _,
             is_timer_due: _,
             waits_for_disk: _,

@@ -41,12 +41,12 @@ impl Progress {
 }
 
 /// Describes a voter that does not campaign.
-pub(super) fn silent_voter(step: &Step<'_>) -> Broken {
+pub(super) fn silent_voter(step: &Step<'_>, silent: &Observation) -> Broken {
     let message = format!(
-        "{}, a {} in {}, does not campaign, although it is a voter of {}, hears from no leader and grants no vote",
+        "{}, a {} in {}, has not campaigned, although it is a voter of {}, and has neither heard from a leader nor granted a vote",
         step.server.id,
-        step.now.role.name(),
-        step.now.term,
+        silent.role.name(),
+        silent.term,
         step.server.members()
     );
     Broken { rule: "voter-campaigns", message, about: About::default() }

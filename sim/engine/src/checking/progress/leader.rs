@@ -7,7 +7,7 @@ use std::{
 
 use litemap::LiteMap;
 use wavetank_process::{
-    Description, FollowerProgress, LocalTime, MessageKind, Promise,
+    Description, FollowerProgress, LocalTime, MessageKind, Observation, Promise,
     raft_core::{LogIndex, NodeId},
 };
 
@@ -78,8 +78,9 @@ impl Office {
         }
     }
 
-    pub(super) fn is_beating(&self, step: &Step<'_>) -> bool {
-        step.clock < self.last_heartbeat.after(step.server.election_timeout.0 / 2)
+    /// Until when its last heartbeat shows that it runs.
+    pub(super) fn beats_until(&self, step: &Step<'_>) -> LocalTime {
+        self.last_heartbeat.after(step.server.election_timeout.0 / 2)
     }
 
     fn note_received(&mut self, from: NodeId, message: &Description, step: &Step<'_>, now: Moment) {
@@ -140,14 +141,14 @@ impl Office {
         };
         // One decrease breaks the rule once.
         self.followers.entry(to).or_default().reported = (matched, step.event);
-        let message = format!("for its follower {to}, {leader}, the leader of {term}, reports {wrong}");
+        let message = format!("{leader}, the leader of {term}, reports that {to} has {wrong}");
         Some(Broken { rule, message, about: About::default().servers([to]).indexes([matched]) })
     }
 }
 
 impl Progress {
     /// Begins and ends a leader's obligations to commit and to step down, and checks the indexes that it reports.
-    pub(super) fn check_leader(&mut self, step: &Step<'_>, broken: &mut Vec<Broken>) {
+    pub(super) fn check_leader(&mut self, step: &Step<'_>, before: &Observation, broken: &mut Vec<Broken>) {
         let (id, now) = (step.server.id, step.now);
         let watched = &mut self.servers[step.position];
         let Some(office) = &mut watched.office else { return };
@@ -168,7 +169,11 @@ impl Progress {
         // A server that is removed and added again starts afresh, and both may happen in one event.
         if !Arc::ptr_eq(members, &office.members) {
             office.members = Arc::clone(members);
-            office.followers.clear();
+            let stays = |other| step.server.in_force(before, &now).all(|members| members.contains(other));
+            for (other, follower) in office.followers.iter_mut() {
+                let reported = if stays(*other) { follower.reported } else { Default::default() };
+                *follower = Follower { reported, ..Follower::default() };
+            }
             self.obligations
                 .excuse(|it| it.server == id && matches!(it.duty, Duty::Commit(_) | Duty::StepDown));
         }
@@ -196,6 +201,7 @@ impl Progress {
     /// at that contact. To find this out after each message would be slow.
     pub(super) fn deaf_leader(&mut self, step: &Step<'_>, began: Moment) -> Option<Broken> {
         const NARROW_RULE: &str = "deaf-leader-steps-down";
+        const WIDE_RULE: &str = "isolated-leader-steps-down";
         let (server, id) = (step.server, step.server.id);
         let Some(office) = &self.servers[step.position].office else { return None };
         let is_contact = |moment: &Moment| {
@@ -208,17 +214,21 @@ impl Progress {
         // A lone voter is always in contact with itself.
         let moments =
             office.followers.values().map(|it| it.heard).chain([self.servers[step.position].moment]);
-        if let Some(contact) = moments.filter(is_contact).max_by_key(|moment| moment.inputs) {
-            self.obligations.excuse(|it: &Obligation| it.server == id && matches!(it.duty, Duty::StepDown));
-            self.obligations.begin(id, Duty::StepDown, contact);
+        let contact = moments.filter(is_contact).max_by_key(|moment| moment.inputs);
+        // It stays in force either way, since a leader that breaks the wide rule may break the narrow one later.
+        self.obligations.excuse(|it: &Obligation| it.server == id && matches!(it.duty, Duty::StepDown));
+        self.obligations.begin(id, Duty::StepDown, contact.unwrap_or(began));
+        if contact.is_some() {
             return None;
         }
         // A declaration of etcd's design has never covered a leader with slow heartbeats.
-        let has_beaten = office.beats_since.after((server.election_timeout * DEAF_TIMEOUTS).0) < step.clock;
+        let has_beaten = office.beats_since.after((server.election_timeout * DEAF_TIMEOUTS).0) < step.clock
+            && step.clock < office.beats_until(step);
+        let enforces = |rule| server.declared.enforces.contains(rule);
         let is_narrow =
-            has_beaten && office.is_beating(step) || server.declared.enforces.contains(NARROW_RULE);
+            enforces(NARROW_RULE) || has_beaten && (server.gives_up_as_etcd || !enforces(WIDE_RULE));
         Some(Broken {
-            rule: if is_narrow { NARROW_RULE } else { "isolated-leader-steps-down" },
+            rule: if is_narrow { NARROW_RULE } else { WIDE_RULE },
             message: format!(
                 "{id} is still the leader of {}, although it has not heard from a majority of {} for \
                  {DEAF_TIMEOUTS} election timeouts",

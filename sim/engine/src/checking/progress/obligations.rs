@@ -78,7 +78,7 @@ impl Obligation {
                 let held = if has_transferred { ROUNDS_OF_TRANSFER } else { 0 };
                 step.is_idle && ROUNDS_TO_ANSWER + held <= self.rounds
             }
-            Duty::Campaign => step.is_idle && timeout * SILENT_TIMEOUTS + step.tick * LATE_TICKS < waited,
+            Duty::Campaign => timeout * SILENT_TIMEOUTS + step.tick * LATE_TICKS < waited,
             Duty::StepDown => timeout * DEAF_TIMEOUTS < waited,
         }
     }

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use wavetank_process::{ClientId, Description, MessageKind, RequestId, raft_core::NodeId};
 
 use super::{
-    Broken, Progress, Step,
+    Broken, Progress, Step, Watched,
     obligations::{Duty, Moment, Obligation},
 };
 use crate::checking::checks::{About, ObservedServer};
@@ -132,8 +132,8 @@ impl Progress {
     /// If the leader's round is over, counts it for each of its open requests, and begins the next one.
     pub(super) fn count_round(&mut self, step: &Step<'_>) {
         let (id, members) = (step.server.id, step.server.members());
-        let watched = &mut self.servers[step.position];
-        let Some(office) = &mut watched.office else { return };
+        let watched = &self.servers[step.position];
+        let Some(office) = &watched.office else { return };
         let (round, last) = office.round;
         let length = (step.server.election_timeout / 2).max(step.heartbeat);
         let has_replied =
@@ -150,11 +150,17 @@ impl Progress {
             obligation.is_waived |=
                 !is_served || !members.is_quorum(|other| has_replied(other) && is_connected(other));
 
-            let mut answering = step.cluster.iter().filter(|other| [id, server].contains(&other.id));
-            let has_applied = answering.all(|other| other.observation.is_some_and(|now| last <= now.applied));
-            obligation.rounds = if has_applied { obligation.rounds + 1 } else { 0 };
+            // A process that is blocked in the middle of an input has not seen the messages since.
+            let has_applied = |(other, seen): (&ObservedServer, &Watched)| {
+                other.inputs == seen.moment.inputs && other.observation.is_some_and(|now| last <= now.applied)
+            };
+            let servers = step.cluster.iter().zip(&self.servers);
+            let is_ready = servers.filter(|(other, _)| [id, server].contains(&other.id)).all(has_applied);
+            obligation.rounds = if is_ready { obligation.rounds + 1 } else { 0 };
         }
-        office.round = (watched.moment, step.now.last.index);
+        let now = watched.moment;
+        let Some(office) = &mut self.servers[step.position].office else { return };
+        office.round = (now, step.now.last.index);
         office.followers.iter_mut().for_each(|(_, follower)| follower.has_replied = false);
     }
 }
