@@ -176,12 +176,14 @@ fn a_warning_has_a_seed_its_steps_and_the_line_that_makes_it_a_failure() {
 /// only if the rule is enforced may that fail the run.
 #[track_caller]
 pub(super) fn assert_watched(rule: &str, design: &[Edit], bug: &[Edit], cluster: &str, steps: &str) {
-    let broken = raft(rule, &[design, bug].concat(), "");
+    // Tests run in parallel, and a rule may have several.
+    let name = std::thread::current().name().unwrap_or_default().replace("::", "-");
+    let broken = raft(&name, &[design, bug].concat(), "");
     assert_passes(&broken, cluster, steps);
     let found = violation(&implementation::enforcing(broken, rule).unwrap(), cluster, steps);
     assert_eq!(found.and_then(|found| found.about.rule).as_deref(), Some(rule));
 
-    let correct = raft(&format!("{rule}-kept"), design, "");
+    let correct = raft(&format!("{name}-kept"), design, "");
     assert_passes(&implementation::enforcing(correct, rule).unwrap(), cluster, steps);
 }
 
