@@ -73,7 +73,7 @@ fn a_profile_needs_counters_and_replaces_no_other_file() {
     let notes = service("notes", "");
     notes.explore_with(1, &["--coverage=new.out"]).is_rejected(&["go build -cover"]);
     notes.write("main.go", "package main");
-    notes.explore_with(1, &["--coverage=main.go"]).is_rejected(&["not a coverage profile"]);
+    notes.explore_with(1, &["--coverage=main.go"]).is_rejected(&["refusing to overwrite main.go"]);
 }
 
 #[test]
