@@ -8,7 +8,7 @@ use std::{
 use litemap::LiteMap;
 use wavetank_process::{
     Description, FollowerProgress, LocalTime, MessageKind, Observation, Promise,
-    raft_core::{LogIndex, NodeId},
+    raft_core::{LogIndex, MemberChange, NodeId},
 };
 
 use super::{
@@ -16,6 +16,7 @@ use super::{
     obligations::{DEAF_TIMEOUTS, Duty, Moment, Obligation},
 };
 use crate::checking::{
+    audit::DurableState,
     checks::{About, ObservedServer},
     members::{Members, listed},
 };
@@ -146,6 +147,16 @@ impl Office {
     }
 }
 
+/// Whether a follower may have been removed and added again since the leader's last step, even by a single change.
+fn may_have_left(follower: NodeId, step: &Step<'_>, before: &Observation) -> bool {
+    let is_whole = |log: &&DurableState| log.last() == step.now.last && log.base.index <= before.applied;
+    let Some(log) = step.server.written().filter(is_whole) else {
+        return step.server.declared.members_change;
+    };
+    let mut changes = log.changes.range(before.applied.next()..);
+    changes.any(|(_, change)| change.changes.contains(&MemberChange::Remove(follower)))
+}
+
 impl Progress {
     /// Begins and ends a leader's obligations to commit and to step down, and checks the indexes that it reports.
     pub(super) fn check_leader(&mut self, step: &Step<'_>, before: &Observation, broken: &mut Vec<Broken>) {
@@ -190,10 +201,13 @@ impl Progress {
         {
             self.obligations.begin(id, Duty::StepDown, watched.moment);
         }
-        if !step.followers.is_empty() && step.has_settled_members() {
-            let reports =
-                step.followers.iter().filter(|report| report.to != id && members.contains(report.to));
-            broken.extend(reports.filter_map(|report| office.check_indexes(report, step)));
+        let reports = step.followers.iter().filter(|report| report.to != id && members.contains(report.to));
+        for report in reports {
+            if may_have_left(report.to, step, before) {
+                office.followers.entry(report.to).or_default().reported = Default::default();
+            } else {
+                broken.extend(office.check_indexes(report, step));
+            }
         }
     }
 
