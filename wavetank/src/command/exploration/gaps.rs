@@ -79,7 +79,8 @@ impl Gaps {
 
     /// The faults and checks for features or designs that the implementation does not have.
     pub(super) fn unsupported(&self) -> Vec<&str> {
-        let unsupported = self.listed.iter().filter(|gap| gap.is_of_implementation() && !self.is_cut_short);
+        let is_unsupported = |gap: &&Gap| gap.is_of_implementation() || gap.reason == Reason::NotOffered;
+        let unsupported = self.listed.iter().filter(is_unsupported).filter(|_| !self.is_cut_short);
         unsupported.map(|gap| &*gap.name).collect()
     }
 
