@@ -23,8 +23,8 @@ mod requests;
 mod elections;
 
 use wavetank_process::{
-    Description, FollowerProgress, LocalTime, Observation, Role,
-    raft_core::{LogIndex, NodeId},
+    Description, FollowerProgress, LocalTime, MessageKind, Observation, Role,
+    raft_core::{LogIndex, NodeId, Term},
 };
 
 use self::{
@@ -93,6 +93,8 @@ struct Watched {
     request: Option<Request>,
     /// Whether it has sent something with which it may restart its election timer.
     has_canvassed: bool,
+    /// The last term in which a leader that counts it as a voter has told it to take over.
+    heir_in: Option<Term>,
     office: Option<Office>,
 }
 
@@ -118,7 +120,14 @@ impl Progress {
     pub(crate) fn note(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) {
         let (server, watched) = (&cluster[position], &mut self.servers[position]);
         match *fact {
-            Fact::Received { from, message } => watched.message = Some((from, message.clone())),
+            Fact::Received { from, message } => {
+                watched.message = Some((from, message.clone()));
+                let has_chosen =
+                    |other: &ObservedServer| other.id == from && other.members().votes(server.id);
+                if message.is_named(MessageKind::TimeoutNow) && cluster.iter().any(has_chosen) {
+                    watched.heir_in = server.observation.map(|shown| shown.term.max(message.term));
+                }
+            }
             Fact::Sent { to, message } => {
                 match &mut watched.office {
                     Some(office) => office.note_sent(message, server),
@@ -181,9 +190,11 @@ impl Progress {
         } else {
             self.watch_election_timer(step, before);
         }
-        broken.extend(before.and_then(|before| elections::check_candidate(step, &before)));
-
         let watched = &mut self.servers[step.position];
+        // An heir may not have learned yet that it is a voter.
+        let unasked = before.filter(|before| watched.heir_in < Some(before.term));
+        broken.extend(unasked.and_then(|before| elections::check_candidate(step, &before)));
+
         let awake_until = match &watched.office {
             _ if step.may_be_late => None,
             // A process that is paused, or whose clock jumps, may drop the ticks after its deadline.
