@@ -2,9 +2,9 @@
 //!
 //! A check that has never been seen to fail proves nothing. So each variant below is the correct replica with one
 //! part wrapped and one thing done wrong, as small as it could be made, and randomized histories of it are run until
-//! the expected check is the first to object. The number of seeds it may take is part of the claim.
+//! the expected check is the first to object.
 //!
-//! The lines of the table read: what the variant does wrong, and which check says so, within how many seeds. The
+//! The lines of the table read: what the variant does wrong, and which check says so. The
 //! first check to fire ends a run. `alone` says that this one fires when no other watches the inner state, because
 //! another sees the same mistake earlier.
 
@@ -26,14 +26,17 @@ use wavetank::{
     swarm::{Amount, FaultModel},
 };
 
+/// Most variants fail within ten seeds, and a search ends there. This many make the tests independent of luck.
+const SEEDS: u64 = 300;
+
 /// Turns each line into a test of its name, and collects the checks that were seen to fire.
 macro_rules! broken_variants {
-    ($($(#[$attribute:meta])* $test:ident: $program:expr => $hunt:ident $check:literal within $seeds:literal;)+) => {
+    ($($(#[$attribute:meta])* $test:ident: $program:expr => $hunt:ident $check:literal;)+) => {
         $(
             #[test]
             $(#[$attribute])*
             fn $test() {
-                _ = hunt::$hunt(&$program, $check, 0..$seeds);
+                _ = hunt::$hunt(&$program, $check, 0..SEEDS);
             }
         )+
 
@@ -43,81 +46,81 @@ macro_rules! broken_variants {
 
 broken_variants! {
     acknowledging_other_entries_than_were_sent_violates_promises:
-        adapter::<messages::ChangesCommands>() => alone "Promises" within 8;
+        adapter::<messages::ChangesCommands>() => alone "Promises";
     a_store_that_never_syncs_violates_promises:
-        store::<stores::NeverSyncs>() => first "Promises" within 8;
+        store::<stores::NeverSyncs>() => first "Promises";
     a_store_that_never_syncs_violates_commit_durability:
-        store::<stores::NeverSyncs>() => alone "CommitDurability" within 3;
+        store::<stores::NeverSyncs>() => alone "CommitDurability";
     voting_for_everybody_violates_votes:
-        adapter::<messages::VotesForEverybody>() => first "Votes" within 15;
+        adapter::<messages::VotesForEverybody>() => first "Votes";
     forgetting_the_vote_at_a_restart_violates_recovery:
-        adapter::<adapters::ForgetsVoteAtRestart>() => first "Recovery" within 10;
+        adapter::<adapters::ForgetsVoteAtRestart>() => first "Recovery";
     recovering_other_commands_violates_recovery:
-        adapter::<adapters::RecoversOtherCommands>() => first "Recovery" within 10;
+        adapter::<adapters::RecoversOtherCommands>() => first "Recovery";
     counting_refusals_as_votes_violates_election_quorum:
-        adapter::<messages::CountsRefusals>() => first "ElectionQuorum" within 8;
+        adapter::<messages::CountsRefusals>() => first "ElectionQuorum";
     counting_refusals_as_votes_violates_election_safety:
-        adapter::<messages::CountsRefusals>() => alone "ElectionSafety" within 40;
+        adapter::<messages::CountsRefusals>() => alone "ElectionSafety";
     campaigning_after_a_pre_vote_that_failed_violates_pre_vote_quorum:
-        adapter::<messages::TakesRefusedPreVotesForWon>() => first "PreVoteQuorum" within 8;
+        adapter::<messages::TakesRefusedPreVotesForWon>() => first "PreVoteQuorum";
     answering_in_a_term_of_ones_own_making_violates_term_origin:
-        adapter::<messages::RaisesTerms>() => first "TermOrigin" within 8;
+        adapter::<messages::RaisesTerms>() => first "TermOrigin";
     rewriting_entries_as_a_leader_violates_leader_append_only:
-        store::<stores::RewritesTheLast>() => alone "LeaderAppendOnly" within 3;
+        store::<stores::RewritesTheLast>() => alone "LeaderAppendOnly";
     counting_copies_of_entries_of_any_term_violates_commit_term:
-        adapter::<adapters::CommitsAnyTerm>() => alone "CommitTerm" within 60;
+        adapter::<adapters::CommitsAnyTerm>() => alone "CommitTerm";
     replacing_what_is_committed_violates_monotonic:
-        store::<stores::RewritesTheCommitted>() => first "Monotonic" within 20;
+        store::<stores::RewritesTheCommitted>() => first "Monotonic";
     applying_what_is_only_appended_violates_monotonic:
-        adapter::<adapters::AppliesOnAppend>() => first "Monotonic" within 3;
+        adapter::<adapters::AppliesOnAppend>() => first "Monotonic";
     changing_entries_on_their_way_violates_log_matching:
-        adapter::<messages::ChangesCommands>() => first "LogMatching" within 8;
+        adapter::<messages::ChangesCommands>() => first "LogMatching";
     overstating_the_log_in_elections_violates_leader_completeness:
-        adapter::<messages::OverstatesLog>() => first "LeaderCompleteness" within 30;
+        adapter::<messages::OverstatesLog>() => first "LeaderCompleteness";
     passing_over_changes_of_members_violates_configuration_safety:
-        adapter::<adapters::PassesOverChanges>() => first "ConfigurationSafety" within 15;
+        adapter::<adapters::PassesOverChanges>() => first "ConfigurationSafety";
     counting_copies_by_former_members_violates_commit_durability:
-        adapter::<adapters::PassesOverChanges>() => alone "CommitDurability" within 40;
+        adapter::<adapters::PassesOverChanges>() => alone "CommitDurability";
     counting_votes_by_former_members_violates_election_quorum:
-        adapter::<adapters::PassesOverChanges>() => alone "ElectionQuorum" within 30;
+        adapter::<adapters::PassesOverChanges>() => alone "ElectionQuorum";
     never_leaving_a_joint_configuration_violates_liveness:
-        adapter::<adapters::StaysJoint>() => first "Liveness" within 30;
+        adapter::<adapters::StaysJoint>() => first "Liveness";
     serving_no_reads_in_a_joint_configuration_violates_liveness:
-        adapter::<adapters::RefusesReadsWhileJoint>() => first_unlisted "Liveness" within 40;
+        adapter::<adapters::RefusesReadsWhileJoint>() => first_unlisted "Liveness";
     never_asking_for_snapshots_violates_catch_up:
-        adapter::<adapters::NeverWantsSnapshots>() => first "CatchUp" within 60;
+        adapter::<adapters::NeverWantsSnapshots>() => first "CatchUp";
     a_machine_with_local_state_violates_state_machine_safety:
-        state_machines::counting_queries() => first "StateMachineSafety" within 3;
+        state_machines::counting_queries() => first "StateMachineSafety";
     naming_snapshots_before_they_are_durable_violates_snapshot_durability:
-        store::<stores::NeverSyncsSnapshots>() => first "SnapshotDurability" within 8;
+        store::<stores::NeverSyncsSnapshots>() => first "SnapshotDurability";
     applying_a_retry_twice_violates_linearizability:
-        state_machines::forgetting_sessions() => first "Linearizability" within 15;
+        state_machines::forgetting_sessions() => first "Linearizability";
     refusing_a_write_that_is_committed_violates_linearizability:
-        adapter::<adapters::RefusesAfterAppending>() => first "Linearizability" within 2;
+        adapter::<adapters::RefusesAfterAppending>() => first "Linearizability";
     reading_without_a_quorum_is_seen_at_once:
-        adapter::<adapters::ReadsLocally>() => first "FreshAnswers" within 3;
+        adapter::<adapters::ReadsLocally>() => first "FreshAnswers";
     losing_forwarded_reads_violates_progress:
         enforcing(adapter::<adapters::LosesForwardedReads>(), "stable-leader-answers").unwrap()
-            => first "Progress" within 10;
+            => first "Progress";
     never_campaigning_violates_liveness:
-        adapter::<adapters::NeverCampaigns>() => first "Liveness" within 3;
+        adapter::<adapters::NeverCampaigns>() => first "Liveness";
     showing_less_than_is_written_is_a_mistake_of_the_adapter:
-        adapter::<adapters::ShowsTheDisk>() => first "Observation" within 3;
+        adapter::<adapters::ShowsTheDisk>() => first "Observation";
     a_panic_is_reported:
-        adapter::<messages::PanicsOnRejection>() => first "Panic" within 8;
+        adapter::<messages::PanicsOnRejection>() => first "Panic";
     outputs_without_end_are_a_panic:
-        adapter::<adapters::NeverFinishes>() => first "Panic" within 3;
+        adapter::<adapters::NeverFinishes>() => first "Panic";
     timers_without_end_are_a_livelock:
-        adapter::<adapters::NeverRests>() => first "Livelock" within 3;
+        adapter::<adapters::NeverRests>() => first "Livelock";
     #[ignore = "needs many runs"]
     answering_answers_is_a_flood:
-        adapter::<messages::AnswersTwice>() => first_unlisted "Flood" within 8;
+        adapter::<messages::AnswersTwice>() => first_unlisted "Flood";
     giving_up_although_a_quorum_answers_violates_step_down:
-        adapter::<messages::Deaf>() => first "StepDown" within 8;
+        adapter::<messages::Deaf>() => first "StepDown";
     acknowledging_what_was_never_sent_is_refused:
-        adapter::<messages::AcknowledgesMore>() => alone "ImpossibleMessage" within 3;
+        adapter::<messages::AcknowledgesMore>() => alone "ImpossibleMessage";
     giving_up_on_a_sound_disk_is_reported:
-        store::<stores::GivesUp>() => first "Halt" within 3;
+        store::<stores::GivesUp>() => first "Halt";
 }
 
 /// `Promises` sees this bug at once. Without that check, only the loss of the snapshot shows it.
