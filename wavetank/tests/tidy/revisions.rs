@@ -52,7 +52,8 @@ pub(crate) fn outdated(files: &[File]) -> Vec<String> {
     if now == recorded {
         return Vec::new();
     }
-    if env::var_os("UPDATE_GOLDEN").is_none() {
+    // After an update of only some hashes, a change of all subjects would look like several of their own.
+    if env::var_os("UPDATE_REVISIONS").is_none() {
         return vec![format!("{FILE} is older than the golden hashes: run .ci/update_seeds")];
     }
     let text = ron::ser::to_string_pretty(&now, ron::ser::PrettyConfig::new().depth_limit(1)).unwrap();
