@@ -133,6 +133,9 @@ type Program struct {
 	LacksPersistence bool `json:"lacks_persistence,omitempty"`
 	// NeverReusesIDs declares that a removed server must never be added again under the same ID.
 	NeverReusesIDs bool `json:"never_reuses_ids,omitempty"`
+	// AllowsEmptyRejoin declares that a removed server may be added again under the same ID, with an
+	// empty disk.
+	AllowsEmptyRejoin bool `json:"allows_empty_rejoin,omitempty"`
 	// CommitQuorum is "half" if a leader commits with half of the voters, such as two of four.
 	CommitQuorum string `json:"commit_quorum,omitempty"`
 	// RecoveryFactor multiplies the time that a cluster has to recover after its faults.

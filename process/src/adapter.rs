@@ -465,8 +465,7 @@ pub trait Adapter: Sized + 'static {
     /// probably lost.
     ///
     /// # Errors
-    /// Returns an error if the report has no effect, for example because this server is not the
-    /// leader.
+    /// Returns an error if this server is not the leader, or needs no such reports.
     fn report_unreachable(&mut self, _peer: NodeId) -> Result<(), Refusal> {
         Err(Refusal::Other(format!("{} needs no reports about the network", Self::NAME)))
     }

@@ -1,4 +1,4 @@
-//! Counters of a service that carry data, such as the text of a warning.
+//! Counters that carry data, such as the text of a service's warning.
 //!
 //! Public reports and stored explorations have one map for all counters, `branches`, with strings as its
 //! keys. Those keys are a stored format, and only this module writes and reads them.
@@ -25,6 +25,8 @@ pub enum Counter {
         server: u64,
         founders: u64,
     },
+    /// A kind of input of a Raft, and the state in which it has arrived.
+    Input(String),
     /// A server had this value of a setting.
     Setting {
         name: String,
@@ -51,6 +53,7 @@ impl Counter {
             Self::AssertionHeld(name) => format!("assertion_held: {name}"),
             Self::LoggedProblem(line) => format!("logged_problem: {line}"),
             Self::ClientError(error) => format!("client_error: {error}"),
+            Self::Input(input) => format!("input: {input}"),
             Self::CrashPlace(hash) => format!("crash_place: {hash:x}"),
             Self::ServedWithout { server, founders } => format!("served_without: n{server} of {founders}"),
             Self::Setting { name, value } => format!("setting: {name}={value}"),
@@ -70,6 +73,7 @@ impl Counter {
             "assertion_held" => Self::AssertionHeld(data.into()),
             "logged_problem" => Self::LoggedProblem(data.into()),
             "client_error" => Self::ClientError(data.into()),
+            "input" => Self::Input(data.into()),
             "crash_place" => Self::CrashPlace(u64::from_str_radix(data, 16).ok()?),
             "served_without" => {
                 let (server, founders) = data.strip_prefix('n')?.split_once(" of ")?;

@@ -68,6 +68,11 @@ pub struct Tuning {
     /// machine is never busy.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub max_busy_ticks: Option<u64>,
+    /// Whether a replica also takes a snapshot just before it applies the first entry of a new term.
+    /// That snapshot ends below the commit index, where the logs of other servers may conflict with
+    /// it. Like `max_busy_ticks`, this is meant for simulations, and only affects implementations
+    /// that [allow it](crate::Adapter::APPLIES_LATER).
+    pub snapshots_at_term_end: bool,
     /// Leave this disabled. It exists only so that old saved runs, which lack this field, replay
     /// unchanged. If enabled, the built-in log syncs its file on opening but does not rewrite the
     /// unsynced data, which can lose data after a failed sync.
@@ -149,6 +154,9 @@ pub struct Setup {
     /// Whether a removed server must never rejoin under the same id. If so, random runs never add
     /// it back, and scenario steps that try to do so are refused.
     pub never_reuses_ids: bool,
+    /// Whether a removed server may rejoin under the same id with an empty disk, even if replies
+    /// from before its removal are still in flight. If so, some random runs end with that.
+    pub allows_empty_rejoin: bool,
     /// Specifies how many voters a leader needs to commit an entry or to confirm a read.
     pub commit_quorum: CommitQuorum,
     /// Multiplies the time that a cluster has to recover after its faults, by at most 1,000.

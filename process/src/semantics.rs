@@ -132,12 +132,21 @@ pub enum LastingFault {
     /// The server comes back after some downtime while clients write continuously. It must catch up
     /// despite the load (paper, §5.3 and §7).
     Load,
+    /// Some links between servers stay cut in both directions, including one of the leader's. The
+    /// cluster must serve clients if some server reaches a majority that would vote for it. This
+    /// fault is not in [`ALL`](Self::ALL).
+    CutLinks,
 }
 
 impl LastingFault {
+    /// All lasting faults of whole servers. Adapters declare their faults with this list, so it
+    /// never grows.
+    pub const ALL: &[Self] = Self::DRAWN.split_at(Self::CutLinks as usize).0;
+
     /// All lasting faults. Seeds select a fault by its position, so new ones must be added at the
     /// end.
-    pub const ALL: &[Self] = &[
+    #[doc(hidden)] // Internal.
+    pub const DRAWN: &[Self] = &[
         Self::HangingDisk,
         Self::SlowDisk,
         Self::Deaf,
@@ -146,6 +155,7 @@ impl LastingFault {
         Self::Pauses,
         Self::BusyStateMachine,
         Self::Load,
+        Self::CutLinks,
     ];
 
     /// The name in reports, and what is wrong with a server that has this fault.
@@ -159,6 +169,7 @@ impl LastingFault {
             Self::Pauses => ("lasting_pauses", "is repeatedly paused"),
             Self::BusyStateMachine => ("lasting_busy_state_machine", "has a busy state machine"),
             Self::Load => ("lasting_load", "was down while clients were writing"),
+            Self::CutLinks => ("lasting_cut_links", "has links that stay cut"),
         }
     }
 

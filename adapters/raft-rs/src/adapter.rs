@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use raft::{INVALID_ID, ProgressState, RawNode, StateRole, eraftpb::MessageType};
+use raft::{INVALID_ID, RawNode, StateRole, eraftpb::MessageType};
 use raft_core::{
     ConfChange, Configuration, EntryId, LogIndex, LogSlice, NodeId, SnapshotMeta, SnapshotOutcome,
 };
@@ -175,11 +175,8 @@ impl Adapter for RaftRs {
     }
 
     fn report_unreachable(&mut self, peer: NodeId) -> Result<(), Refusal> {
-        let progress = self.node.raft.prs().get(peer.number());
-        let is_pipelined = progress.is_some_and(|progress| progress.state == ProgressState::Replicate);
         self.node.report_unreachable(peer.number());
-        self.require_leadership()?;
-        if is_pipelined { Ok(()) } else { Err(Refusal::Other(format!("nothing is sent ahead to {peer}"))) }
+        self.require_leadership()
     }
 
     fn propose_change(&mut self, change: ConfChange) -> Result<(), Refusal> {

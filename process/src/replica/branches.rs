@@ -29,7 +29,10 @@ pub const UNWANTED: &str = "snapshot_unwanted";
 /// A snapshot replaced the log and the state machine's state.
 pub const INSTALLED: &str = "snapshot_installed";
 
-/// All branches related to snapshots.
+/// A snapshot was begun that ends below the commit index, with the last entry of a term.
+pub const TAKEN_BELOW_COMMIT: &str = "snapshot_taken_below_commit";
+
+/// All branches related to snapshots that need no special setting.
 pub const SNAPSHOTS: [&str; 10] =
     [RECOVERED, TAKEN, COMPACTED, SENDING, REPEATED, SENT, FAILED, SUPERSEDED, UNWANTED, INSTALLED];
 

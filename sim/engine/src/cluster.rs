@@ -74,6 +74,7 @@ use wavetank_process::{Input, raft_core::NodeId};
 use crate::{
     checking::checks::Violation,
     environment::{
+        choices::Site,
         network::Interceptor,
         shared::Shared,
         time::{Span, Time},
@@ -93,6 +94,7 @@ use scheduler::{Scheduled, Scheduler};
 pub use server::{Status, Unrecognised};
 pub(crate) use state::State;
 pub use statistics::Tally;
+pub(crate) use statistics::{REJOINED_EMPTY, UNREACHABLE_REPORTED};
 pub use subject::Subject;
 use world::World;
 #[doc(hidden)] // Internal.
@@ -130,7 +132,7 @@ impl Cluster {
         // A message that cannot arrive is lost. The answer of a disk whose server is down is
         // dropped.
         match what {
-            Scheduled::Arrival(message) => _ = self.deliver(message),
+            Scheduled::Arrival(message) => self.deliver_when_due(message),
             Scheduled::Answer { server, request } => _ = self.answer(server, request),
             Scheduled::Timer { server } => {
                 if self.simulated[server].timer_fires(&mut self.world) {
@@ -238,6 +240,11 @@ impl Cluster {
     /// Counts a coverage point.
     pub(crate) fn count(&mut self, name: &'static str) {
         self.world.statistics.count(name);
+    }
+
+    /// Chooses a number below `bound` for the recovery phase, which a scenario can repeat.
+    pub(crate) fn draw(&mut self, site: Site, bound: u64) -> u64 {
+        self.world.choices.choose(site, bound)
     }
 
     /// Tells the processes that no more threads will be held.

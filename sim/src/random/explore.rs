@@ -129,6 +129,15 @@ pub struct Summary {
     pub changes: u64,
     /// The number of times each coverage point was reached.
     pub branches: BTreeMap<String, u64>,
+    /// How often each kind of input has reached a Raft in each state.
+    #[doc(hidden)] // Internal.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub inputs: BTreeMap<String, u64>,
+    /// The lowest seed in which each fault took effect, each check was exercised, and each coverage point or
+    /// input occurred.
+    #[doc(hidden)] // Internal.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub first_seeds: BTreeMap<String, u64>,
     /// The places at which a service has changed files, and whether it has crashed at each.
     #[doc(hidden)] // Internal.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
@@ -374,6 +383,10 @@ impl Summary {
         merge(&mut self.crash_places, later.crash_places, |any, has_crashed| *any |= has_crashed);
         merge(&mut self.logged_problems, later.logged_problems, Warned::append);
         merge(&mut self.branches, later.branches, |sum, count| *sum += count);
+        merge(&mut self.inputs, later.inputs, |sum, count| *sum += count);
+        for (name, seed) in later.first_seeds {
+            self.first_seeds.entry(name).and_modify(|first| *first = seed.min(*first)).or_insert(seed);
+        }
         self.richness.append(&mut later.richness);
     }
 
@@ -422,9 +435,15 @@ impl Summary {
                 Some(Counter::ClientError(error)) => {
                     summary.client_errors.extend((verdict == Verdict::Pass).then(|| warning(&error)));
                 }
+                Some(Counter::Input(input)) => _ = summary.inputs.insert(input, count),
                 _ => _ = summary.branches.insert(branch.to_owned(), count),
             }
         }
+        let faults = summary.faults.iter().map(|(name, counters)| (name, &counters.effective));
+        let checks = summary.checks.iter().map(|(name, counters)| (name, &counters.non_trivial));
+        let counts = faults.chain(checks).chain(&summary.branches).chain(&summary.inputs);
+        summary.first_seeds =
+            counts.filter(|(_, count)| 0 < **count).map(|(name, _)| (name.clone(), seed)).collect();
         // Every report of a service has this counter.
         if verdict == Verdict::Pass && summary.branches.contains_key(service_branches::PUT_SUCCEEDED) {
             summary.passed_branches = summary.branches.clone();

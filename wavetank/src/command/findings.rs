@@ -112,6 +112,8 @@ pub(super) struct Counted {
     pub(super) name: String,
     pub(super) counts: Vec<u64>,
     pub(super) meaning: Option<&'static str>,
+    /// The first seed that adds to the last count. It is text, since JavaScript would round a large number.
+    pub(super) seed: Option<String>,
 }
 
 impl From<String> for Item {

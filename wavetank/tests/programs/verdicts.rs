@@ -7,4 +7,5 @@ mod warnings;
 mod progress;
 mod declared;
 mod short_terms;
+mod moments;
 mod reports;

@@ -3,7 +3,10 @@
 use std::sync::Arc;
 
 use wavetank::{
+    choices::{Choices, Random},
     implementation::{self, Audit, Implementation},
+    run::{self, Keep, Report, Verdict},
+    swarm::{Amount, FaultModel, RunOptions},
     time::Span,
 };
 use wavetank_process::{Boot, Declaration, Description, Process};
@@ -56,4 +59,50 @@ fn only_a_raft_with_threads_gets_a_stalled_transfer() {
 fn a_follower_is_asked_to_campaign_while_it_installs_a_snapshot() {
     let core = &implementation::built_in()[0];
     assert!((0..200).any(|seed| takes_effect("early_campaign", core, seed)));
+}
+
+#[test]
+fn ordinary_moments_of_a_deployment_occur_in_a_few_seeds() {
+    let core = &implementation::built_in()[0];
+    for fault in [
+        "unreachable_report",
+        "forwarded_request",
+        "waiting_request",
+        "repeated_snapshot",
+        "scale_down",
+        "crossed_campaign",
+        "lasting_cut_links",
+    ] {
+        assert!((0..500).any(|seed| takes_effect(fault, core, seed)), "{fault}");
+    }
+}
+
+#[test]
+fn a_server_only_rejoins_with_an_empty_disk_if_that_is_declared() {
+    let core = &implementation::built_in()[0];
+    let mut declaration = core.declared();
+    declaration.setup.allows_empty_rejoin = true;
+    let declaring: Arc<dyn Implementation> = Arc::new(Redeclared(Arc::clone(core), declaration));
+    let report = |seed| run::run_seed_of(&declaring, seed, Keep::default());
+    // The core believes the late replies, which is why it does not declare this.
+    let is_stuck = |report: Report| {
+        let is_late = matches!(report.verdict, Verdict::Fail(violation) if violation.check == "Liveness");
+        is_late && report.faults.contains_key("empty_rejoin")
+    };
+    let seed = (0..100).find(|seed| is_stuck(report(*seed))).expect("a server stays empty");
+    assert!(!takes_effect("empty_rejoin", core, seed));
+}
+
+#[test]
+fn a_model_without_crashes_restarts_no_server_in_its_recovery_phase() {
+    let core = &implementation::built_in()[0];
+    let mut declaration = core.declared();
+    declaration.setup.allows_empty_rejoin = true;
+    let declaring = Redeclared(Arc::clone(core), declaration);
+    let draw = |model: &FaultModel| {
+        let options = |seed| RunOptions::choose_from(model, &declaring, &mut Choices::new(Random::new(seed)));
+        (0..40).map(options).filter(|run| run.tank.rejoins_empty || run.tank.reports_unreachable).count()
+    };
+    assert!(0 < draw(&FaultModel::default()));
+    assert_eq!(draw(&FaultModel { crashes: Amount::NONE, ..FaultModel::default() }), 0);
 }

@@ -4,7 +4,7 @@ use std::rc::Rc;
 
 use wavetank_process::{Control, Role, branches, raft_core::NodeId};
 
-use super::{Cluster, backdrop::Detail, server::SimulatedServer, world::World};
+use super::{Cluster, backdrop::Detail, server::SimulatedServer, statistics::InputKind, world::World};
 use crate::{
     cluster::{
         action::{Action, Applied, Effect, Impossible, possible},
@@ -200,6 +200,7 @@ impl Cluster {
                 if let Some(branch) = shown.and_then(|shown| branches::asked(&control, shown.role)) {
                     world.statistics.count(branch);
                 }
+                world.statistics.note_input(InputKind::of_request(&control), &world.observed[id]);
                 if let Some(reason) = server.handle_request(world, control.clone()) {
                     return Ok(Effect::Refused(reason));
                 }

@@ -32,6 +32,8 @@ struct Mistake {
     kinds: BTreeSet<OperatorMistake>,
     /// Whether the server has promised something, led, or answered a client since the mistake.
     has_taken_part: bool,
+    /// Whether the server was only wiped after its removal, and its implementation allows that.
+    is_allowed: bool,
 }
 
 impl Checker {
@@ -117,24 +119,26 @@ impl Checker {
         excuses(&self.mistakes, check)
     }
 
-    pub(super) fn note_mistake(&mut self, server: NodeId, kind: OperatorMistake) {
-        self.mistakes.entry(server).or_default().kinds.insert(kind);
+    pub(super) fn note_mistake(&mut self, server: NodeId, kind: OperatorMistake, is_allowed: bool) {
+        let mistake = self.mistakes.entry(server).or_default();
+        mistake.is_allowed = is_allowed && (mistake.is_allowed || mistake.kinds.is_empty());
+        mistake.kinds.insert(kind);
     }
 
     pub(super) fn note_correction(&mut self, server: NodeId) {
         self.mistakes.remove(&server);
     }
 
-    /// Notes that a server takes part. The first time, returns the mistakes with which it was started.
+    /// Notes that a server takes part. The first time, returns the mistakes that it should have noticed.
     pub(super) fn note_participation(&mut self, server: NodeId) -> Option<&BTreeSet<OperatorMistake>> {
         let mistake = self.mistakes.get_mut(&server)?;
         let is_first_time = !mem::replace(&mut mistake.has_taken_part, true);
-        is_first_time.then_some(&mistake.kinds)
+        (is_first_time && !mistake.is_allowed).then_some(&mistake.kinds)
     }
 
     /// A server with a mistake that was not corrected. Raft promises no recovery then.
     pub(crate) fn mistaken_server(&self) -> Option<NodeId> {
-        self.mistakes.keys().next().copied()
+        self.mistakes.iter().find(|(_, mistake)| !mistake.is_allowed).map(|(server, _)| *server)
     }
 
     /// Whether a server was started with a mistake, and has not taken part so far. The checks do
@@ -146,7 +150,8 @@ impl Checker {
 
 /// Whether a violation of this check does not count, because a mistake has not been corrected.
 fn excuses(mistakes: &LiteMap<NodeId, Mistake>, check: &str) -> bool {
-    !mistakes.is_empty() && invariants::is_excused(check)
+    mistakes.values().any(|mistake| !mistake.is_allowed || check != names::LIVENESS)
+        && invariants::is_excused(check)
 }
 
 /// The checks that need other parts of the world.

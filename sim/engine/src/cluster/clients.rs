@@ -15,7 +15,10 @@ use crate::{
         backdrop::Detail,
         event::What,
     },
-    environment::client::{Client, ClientOptions, Request},
+    environment::{
+        client::{Client, ClientOptions, Request},
+        time::Span,
+    },
 };
 
 /// A client, and when it acts next.
@@ -84,6 +87,19 @@ impl Cluster {
     /// operation.
     pub(crate) fn choose_operation(&mut self, place: usize, is_read: bool) -> Bytes {
         self.clients[place].client.choose(is_read, &mut self.world.choices, &mut *self.world.recorder)
+    }
+
+    /// Lets a client begin its next operation now, and delivers the request immediately. If none is idle, the
+    /// one that would retry first gives up its operation. Returns `None` if the request is lost.
+    pub(crate) fn ask_early(&mut self, to: NodeId, is_read: bool, patience: Span) -> Option<()> {
+        let active = (0..self.clients()).filter(|place| !self.client(*place).is_done());
+        let place = active.min_by_key(|at| (!self.client(*at).is_idle(), self.client(*at).deadline()))?;
+        let command = self.choose_operation(place, is_read);
+        self.apply(Action::Ask { client: self.client(place).id(), command, to }).ok()?;
+        self.clients[place].client.retry_from(self.world.now() + patience);
+        self.reschedule_client(place);
+        let sent = self.world.network.sent_in(self.events()).next()?.id;
+        self.apply(Action::Deliver(sent)).ok().map(drop)
     }
 
     /// Makes a client send its open request once more.

@@ -171,6 +171,7 @@ pub trait Implementation: Send + Sync {
                 self.offers(Capability::VisibleMessages) && self.offers(Capability::UnorderedLinks)
             }
             Capability::Restarts => !self.setup().lacks_persistence,
+            Capability::EmptyRejoins => self.setup().allows_empty_rejoin && !self.setup().never_reuses_ids,
             Capability::StateOnDisk => self.keeps_state(),
             Capability::UnorderedLinks => self.semantics().links != Links::Ordered,
             Capability::MembershipChanges => self.members_change(),

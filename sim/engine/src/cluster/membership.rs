@@ -63,15 +63,39 @@ impl Cluster {
         let members = self.latest_members();
         let is_well = |other| self.simulated.of(other).is_some_and(|server| server.lasting_fault.is_none());
         let is_spared = members.votes(id) && members.is_quorum(|other| other != id && is_well(other));
+        // A server with cut links may still be part of a quorum.
+        let is_spared = is_spared || fault == LastingFault::CutLinks;
         possible(is_spared && self.lost_among(members).is_none(), Impossible::Needed)?;
         self.server_mut(id)?.0.lasting_fault = Some(fault);
         Ok(())
     }
 
-    /// Whether a server has a lasting fault. Under load, a server only has to catch up.
+    /// Whether a lasting fault excuses a server. Under load, a server has to catch up. With cut links, it
+    /// has to follow a leader that it can hear.
     pub(crate) fn is_faulty(&self, server: NodeId) -> bool {
-        let fault = self.simulated.of(server).and_then(|server| server.lasting_fault);
-        fault.is_some_and(|fault| fault != LastingFault::Load)
+        match self.simulated.of(server).and_then(|server| server.lasting_fault) {
+            None | Some(LastingFault::Load) => false,
+            Some(LastingFault::CutLinks) => self
+                .leading_server()
+                .is_some_and(|leader| self.network().is_cut(leader.id.into(), server.into())),
+            Some(_) => true,
+        }
+    }
+
+    /// Whether some links stay cut until the run ends.
+    pub(crate) fn keeps_cut_links(&self) -> bool {
+        self.simulated.iter().any(|server| server.lasting_fault == Some(LastingFault::CutLinks))
+    }
+
+    /// A voter whose log is up to date for a quorum that it can reach. Links are cut in both directions.
+    pub(crate) fn possible_leader(&self) -> Option<NodeId> {
+        let last = |id| Some(self.world.observed.of(id)?.observation?.last);
+        self.ids().find(|&candidate| {
+            let is_reached = |voter: NodeId| !self.network().is_cut(candidate.into(), voter.into());
+            let grants = |voter| is_reached(voter) && last(voter).is_some() && last(voter) <= last(candidate);
+            let members = self.world.observed[candidate].members();
+            members.votes(candidate) && members.is_quorum(grants)
+        })
     }
 
     /// A member that is permanently lost.

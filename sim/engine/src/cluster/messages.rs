@@ -1,10 +1,15 @@
 //! Delivers and drops in-flight messages, and applies actions to them.
 
-use wavetank_process::{Input, raft_core::NodeId};
+use wavetank_process::{Control, Input, WRITE_UNDER_WAY, raft_core::NodeId};
 
 use super::{
-    Cluster, Packet, Parcel, exchange::Arrival, implementation::Implementation, per_server::PerServer,
-    scheduler::Scheduled, server::SimulatedServer,
+    Cluster, Packet, Parcel,
+    exchange::Arrival,
+    implementation::Implementation,
+    per_server::PerServer,
+    scheduler::Scheduled,
+    server::SimulatedServer,
+    statistics::{InputKind, UNREACHABLE_REPORTED},
 };
 use crate::{
     cluster::{
@@ -19,6 +24,28 @@ use crate::{
 };
 
 impl Cluster {
+    /// Delivers a message whose time has come. If its receiver is down, a leader may be told so, as by a
+    /// transport that cannot connect.
+    pub(super) fn deliver_when_due(&mut self, id: MessageId) {
+        let may_report = self.world.options.reports_unreachable && !self.world.hears(id.to);
+        let sender = if may_report { self.world.network.message(id).map(|it| it.from) } else { None };
+        if self.deliver(id) == Err(Impossible::ReceiverDown)
+            && let Some((server, peer)) = sender.and_then(Endpoint::server).zip(id.to.server())
+            && self.believes_to_lead(server)
+            && self.simulated[server].heeds_unreachable
+        {
+            match self.apply(Action::Order { server, control: Control::Unreachable(peer) }) {
+                Ok(Effect::Done) => self.count(UNREACHABLE_REPORTED),
+                // Further refusals would only fill the trace. A former member is no reason to stop.
+                Ok(Effect::Refused(reason)) if reason != WRITE_UNDER_WAY => {
+                    let is_member = self.world.observed[server].members().contains(peer);
+                    self.simulated[server].heeds_unreachable = !is_member;
+                }
+                _ => (),
+            }
+        }
+    }
+
     /// Delivers a message. If it cannot arrive, it is lost, unless it is held.
     pub(super) fn deliver(&mut self, id: MessageId) -> Applied {
         if !self.world.network.is_in_turn(id) {
@@ -104,6 +131,14 @@ impl Cluster {
             self.world.note(Some(id.event), || What::Message(message));
         }
         let kind = packet.kind();
+        if let Some(receiver) = id.to.server().and_then(|to| self.world.observed.of(to)) {
+            // The reply to a chunk has no term.
+            let term = packet.description.as_ref().map(|message| message.term).filter(|term| 0 < term.0);
+            let is_old = term.is_some() && term < receiver.observation.map(|now| now.term);
+            self.world
+                .statistics
+                .note_input(InputKind::Message { kind: packet.known_kind(), is_old }, receiver);
+        }
         match (id.to, packet.parcel) {
             (Endpoint::Server(to), Parcel::Peer(bytes)) => {
                 let Endpoint::Server(from) = from else { unreachable!("only servers send to servers") };

@@ -48,6 +48,12 @@ pub struct ClusterOptions {
     /// A persistent fault that affects a minority of the servers at the end of the recovery phase.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub lasting_fault: Option<LastingFault>,
+    /// Whether a leader is told when a message from it is lost because the receiver is down.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub reports_unreachable: bool,
+    /// Whether the recovery phase ends with a removed server that rejoins with an empty disk.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub rejoins_empty: bool,
     /// The faults that the simulator never injects by itself, even in the recovery phase, by their
     /// names in reports.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -74,6 +80,8 @@ impl Default for ClusterOptions {
             disk: DiskOptions::default(),
             clients: Vec::new(),
             lasting_fault: None,
+            reports_unreachable: false,
+            rejoins_empty: false,
             without: Vec::new(),
             allow: Vec::new(),
         }

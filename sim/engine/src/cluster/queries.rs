@@ -164,6 +164,11 @@ impl Cluster {
         self.world.statistics.branches()
     }
 
+    /// How often each kind of input has arrived in each state, by the keys of their counters.
+    pub(crate) fn inputs(&self) -> impl Iterator<Item = (&'static str, u64)> {
+        self.world.statistics.inputs()
+    }
+
     /// Each [rare moment](wavetank_process::Adapter::MOMENTS) of the implementations, and whether a process
     /// has come to it.
     pub(crate) fn moments(&self) -> impl Iterator<Item = (&'static str, bool)> + '_ {

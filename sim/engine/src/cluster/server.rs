@@ -83,6 +83,8 @@ pub struct SimulatedServer {
     pub(super) is_retired: bool,
     /// The fault that it keeps until the run ends.
     pub(super) lasting_fault: Option<LastingFault>,
+    /// Whether it has accepted all reports that a member is unreachable.
+    pub(super) heeds_unreachable: bool,
     /// For how many ticks the state machine will be busy, when it next has entries to apply.
     demanded_busy_ticks: u64,
     disk_copies: DiskCopies,
@@ -142,6 +144,7 @@ impl SimulatedServer {
             is_lost: false,
             is_retired: false,
             lasting_fault: None,
+            heeds_unreachable: true,
             demanded_busy_ticks: 0,
             disk_copies: DiskCopies::default(),
             preemptions: PreemptionHistory::default(),

@@ -2,11 +2,20 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use litemap::LiteMap;
 use serde::Serialize;
-use wavetank_process::{counter::Counter, raft_core::LogIndex};
+use wavetank_process::{Control, MessageKind, Observation, Role, counter::Counter, raft_core::LogIndex};
 
 use super::exchange::{Arrival, Arrivals};
-use crate::{checking::rules::Warnings, environment::network::NetworkCounters};
+use crate::{
+    checking::{checks::ObservedServer, rules::Warnings},
+    environment::network::NetworkCounters,
+};
+
+/// The coverage point for a leader that was told of a message which was lost to a stopped server.
+pub(crate) const UNREACHABLE_REPORTED: &str = "stopped_server_reported";
+/// The coverage point for a removed server that has started with an empty disk, as a member again.
+pub(crate) const REJOINED_EMPTY: &str = "member_rejoined_empty";
 
 /// General counters for a run. Faults and checks are counted separately.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
@@ -44,6 +53,42 @@ pub struct Tally {
     pub has_served: bool,
 }
 
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum InputKind {
+    /// `is_old` if it is from a term before the receiver's.
+    Message { kind: MessageKind, is_old: bool },
+    /// An operator's request, by the name of its step.
+    Request(&'static str),
+}
+
+impl InputKind {
+    pub(super) fn of_request(control: &Control) -> Self {
+        Self::Request(match control {
+            Control::Campaign => "campaign",
+            Control::Transfer(_) => "transfer",
+            Control::Change(_) => "change",
+            Control::ForgetLeader => "forget_leader",
+            Control::Unreachable(_) => "unreachable",
+            Control::Snapshot => "snapshot",
+            Control::Compact => "compact",
+        })
+    }
+}
+
+/// The state in which a server gets an input. A new leader has committed no entry of its term.
+fn state_of(server: &ObservedServer, now: &Observation) -> &'static str {
+    let members = server.members();
+    match now.role {
+        Role::Leader if members.is_joint() => "joint leader",
+        Role::Leader if server.written().is_some_and(|log| log.term_at(now.commit) != Some(now.term)) => {
+            "new leader"
+        }
+        Role::Follower if !members.contains(server.id) => "non-member",
+        Role::Follower if !members.votes(server.id) => "learner",
+        role => role.name(),
+    }
+}
+
 #[derive(Default)]
 pub(crate) struct Statistics {
     /// A public type, to whose fields the servers add.
@@ -56,6 +101,8 @@ pub(crate) struct Statistics {
     /// What the network did to messages whose receiver was down.
     unnoticed: NetworkCounters,
     arrivals: Arrivals,
+    /// How often each input has arrived in each [state](state_of).
+    inputs: LiteMap<InputKind, LiteMap<&'static str, u64>>,
 }
 
 impl Statistics {
@@ -65,6 +112,7 @@ impl Statistics {
             branches: self.branches.clone(),
             counters: self.counters.clone(),
             arrivals: Arrivals::default(),
+            inputs: LiteMap::new(),
             ..*self
         }
     }
@@ -105,6 +153,26 @@ impl Statistics {
 
     pub(super) fn note_arrival(&mut self, event: u64, arrival: Arrival) {
         self.arrivals.note(event, arrival);
+    }
+
+    /// Counts an input that a server is about to get.
+    pub(super) fn note_input(&mut self, kind: InputKind, server: &ObservedServer) {
+        let Some(now) = server.observation else { return };
+        *self.inputs.entry(kind).or_default().entry(state_of(server, &now)).or_default() += 1;
+    }
+
+    /// The counts of the inputs, by their keys in a report.
+    pub(super) fn inputs(&self) -> impl Iterator<Item = (&'static str, u64)> {
+        self.inputs.iter().flat_map(|(kind, counts)| {
+            let input = match kind {
+                InputKind::Message { kind, is_old: false } => kind.name().to_owned(),
+                InputKind::Message { kind, is_old: true } => format!("old {}", kind.name()),
+                InputKind::Request(step) => (*step).to_owned(),
+            };
+            counts
+                .iter()
+                .map(move |(state, count)| (Counter::Input(format!("{input} at {state}")).key(), *count))
+        })
     }
 
     /// What the servers of a run that does not end send each other, as the end of a sentence.

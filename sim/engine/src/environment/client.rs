@@ -397,6 +397,15 @@ impl Client {
         self.begin(now, request, to, None, recorder)
     }
 
+    /// Treats a [submitted](Self::submit) operation as one of the client's own, which it retries. Unless it
+    /// is refused, the first retry comes at this time.
+    pub(crate) fn retry_from(&mut self, time: Time) {
+        let Some(open) = &mut self.open else { return };
+        self.begun += 1;
+        open.attempts = Some(self.options.attempts);
+        open.resend_at = open.may_retry().then_some(time);
+    }
+
     /// Chooses an operation for [`submit`](Self::submit).
     pub(crate) fn choose(&self, is_read: bool, choices: &mut Choices, recorder: &mut dyn Recorder) -> Bytes {
         let read_percent = if is_read { 100 } else { 0 };

@@ -234,7 +234,7 @@ macro_rules! table {
                     $($name => Some(FaultKind::$kind.applies_to(program)),)+
                     $($rate_name => Some(offers_all(program, &[$(Capability::$rate_need),*])),)+
                     _ => {
-                        let lasting = LastingFault::ALL.iter().find(|lasting| lasting.name() == fault)?;
+                        let lasting = LastingFault::DRAWN.iter().find(|lasting| lasting.name() == fault)?;
                         Some(program.endures().contains(lasting))
                     }
                 }
@@ -348,15 +348,18 @@ pub(crate) mod unlisted {
     pub(crate) const EARLY_CAMPAIGN: &str = "early_campaign";
     /// This takes effect, and counts as planned, if the leader returns.
     pub(crate) const STALLED_TRANSFER: &str = "stalled_transfer";
+    /// This takes effect, and counts as planned, if a request is still open when the change begins.
+    pub(crate) const WAITING_REQUEST: &str = "waiting_request";
 
     /// Each with its description.
-    pub(super) const ALL: [(&str, &str); 6] = [
+    pub(super) const ALL: [(&str, &str); 7] = [
         (REORDER, "A message overtakes an earlier one"),
         (REVERTED_WRITE, "A failed sync restores the old data"),
         (UPGRADE, "A server restarts with another version"),
         (LOST_SNAPSHOT, "A power loss destroys a snapshot that was just received"),
         (EARLY_CAMPAIGN, "A server is told to campaign while it installs a snapshot"),
         (STALLED_TRANSFER, "A leadership transfer stalls until the leader is deposed"),
+        (WAITING_REQUEST, "A voter is removed or demoted while requests wait at the leader"),
     ];
 }
 
@@ -365,14 +368,14 @@ impl FaultModel {
     #[doc(hidden)] // Internal.
     pub fn reported_names() -> Vec<&'static str> {
         let listed = Self::FAULT_NAMES.iter().map(|(name, _)| *name);
-        let lasting = LastingFault::ALL.iter().map(|fault| fault.name());
+        let lasting = LastingFault::DRAWN.iter().map(|fault| fault.name());
         listed.chain(unlisted::ALL.map(|(name, _)| name)).chain(lasting).collect()
     }
 
     /// Describes the fault with this name in reports, by the first sentence of its documentation.
     #[doc(hidden)] // Internal.
     pub fn describe(fault: &str) -> Option<&'static str> {
-        let is_lasting = LastingFault::ALL.iter().any(|lasting| lasting.name() == fault);
+        let is_lasting = LastingFault::DRAWN.iter().any(|lasting| lasting.name() == fault);
         let fault = if is_lasting { "lasting_fault" } else { fault };
         let (_, text) = Self::DOCUMENTED.iter().chain(&unlisted::ALL).find(|(name, _)| *name == fault)?;
         text.trim().split('.').next()
@@ -391,7 +394,7 @@ pub(crate) const READERS: u64 = 52;
 
 // Each line has a name in the `FaultModel`, the address at which the amount is chosen (the first
 // part of its site's subject), and the usual amount. Which run a seed gives depends on the
-// addresses, so an address is never used for something else. The next free address is 71. The run
+// addresses, so an address is never used for something else. The next free address is 78. The run
 // also depends on the order of the faults, so add a new fault at the end.
 table! {
     settings {
@@ -442,6 +445,9 @@ table! {
         /// The number of applied bytes after which a replica takes a snapshot, or 0 to disable this
         /// trigger.
         snapshot_every_bytes[54] = OneOf(vec![0, 0, 0, 200, 2_000]);
+        /// Whether a replica also takes a snapshot at the end of each term, below its commit index.
+        /// Only used in runs with snapshots that retain at most one entry.
+        snapshots_at_term_end[71] = OneOf(vec![0, 1, 1, 1]);
         /// The number of entries to retain in the log even though a snapshot covers them.
         keep_entries_behind_snapshot[31] = OneOf(vec![0, 1, 5, 20]);
         /// The maximum number of snapshot bytes per message.
@@ -504,10 +510,19 @@ table! {
         /// that the data comes from disk. This needs `crashes`.
         final_restart[70] = OneOf(vec![0, 1, 0]), "final_restart", needs [Signals];
         /// A fault stays on a minority of the servers until the run ends.
-        /// This selects one by its position in [`LastingFault::ALL`], counted from 1. 0
+        /// This selects a [`LastingFault`] by its position, counted from 1. 0
         /// selects none. The implementation must declare that it
         /// [tolerates](wavetank_process::Adapter::endures) the fault.
-        lasting_fault[62] = Sometimes(1..=LastingFault::ALL.len() as u64), "lasting_fault", needs [VisibleState];
+        lasting_fault[62] = Sometimes(1..=LastingFault::DRAWN.len() as u64), "lasting_fault", needs [VisibleState];
+        /// A leader is told that a server is unreachable whenever a message to it is lost because it
+        /// is down. The recovery phase then also restarts the leader of an idle cluster, even if the
+        /// implementation refuses such reports. This requires `crashes`, and an adapter or a program.
+        unreachable_reports[72] = OneOf(vec![1, 0]), "unreachable_report", needs [AllRequests, Restarts];
+        /// A removed server rejoins with an empty disk, and the leader gets its replies from before the
+        /// removal. This ends the recovery phase of a run with membership changes. The implementation
+        /// must [allow it](wavetank_process::Setup::allows_empty_rejoin), so it is no `mistake`. This
+        /// requires `crashes` and `holds`.
+        empty_rejoins[73] = OneOf(vec![0, 0, 1, 0]), "empty_rejoin", needs [EmptyRejoins, MembershipChanges, Restarts];
     }
     faults {
         /// A process is killed. Any data it has written remains in the page cache.
@@ -618,6 +633,23 @@ table! {
         /// refers to. This requires `holds`, unordered links and an adapter or a program.
         late_rejections[68] = Sometimes(1..=2), LateRejection "late_rejection", needs [VisibleMessages, UnorderedLinks, AllRequests],
             by late_replies::LateRejection::default(), phases: [Leader; 4], may_await_joint: false, armed: IfEffective;
+        /// Followers get several requests at once, which they may forward to their leader. These are
+        /// mostly reads, or a transfer if the run has `transfers`.
+        forwarded_requests[74] = Sometimes(1..=4), ForwardedRequest "forwarded_request", needs [VisibleMessages],
+            by waiting::ask_followers, phases: [Leader; 4], armed: IfEffective;
+        /// A learner falls behind twice in a row, and needs a snapshot each time, while other members
+        /// change. Without a learner, this happens to a follower. The run needs `partitions`,
+        /// `changes` and snapshots.
+        repeated_snapshots[75] = OneOf(vec![0, 1]), RepeatedSnapshot "repeated_snapshot", needs [MembershipChanges, AllRequests],
+            by lagging::begin, phases: [Leader; 4], may_await_joint: false, armed: IfEffective;
+        /// The other voters are removed or demoted one by one, while requests wait, until the leader
+        /// is the only one. This requires `changes`.
+        scale_downs[76] = OneOf(vec![0, 0, 1, 0, 0]), ScaleDown "scale_down", needs [MembershipChanges, VisibleState],
+            by members::scale_down, phases: [Leader; 4], may_await_joint: false, armed: IfEffective;
+        /// A follower begins a campaign just before it gets `TimeoutNow`, a part of a snapshot, or the
+        /// index for a forwarded read. The implementation must be an adapter or a program.
+        crossed_campaigns[77] = Sometimes(1..=2), CrossedCampaign "crossed_campaign", needs [AllRequests],
+            by requests::cross_with_campaign, phases: [WholeCluster; 4], may_await_joint: false, armed: IfEffective;
     }
 }
 
@@ -634,6 +666,6 @@ mod tests {
             assert!(addresses.insert(address), "address {address} is taken");
             0
         });
-        assert_eq!(addresses.last(), Some(&70), "a new address: say above which one is free next");
+        assert_eq!(addresses.last(), Some(&77), "a new address: say above which one is free next");
     }
 }

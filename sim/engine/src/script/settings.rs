@@ -53,6 +53,12 @@ pub struct ScenarioCluster {
     pub strict_disks: Option<Guarantees>,
     /// A fault on a minority of the servers that `recover` does not heal.
     pub lasting_fault: Option<LastingFault>,
+    /// Whether a leader is told when a message from it is lost because the receiver is down, in steps
+    /// that let time pass. `recover` then also restarts the leader.
+    pub reports_unreachable: bool,
+    /// Whether `recover` ends with a removed server that rejoins with an empty disk. The implementation
+    /// must [allow that](wavetank_process::Setup::allows_empty_rejoin).
+    pub rejoins_empty: bool,
     /// The faults that `recover` must not inject, such as `["crash"]`. Listing `"reorder"` keeps
     /// messages in order in all steps.
     pub without: Vec<String>,
@@ -134,6 +140,8 @@ impl ScenarioCluster {
             file_system: cluster.disk.file_system,
             strict_disks: cluster.disk.strict,
             lasting_fault: cluster.lasting_fault,
+            reports_unreachable: cluster.reports_unreachable,
+            rejoins_empty: cluster.rejoins_empty,
             without: cluster.without.clone(),
             allow: cluster.allow.clone(),
             by_hand: None,
@@ -189,6 +197,8 @@ impl ScenarioCluster {
             },
             clients: (0..self.clients).map(|_| client.clone()).collect(),
             lasting_fault: self.lasting_fault,
+            reports_unreachable: self.reports_unreachable,
+            rejoins_empty: self.rejoins_empty,
             without: self.without.clone(),
             allow: self.allow.clone(),
             drift_ppm: self.environment.drift_ppm.clone(),

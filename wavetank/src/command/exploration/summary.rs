@@ -61,6 +61,8 @@ pub(super) fn print_json(found: &Exploration<'_>, failures: &[Reported<'_>], out
         .with("origin", &found.stamp)
         .with("changes", summary.changes)
         .with("branches", &summary.branches)
+        .with("inputs", &summary.inputs)
+        .with("first_seeds", &summary.first_seeds)
         .with("reads_its_own_disks", reads_its_own_disks(found))
         .with_list("without", &implementations::turned_off())
         .with("coverage_warnings", gaps.all_warnings())
@@ -104,7 +106,7 @@ pub(in crate::command) fn findings(found: &Exploration<'_>, failures: &[Reported
             findings.tested.insert(0, tested::properties(evidence));
             reach::describe(found, &mut findings);
         }
-        None => findings.tested.push(tested::coverage_points(summary, program)),
+        None => findings.tested.extend([tested::coverage_points(summary, program), tested::inputs(summary)]),
     }
     if found.has_report_files {
         findings.scope.extend(found.tested.and_then(|tested| cluster_sizes(summary, tested)));

@@ -1,5 +1,7 @@
 //! Describes what the runs of an exploration have tested: checks, faults and operations.
 
+use std::collections::BTreeMap;
+
 use wavetank_process::{Service, service::Function, service_branches as seen};
 use wavetank_sim::{
     checking::invariants,
@@ -29,6 +31,7 @@ pub(super) fn checks(summary: &Summary) -> Section {
         name: name.clone(),
         counts: vec![counters.evaluations, counters.non_trivial],
         meaning: invariants::of(name),
+        seed: first_seed(summary, name),
     }));
     let legend = "evaluations: how often the check applied; exercised: how often it could have failed";
     table("checks exercised", &["check", "evaluations", "exercised"], rows, vec![legend.to_owned()])
@@ -41,6 +44,7 @@ pub(super) fn faults(summary: &Summary) -> Section {
         name: name.clone(),
         counts: vec![counters.armed, counters.fired, counters.effective],
         meaning: FaultModel::describe(name),
+        seed: first_seed(summary, name),
     }));
     let legend = "effective: how often it took effect, such as a partition that stopped a message. \
                   A rate is planned once per run, and can strike many times";
@@ -84,6 +88,7 @@ fn service_operations(summary: &Summary, service: &Service) -> Vec<Counted> {
         name: name.to_owned(),
         counts: vec![summary.branches.get(counter).copied().unwrap_or(0)],
         meaning: None,
+        seed: first_seed(summary, counter),
     };
     let declared = built_in.into_iter().filter(|(function, ..)| service.has(*function));
     let own = service.own_operations.iter().map(|operation| row(operation.name, operation.counter));
@@ -96,8 +101,29 @@ pub(super) fn coverage_points(summary: &Summary, program: Option<&dyn Implementa
     for declared in program.iter().flat_map(|program| program.declared().moments) {
         points.entry((*declared).to_owned()).or_default();
     }
-    let rows = points.into_iter().map(|(name, times)| Counted { name, counts: vec![times], meaning: None });
-    table("coverage points reached", &["coverage point", "times"], rows.collect(), Vec::new())
+    table("coverage points reached", &["coverage point", "times"], occurrences(summary, &points), Vec::new())
+}
+
+/// The states in which each kind of input has reached a Raft.
+pub(super) fn inputs(summary: &Summary) -> Section {
+    let rows = occurrences(summary, &summary.inputs);
+    let legend = "old: from a term before the receiver's; new leader: it has committed no entry of its term";
+    let heading = format!("combinations of an input and a state: {}", rows.len());
+    Section { heading, brief: None, columns: &["input", "times"], rows, lines: vec![legend.to_owned()] }
+}
+
+fn occurrences(summary: &Summary, counts: &BTreeMap<String, u64>) -> Vec<Counted> {
+    let row = |(name, times): (&String, &u64)| Counted {
+        name: name.clone(),
+        counts: vec![*times],
+        meaning: None,
+        seed: first_seed(summary, name),
+    };
+    counts.iter().map(row).collect()
+}
+
+fn first_seed(summary: &Summary, name: &str) -> Option<String> {
+    summary.first_seeds.get(name).map(u64::to_string)
 }
 
 fn median(summary: &Summary) -> Option<String> {

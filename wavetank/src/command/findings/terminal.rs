@@ -19,10 +19,10 @@ impl FindingsText {
         for Section { heading, columns, rows, lines, .. } in &self.tested {
             output.styled(HEADING, heading, "");
             if let [name, counts @ ..] = columns {
-                output.line(row(name, counts.iter().map(ToString::to_string)));
+                output.line(row(name, counts.iter().map(ToString::to_string), Some("first seed")));
             }
-            for Counted { name, counts, .. } in rows {
-                output.line(row(name, counts.iter().copied().map(number)));
+            for Counted { name, counts, seed, .. } in rows {
+                output.line(row(name, counts.iter().copied().map(number), seed.as_deref()));
             }
             for line in lines {
                 output.line(format_args!("  {line}"));
@@ -72,6 +72,7 @@ impl FindingsText {
     }
 }
 
-fn row(name: &str, cells: impl Iterator<Item = String>) -> String {
-    format!("{name:<36}{}", String::from_iter(cells.map(|cell| format!("{cell:>15}"))))
+fn row(name: &str, cells: impl Iterator<Item = String>, seed: Option<&str>) -> String {
+    let cells = String::from_iter(cells.map(|cell| format!("{cell:>13}")));
+    format!("{name:<42}{cells}{}", seed.map(|seed| format!("  {seed:>11}")).unwrap_or_default())
 }

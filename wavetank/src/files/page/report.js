@@ -72,10 +72,11 @@ function itemList(items) {
 /** @param {{heading: string, columns: string[], rows: object[], lines: string[]}} section */
 function testedSection({ heading, columns, rows, lines }) {
   if (!rows.length && !lines.length) { return make("p", {}, capitalised(heading)); }
-  const row = ({ name, counts, meaning }) => make("tr", { class: counts.at(-1) ? null : "idle" },
+  const row = ({ name, counts, meaning, seed }) => make("tr", { class: counts.at(-1) ? null : "idle" },
     make("td", {}, name, make("div", { class: "meaning" }, meaning ?? "")),
-    ...counts.map(count => make("td", {}, count.toLocaleString("en"))));
-  const table = make("table", {}, make("tr", {}, ...columns.map(column => make("th", {}, column))), ...rows.map(row));
+    ...counts.map(count => make("td", {}, count.toLocaleString("en"))),
+    make("td", {}, seed ?? ""));
+  const table = make("table", {}, make("tr", {}, ...[...columns, "first seed"].map(column => make("th", {}, column))), ...rows.map(row));
   return collapsed(capitalised(heading), rows.length ? table : "", make("div", { class: "lines" }, lines.join("\n")));
 }
 

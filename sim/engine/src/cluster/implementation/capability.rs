@@ -52,4 +52,6 @@ pub enum Capability {
     FullDisks,
     /// The cluster survives the corruption or loss of durable data.
     Corruption,
+    /// A removed server may rejoin with an empty disk.
+    EmptyRejoins,
 }

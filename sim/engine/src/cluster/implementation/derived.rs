@@ -153,6 +153,7 @@ impl Implementation for Derived {
     fn offers(&self, capability: Capability) -> bool {
         match capability {
             Capability::MembershipChanges
+            | Capability::EmptyRejoins
             | Capability::StateOnDisk
             | Capability::AllRequests
             | Capability::DiskErrors

@@ -86,7 +86,10 @@ impl Cluster {
         server.disk_copies.before_mistake.get_or_insert((own_disk, own_founders));
         // A server that gets its own disk back from another one cannot notice that it was copied.
         let kind = if origin == Some(id) { OperatorMistake::OldDisk } else { mistake.kind() };
-        world.checker.note_mistake(id, kind);
+        let is_allowed = kind == OperatorMistake::EmptyDisk
+            && server.software.declared().setup.allows_empty_rejoin
+            && !world.latest_members().contains(id);
+        world.checker.note_mistake(id, kind, is_allowed);
         server.audit_afresh(world);
         Ok(())
     }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{FaultKind, Spec};
 use crate::{
-    cluster::Cluster,
+    cluster::{Cluster, REJOINED_EMPTY, UNREACHABLE_REPORTED},
     environment::{disk::DiskCounters, order::inserted},
     random::model::unlisted::{LOST_SNAPSHOT, REORDER, REVERTED_WRITE, UPGRADE},
 };
@@ -113,6 +113,12 @@ impl Counters {
             ("large_block", 0),
         ] {
             self.named(name).add(FaultCounters::of_effects(struck));
+        }
+        for (name, point) in [("unreachable_report", UNREACHABLE_REPORTED), ("empty_rejoin", REJOINED_EMPTY)]
+        {
+            if let Some(times) = cluster.branches().get(point) {
+                self.named(name).add(FaultCounters::of_effects(*times));
+            }
         }
         if cluster.options().is_without(FaultKind::Stop.name()) {
             // The only stops were those of an upgrade, which has its own counter.

@@ -16,7 +16,7 @@ use bytes::Bytes;
 use wavetank_process::{raft_core::NodeId, service::OwnRequest};
 
 use super::{
-    FaultKind, Turn,
+    FaultKind, Strike, Turn,
     schedule::running,
     turn::{crashes_non_follower, is_effective_crash},
 };
@@ -45,7 +45,7 @@ const ATTEMPTS: u64 = 12;
 /// Returns the next stages, given the server that the episode is about.
 pub(super) type Plan = fn(&mut Turn<'_>, NodeId) -> Vec<Stage>;
 
-/// The stages that send requests need an exclusive episode, which only a service has.
+/// The stages that send requests need an exclusive episode of a service.
 #[derive(Debug)]
 pub(super) enum Stage {
     /// The action is skipped if it is impossible, for example because another fault has taken its server down.
@@ -121,6 +121,12 @@ impl Turn<'_> {
         self.cluster.election_timeout()
     }
 
+    /// Heals all faults, so that this plan for a Raft has a working cluster to itself.
+    pub(super) fn undisturbed(&mut self, plan: Plan) -> Strike {
+        self.heal();
+        Strike::ExclusiveEpisode(plan)
+    }
+
     pub(super) fn happens(&mut self, Percent(percent): Percent) -> bool {
         self.choices.chance(SITE, percent, 100)
     }
@@ -151,7 +157,8 @@ impl Turn<'_> {
     }
 
     fn commit(&mut self, except: Option<NodeId>, attempt: u64) -> Vec<Stage> {
-        if attempt == ATTEMPTS || 0 < attempt && Goal::Acknowledged.is_met(self.cluster) {
+        let has_client = own_client(self.cluster).is_some();
+        if !has_client || attempt == ATTEMPTS || 0 < attempt && Goal::Acknowledged.is_met(self.cluster) {
             return Vec::new();
         }
         // The known leader may be cut off, so every other attempt goes to any server.

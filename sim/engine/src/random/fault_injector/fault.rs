@@ -79,8 +79,8 @@ pub(super) enum Strike {
     Timed { actions: Vec<Action>, end: Vec<Action>, max_timeouts: u64, proof: Proof },
     /// Plays an [episode](super::episodes) while other faults continue.
     Episode(Plan),
-    /// Waits until a service accepts writes, and then plays an episode while other faults wait.
-    /// Only such an episode may send requests.
+    /// Plays an episode while other faults wait. For a service, it begins once that accepts writes, and
+    /// only such an episode may send requests.
     ExclusiveEpisode(Plan),
     /// The fault has applied its actions itself.
     Applied,

@@ -6,10 +6,16 @@ use wavetank_process::{
     raft_core::{ConfChange, MemberChange, NodeId, Transition},
 };
 
-use super::{Fault, FaultKind, FaultTimer, Healing, Phase, Proof, Strike, Turn, disks};
+use super::{
+    Fault, FaultKind, FaultTimer, Healing, Phase, Proof, Strike, Turn, disks, episodes::Stage, waiting,
+};
 use crate::{
     checking::members::Members,
-    cluster::{Cluster, action::Action, position},
+    cluster::{
+        Cluster,
+        action::{Action, Effect},
+        position,
+    },
     environment::choices::{Choices, Site, labels},
 };
 
@@ -52,14 +58,56 @@ pub(super) fn ask_leader(turn: &mut Turn<'_>, _victim: NodeId) -> Option<Strike>
     if disks::may_have_lost(turn, leader.members()) {
         return None;
     }
-    let request = |change| Action::Order { server: leader.id, control: Control::Change(change) };
+    let server = leader.id;
+    let request = |change| Action::Order { server, control: Control::Change(change) };
     let change = choose_change(leader.id, turn.cluster, turn.choices)?;
     let updating = with_update(&change, leader.members(), turn.choices);
+    waiting::ask_before(turn, server, &change);
     let mut actions = updating.into_iter().chain([change]).map(request).collect::<Vec<_>>();
     if turn.choices.chance(SITE, 1, 4) {
-        actions.extend(choose_change(leader.id, turn.cluster, turn.choices).map(request));
+        actions.extend(choose_change(server, turn.cluster, turn.choices).map(request));
     }
     Some(Strike::Timed { actions, end: Vec::new(), max_timeouts: 4, proof: Proof::Elsewhere })
+}
+
+pub(super) fn scale_down(turn: &mut Turn<'_>, _: NodeId, _: Phase) -> Option<Strike> {
+    Some(turn.undisturbed(|turn, server| {
+        // The leader may refuse some of the changes.
+        let attempts = 2 * turn.cluster.latest_members().incoming.len();
+        // A request that was forgotten only shows if its leader stays for a while.
+        let rest = Stage::Sleep(turn.timeout() * 3);
+        (0..attempts).map(|_| Stage::Then(take_next_vote, server)).chain([rest]).collect()
+    }))
+}
+
+/// Removes or demotes a voter other than the leader, and gives that change some time.
+fn take_next_vote(turn: &mut Turn<'_>, _: NodeId) -> Vec<Stage> {
+    let pause = vec![Stage::Sleep(turn.timeout() * 2 / 3)];
+    let Some(leader) = turn.cluster.leading_server() else { return pause };
+    let server = leader.id;
+    let Some(voter) = leader.members().incoming.iter().copied().rfind(|id| *id != server) else {
+        return Vec::new();
+    };
+    let step = if turn.choices.chance(SITE, 1, 3) { MemberChange::AddLearner } else { MemberChange::Remove };
+    let change = ConfChange { changes: vec![step(voter)], ..ConfChange::default() };
+    waiting::ask_before(turn, server, &change);
+    if order(turn, server, change) {
+        turn.counters.count_optional(FaultKind::ScaleDown.name());
+    }
+    pause
+}
+
+/// Asks a leader for a change on behalf of another fault. Returns whether it has accepted.
+pub(super) fn order(turn: &mut Turn<'_>, server: NodeId, change: ConfChange) -> bool {
+    let kind = FaultKind::Change;
+    let is_accepted = !disks::may_have_lost(turn, turn.cluster.servers()[position(server)].members())
+        && turn.inject(kind, Action::Order { server, control: Control::Change(change) })
+            == Some(Effect::Done);
+    turn.counters.of(kind).fired += u64::from(is_accepted);
+    turn.operator.note_change(turn.cluster);
+    // The operator returns to complete the change.
+    turn.set_timer(FaultTimer::new(kind, Vec::new(), Proof::Elsewhere, turn.cluster), 4);
+    is_accepted
 }
 
 pub(super) fn request(server: NodeId, changes: Vec<MemberChange>) -> Action {

@@ -43,6 +43,8 @@ pub(crate) struct Operator {
     has_replaced: bool,
     /// As far as the injector knows, the log has no changes of members after this index.
     last_change_bound: LogIndex,
+    /// The earliest time at which clients are again made to wait for a change.
+    pub(super) next_waiting_requests: Time,
     /// Whether the operator lets a joint configuration last, so that clients are judged in it.
     lets_joint_last: bool,
 }

@@ -7,7 +7,8 @@
 //! | a disk is full | the server takes a snapshot and compacts its log |
 //!
 //! A server may refuse any of these requests. They are considered part of the fault and are not
-//! counted separately. In addition, stray requests go to servers in any role.
+//! counted separately. In addition, stray requests go to servers in any role, and some
+//! campaigns cross a message that is meant for a follower.
 //!
 //! Random runs must exercise every operation that an implementation supports. When you add an
 //! operation, add a request for it here unless something else already triggers it. Then add a line
@@ -15,14 +16,18 @@
 //! that the operation took effect.
 
 use wavetank_process::{
-    Control, Role,
+    Control, MessageKind, Role,
     raft_core::{ConfChange, MemberChange, NodeId},
 };
 
 use super::{FaultKind, Phase, Strike, Turn};
 use crate::{
-    cluster::action::{Action, Effect},
+    cluster::{
+        action::{Action, Effect},
+        position,
+    },
     environment::choices::{Site, labels},
+    random::model::unlisted::EARLY_CAMPAIGN,
 };
 
 /// Chooses the requests that follow this fault.
@@ -90,6 +95,25 @@ pub(super) fn stray(turn: &mut Turn<'_>, server: NodeId, _: Phase) -> Option<Str
     let control = turn.choices.pick(site, &requests).clone();
     if turn.inject(FaultKind::StrayRequest, Action::Order { server, control })? == Effect::Done {
         turn.counters.count_optional(FaultKind::StrayRequest.name());
+    }
+    Some(Strike::Applied)
+}
+
+/// Waits for one of the rare messages to a follower, and asks that follower to campaign before it arrives.
+pub(super) fn cross_with_campaign(turn: &mut Turn<'_>, _: NodeId, _: Phase) -> Option<Strike> {
+    let message = turn.cluster.network().sent_in(turn.cluster.events()).next()?;
+    // Without these odds, the more frequent kinds would always come first.
+    let odds = match message.payload.known_kind() {
+        MessageKind::TimeoutNow => 2,
+        MessageKind::ReadIndexReply => 32,
+        kind => (kind.has_snapshot() && !turn.cluster.options().is_without(EARLY_CAMPAIGN)).then_some(8)?,
+    };
+    let server = message.to.server()?;
+    let follows = turn.cluster.servers().get(position(server))?.observation?.role == Role::Follower;
+    let site = Site::of(labels::FAULT_REQUEST, FaultKind::CrossedCampaign as u64);
+    (follows && turn.choices.chance(site, 1, odds)).then_some(())?;
+    if turn.cluster.apply(Action::Order { server, control: Control::Campaign }) == Ok(Effect::Done) {
+        turn.counters.count_optional(FaultKind::CrossedCampaign.name());
     }
     Some(Strike::Applied)
 }

@@ -19,6 +19,7 @@ use crate::{
         position,
     },
     environment::{
+        choices::{Site, labels},
         client::ClientOptions,
         disk::DiskOptions,
         network::NetworkOptions,
@@ -42,6 +43,7 @@ const ABSENCE: u64 = 2;
 #[derive(Debug)]
 pub(super) struct KeptFault {
     fault: LastingFault,
+    /// Empty for a fault of links.
     servers: Vec<NodeId>,
     /// When the fault next goes or comes back, and how often it has.
     next_turn: Time,
@@ -74,7 +76,7 @@ impl KeptFault {
                 open.map(|request| request.event).max().unwrap_or_default()
             }
             LastingFault::SlowDisk => places().map(|(place, _)| cluster.disk_counters(place).requests).sum(),
-            LastingFault::Deaf | LastingFault::Mute | LastingFault::BadLink => {
+            LastingFault::Deaf | LastingFault::Mute | LastingFault::BadLink | LastingFault::CutLinks => {
                 let counters = cluster.network().counters();
                 counters.cut_at_send + counters.cut_in_flight
             }
@@ -132,10 +134,16 @@ impl Run {
         if !leads_on {
             servers.insert(0, leader);
         }
-        // The others have to be a quorum.
-        servers.retain(|server| self.cluster.apply(Action::KeepFault { server: *server, fault }).is_ok());
-        if servers.is_empty() {
-            return None;
+        if fault == LastingFault::CutLinks {
+            self.cut_links(leader)?;
+            if self.cluster.possible_leader().is_none() {
+                return Some(Stage::Over);
+            }
+            servers.clear();
+        } else {
+            // The others have to be a quorum.
+            servers.retain(|server| self.cluster.apply(Action::KeepFault { server: *server, fault }).is_ok());
+            servers.first()?;
         }
         let next_turn = self.cluster.now();
         let lasting =
@@ -164,6 +172,29 @@ impl Run {
             true => Stage::Rest { demand: None, until: self.after(ABSENCE + 1) },
             false => Stage::Demand { demand: Demand::Answers, until: self.after(self.limit) },
         })
+    }
+
+    /// Cuts half of the links, or all except those of one follower. The leader always loses a link. Returns
+    /// `None`, and cuts nothing, if there are fewer than three members.
+    fn cut_links(&mut self, leader: NodeId) -> Option<()> {
+        let site = Site::global(labels::FAULT_PARTITION);
+        let members = Vec::from_iter(self.members(self.cluster.latest_members()));
+        let mut followers = Vec::from_iter(members.iter().copied().filter(|id| *id != leader));
+        let first = self.cluster.draw(site, followers.len().max(1) as u64);
+        followers.rotate_left(first as usize);
+        let [distant, hub, ..] = followers[..] else { return None };
+        let has_hub = self.cluster.draw(site, 3) == 0;
+        let mut links = vec![(leader, distant)];
+        for (a, b) in members.iter().flat_map(|a| members.iter().map(|b| (*a, *b))).filter(|(a, b)| a < b) {
+            let is_cut = if has_hub { a != hub && b != hub } else { self.cluster.draw(site, 2) == 0 };
+            links.extend(is_cut.then_some((a, b)));
+        }
+        for (from, to) in links.into_iter().flat_map(|(a, b)| [(a, b), (b, a)]) {
+            // The leader's link may be listed twice.
+            _ = self.cluster.apply(Action::Cut { from, to });
+            _ = self.cluster.apply(Action::KeepFault { server: from, fault: LastingFault::CutLinks });
+        }
+        Some(())
     }
 
     /// Waits until the servers that were off have caught up, while clients write all the time.
