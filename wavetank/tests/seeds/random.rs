@@ -70,6 +70,23 @@ fn the_core_stays_available_with_a_faulty_minority() {
     }
 }
 
+/// The leader's own write ends after the change, and the acknowledgement that follows is no news to it.
+#[test]
+fn a_leader_that_has_removed_itself_need_not_commit_later_entries() {
+    let text = r#"Scenario(story: "A test.", cluster: (voters: 2, tuning: (removed_leader_stays: true)), script: [
+        elect(n1), settle,
+        change(remove: [n1]), stall(n1, 0), settle,
+        put(key: "x", value: "1"), settle,
+        stall(n1, 1000), settle,
+        redeliver(kind: AppendEntriesReply, nth_last: 1), run_for("100ms"),
+        expect(leader(n1)),
+    ])"#;
+    let scenario = wavetank::scenario::parse("test.ron", text).unwrap();
+    let core = wavetank::implementation::built_in();
+    let outcome = wavetank::scenario::play(&scenario, wavetank::run::Subject::new(&core[..1]));
+    assert_eq!(outcome.verdict.unwrap(), wavetank::run::Verdict::Pass);
+}
+
 /// In these runs two snapshots become durable at once, so that no log tells the members between them.
 #[test]
 fn an_unknown_configuration_is_no_violation() {

@@ -118,7 +118,9 @@ impl Office {
         let holds =
             |id| id == step.server.id || self.followers.get(&id).is_some_and(|it| index <= it.acknowledged);
         let is_stored = stored.term == step.now.term && index <= stored.index;
-        (is_stored && self.members.is_quorum(holds) && step.has_settled_members()).then_some(index)
+        // A leader that has lost its vote is about to step down, and may leave the rest to its successor.
+        let is_owed = is_stored && self.members.votes(step.server.id);
+        (is_owed && self.members.is_quorum(holds) && step.has_settled_members()).then_some(index)
     }
 
     /// Compares what the leader reports about a follower with its last report.
