@@ -51,6 +51,11 @@ pub fn run_options(model: &FaultModel) -> impl Strategy<Value = RunOptions> + us
         if !allows_short_terms {
             chosen.short_terms = 0;
         }
+        // These need a declaration or a feature, which the implementation may lack.
+        (chosen.empty_rejoins, chosen.unreachable_reports) = (0, 0);
+        if (wavetank_process::LastingFault::ALL.len() as u64) < chosen.lasting_fault {
+            chosen.lasting_fault = 0;
+        }
         RunOptions {
             programs: Vec::new(),
             ..RunOptions::of(&chosen, "", &mut Choices::new(Random::new(seed)))

@@ -25,7 +25,10 @@ fn sent_by(server: NodeId) -> Filter {
 impl Run {
     /// Chooses a follower that the others can spare, and holds back what it sends.
     pub(super) fn hold_replies(&mut self) -> Option<Stage> {
-        let applies = self.options.tank.rejoins_empty && self.injector.operator.members_change();
+        // The options may have been chosen for another implementation.
+        let is_allowed = self.cluster.servers().iter().all(|it| it.declared.setup.allows_empty_rejoin);
+        let applies =
+            self.options.tank.rejoins_empty && is_allowed && self.injector.operator.members_change();
         let leader = self.cluster.leading_server().filter(|_| applies)?;
         // With an empty disk, the only founder would elect itself.
         let founding = self.options.tank.founding_members();
