@@ -11,6 +11,8 @@ use wavetank::{
     disk::Guarantees,
     fault_injector::Budget,
     implementation,
+    run::{Subject, Verdict},
+    scenario,
     swarm::RunOptions,
     time::Span,
 };
@@ -81,10 +83,10 @@ fn a_leader_that_has_removed_itself_need_not_commit_later_entries() {
         redeliver(kind: AppendEntriesReply, nth_last: 1), run_for("100ms"),
         expect(leader(n1)),
     ])"#;
-    let scenario = wavetank::scenario::parse("test.ron", text).unwrap();
-    let core = wavetank::implementation::built_in();
-    let outcome = wavetank::scenario::play(&scenario, wavetank::run::Subject::new(&core[..1]));
-    assert_eq!(outcome.verdict.unwrap(), wavetank::run::Verdict::Pass);
+    let scenario = scenario::parse("test.ron", text).unwrap();
+    let core = implementation::built_in();
+    let outcome = scenario::play(&scenario, Subject::new(&core[..1]));
+    assert_eq!(outcome.verdict.unwrap(), Verdict::Pass);
 }
 
 /// In these runs two snapshots become durable at once, so that no log tells the members between them.
