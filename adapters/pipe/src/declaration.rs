@@ -199,7 +199,11 @@ impl ProgramDeclaration {
             let fault = format!("invalid value {value} for `{field}`: must be between {least} and {most}");
             (!allowed.contains(&value)).then_some(fault)
         };
-        let Setup { election_ticks, cluster_sizes, .. } = &self.common.setup;
+        let Setup { election_ticks, cluster_sizes, allows_empty_rejoin, never_reuses_ids, .. } =
+            &self.common.setup;
+        if *allows_empty_rejoin && *never_reuses_ids {
+            return Some("`allows_empty_rejoin` contradicts `never_reuses_ids`: declare only one".to_owned());
+        }
         let ticks = election_ticks.and_then(|ticks| outside("election_ticks", ticks, ELECTION_TICKS));
         ticks.or_else(|| cluster_sizes.iter().find_map(|size| outside("cluster_sizes", *size, CLUSTER_SIZES)))
     }

@@ -195,6 +195,12 @@ mod tests {
     }
 
     #[test]
+    fn contradictory_rules_for_ids_are_refused() {
+        let both = declaring(r#", "allows_empty_rejoin": true, "never_reuses_ids": true"#);
+        assert!(cannot_start(&both).unwrap().contains("contradicts"));
+    }
+
+    #[test]
     fn an_invalid_declaration_is_named() {
         let failure = try_out(&declaring(r#", "cluster_sizes": 3"#)).unwrap_err();
         assert!(

@@ -10,6 +10,7 @@ use wavetank::{
     time::Span,
 };
 use wavetank_process::{Boot, Declaration, Description, Process};
+use wavetank_sim::failure::story::Stall;
 
 fn takes_effect(fault: &str, program: &Arc<dyn Implementation>, seed: u64) -> bool {
     let report = crate::passing::seed(program, seed);
@@ -91,6 +92,11 @@ fn a_server_only_rejoins_with_an_empty_disk_if_that_is_declared() {
     };
     let seed = (0..100).find(|seed| is_stuck(report(*seed))).expect("a server stays empty");
     assert!(!takes_effect("empty_rejoin", core, seed));
+
+    let traced = run::run_seed_of(&declaring, seed, Keep { trace: true, ..Keep::default() });
+    let Verdict::Fail(violation) = &traced.verdict else { panic!("the same seed fails again") };
+    let stall = Stall::of(violation, &traced.trace).expect("the report has a diagnosis");
+    assert!(stall.seen.contains("was removed, wiped and added again"), "{}", stall.seen);
 }
 
 #[test]

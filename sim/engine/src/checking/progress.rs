@@ -94,7 +94,7 @@ struct Watched {
     /// Whether it has sent something with which it may restart its election timer.
     has_canvassed: bool,
     /// The last term in which a leader that counts it as a voter has told it to take over.
-    heir_in: Option<Term>,
+    transfer_target_in: Option<Term>,
     office: Option<Office>,
 }
 
@@ -125,7 +125,7 @@ impl Progress {
                 let has_chosen =
                     |other: &ObservedServer| other.id == from && other.members().votes(server.id);
                 if message.is_named(MessageKind::TimeoutNow) && cluster.iter().any(has_chosen) {
-                    watched.heir_in = server.observation.map(|shown| shown.term.max(message.term));
+                    watched.transfer_target_in = server.observation.map(|shown| shown.term.max(message.term));
                 }
             }
             Fact::Sent { to, message } => {
@@ -191,8 +191,8 @@ impl Progress {
             self.watch_election_timer(step, before);
         }
         let watched = &mut self.servers[step.position];
-        // An heir may not have learned yet that it is a voter.
-        let unasked = before.filter(|before| watched.heir_in < Some(before.term));
+        // The target of a transfer may not have learned yet that it is a voter.
+        let unasked = before.filter(|before| watched.transfer_target_in < Some(before.term));
         broken.extend(unasked.and_then(|before| elections::check_candidate(step, &before)));
 
         let awake_until = match &watched.office {

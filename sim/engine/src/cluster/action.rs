@@ -105,6 +105,9 @@ pub enum Action {
         /// The operator error.
         mistake: WrongStart,
     },
+    /// Replaces the disk of a removed server that is down with an empty one. This is an operator error,
+    /// unless the implementation [allows it](wavetank_process::Setup::allows_empty_rejoin).
+    Wipe(NodeId),
     /// Reverts an operator error by restoring the original disk and initial membership of a server
     /// that is down. This fails if the server has participated in the cluster since the error.
     Correct(NodeId),
@@ -352,6 +355,7 @@ impl Action {
             | Self::Abandon(server)
             | Self::BackUp(server)
             | Self::Mistake { server, .. }
+            | Self::Wipe(server)
             | Self::Correct(server)
             | Self::Pause(server)
             | Self::Preempt { server, .. }

@@ -7,7 +7,7 @@ use wavetank_process::{Control, Role, branches, raft_core::NodeId};
 use super::{Cluster, backdrop::Detail, server::SimulatedServer, statistics::InputKind, world::World};
 use crate::{
     cluster::{
-        action::{Action, Applied, Effect, Impossible, possible},
+        action::{Action, Applied, Effect, Impossible, WrongStart, possible},
         event::What,
     },
     environment::disk::DiskOptions,
@@ -104,6 +104,7 @@ impl Cluster {
             }
             Action::KeepFault { server, fault } => self.keep_fault(server, fault)?,
             Action::Mistake { server, ref mistake } => self.make_mistake(server, mistake)?,
+            Action::Wipe(server) => self.make_mistake(server, &WrongStart::EmptyDisk)?,
             Action::Order { server, ref control } => {
                 self.server_mut(server)?.0.must_run()?;
                 let keeps_quorum =

@@ -98,7 +98,7 @@ impl Cluster {
         self.apply(Action::Ask { client: self.client(place).id(), command, to }).ok()?;
         self.clients[place].client.retry_from(self.world.now() + patience);
         self.reschedule_client(place);
-        let sent = self.world.network.sent_in(self.events()).next()?.id;
+        let sent = self.just_sent().next()?.id;
         self.apply(Action::Deliver(sent)).ok().map(drop)
     }
 

@@ -575,6 +575,7 @@ fn write_done(f: &mut fmt::Formatter<'_>, action: &Action, effect: &Effect) -> f
         Action::KeepFault { server, fault } => write!(f, "{server} {fault} from now on"),
         Action::BackUp(server) => write!(f, "the disk of {server} is backed up"),
         Action::Mistake { server, mistake } => write_mistake(f, *server, mistake),
+        Action::Wipe(server) => write!(f, "the disk of {server} is wiped"),
         Action::Correct(server) => write!(f, "{server} gets its original disk and initial members back"),
         Action::Pause(server) => write!(f, "{server} pauses"),
         Action::Preempt { server, place } => write!(f, "{server} will be preempted at {place}"),

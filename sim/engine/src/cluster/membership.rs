@@ -87,14 +87,18 @@ impl Cluster {
         self.simulated.iter().any(|server| server.lasting_fault == Some(LastingFault::CutLinks))
     }
 
-    /// A voter whose log is up to date for a quorum that it can reach. Links are cut in both directions.
+    /// Whether the log of a server is up to date for a quorum of its members that it `reaches`.
+    pub(crate) fn can_win(&self, candidate: NodeId, reaches: impl Fn(NodeId) -> bool) -> bool {
+        let last = |id| self.shown(id).map(|shown| shown.last);
+        let grants = |id| self.simulated.of(id).is_some() && reaches(id) && last(id) <= last(candidate);
+        self.world.observed[candidate].members().is_quorum(grants)
+    }
+
+    /// A voter that could win in spite of the cut links. These are cut in both directions.
     pub(crate) fn possible_leader(&self) -> Option<NodeId> {
-        let last = |id| Some(self.world.observed.of(id)?.observation?.last);
-        self.ids().find(|&candidate| {
-            let is_reached = |voter: NodeId| !self.network().is_cut(candidate.into(), voter.into());
-            let grants = |voter| is_reached(voter) && last(voter).is_some() && last(voter) <= last(candidate);
-            let members = self.world.observed[candidate].members();
-            members.votes(candidate) && members.is_quorum(grants)
+        self.ids().filter(|id| self.world.observed[*id].members().votes(*id)).find(|&candidate| {
+            let is_linked = |voter: NodeId| !self.network().is_cut(candidate.into(), voter.into());
+            self.can_win(candidate, |voter| self.shown(voter).is_some() && is_linked(voter))
         })
     }
 

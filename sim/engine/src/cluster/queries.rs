@@ -43,6 +43,11 @@ impl Cluster {
         &self.world.scheduler
     }
 
+    /// The messages that the last event has sent, and that are in flight.
+    pub(crate) fn just_sent(&self) -> impl Iterator<Item = &InFlight<Packet>> {
+        self.network().sent_in(self.events())
+    }
+
     pub(crate) fn checker(&self) -> &Checker {
         &self.world.checker
     }

@@ -513,7 +513,7 @@ table! {
         /// This selects a [`LastingFault`] by its position, counted from 1. 0
         /// selects none. The implementation must declare that it
         /// [tolerates](wavetank_process::Adapter::endures) the fault.
-        lasting_fault[62] = Sometimes(1..=LastingFault::DRAWN.len() as u64), "lasting_fault", needs [VisibleState];
+        lasting_fault[62] = Sometimes(1..=9), "lasting_fault", needs [VisibleState];
         /// A leader is told that a server is unreachable whenever a message to it is lost because it
         /// is down. The recovery phase then also restarts the leader of an idle cluster, even if the
         /// implementation refuses such reports. This requires `crashes`, and an adapter or a program.
@@ -633,7 +633,7 @@ table! {
         /// refers to. This requires `holds`, unordered links and an adapter or a program.
         late_rejections[68] = Sometimes(1..=2), LateRejection "late_rejection", needs [VisibleMessages, UnorderedLinks, AllRequests],
             by late_replies::LateRejection::default(), phases: [Leader; 4], may_await_joint: false, armed: IfEffective;
-        /// Followers get several requests at once, which they may forward to their leader. These are
+        /// Followers get several requests simultaneously, which they may forward to their leader. These are
         /// mostly reads, or a transfer if the run has `transfers`.
         forwarded_requests[74] = Sometimes(1..=4), ForwardedRequest "forwarded_request", needs [VisibleMessages],
             by waiting::ask_followers, phases: [Leader; 4], armed: IfEffective;

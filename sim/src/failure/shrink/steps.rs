@@ -4,7 +4,11 @@ use std::{collections::BTreeSet, convert::Infallible, num::NonZeroUsize};
 
 use bytes::Bytes;
 use wavetank_engine::{
-    cluster::{Cluster, Packet, action::Action, position},
+    cluster::{
+        Cluster, Packet,
+        action::{Action, WrongStart},
+        position,
+    },
     environment::{
         client::Recorder,
         disk::{DiskFault, Fate},
@@ -66,6 +70,7 @@ pub(super) fn step_for(action: &Action, cluster: &Cluster) -> Option<Step> {
             let Ok(mistake) = mistake.try_map(|server| Ok::<_, Infallible>(Server::from(*server)));
             Step::Mistake(server.into(), mistake)
         }
+        Action::Wipe(server) => Step::Mistake(server.into(), WrongStart::EmptyDisk),
         Action::Correct(server) => Step::Correct(server.into()),
         Action::Pause(server) => Step::Pause(server.into()),
         Action::Preempt { server, ref place } => Step::Preempt(server.into(), place.clone()),

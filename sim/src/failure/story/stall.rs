@@ -45,7 +45,8 @@ const WITHOUT_LEADER: [Finding; 8] = [
 ];
 
 /// What is looked for between a leader and each member.
-const FOR_MEMBERS: [FindingForMember; 6] = [
+const FOR_MEMBERS: [FindingForMember; 7] = [
+    replication::old_replies_are_believed,
     replication::nothing_is_sent,
     replication::later_term_is_not_learned,
     replication::member_is_silent,

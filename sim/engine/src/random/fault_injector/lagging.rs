@@ -70,7 +70,8 @@ fn catch_up(turn: &Turn<'_>, learner: NodeId, next: Plan) -> Vec<Stage> {
 /// Promotes another learner, or requests any other change that leaves this server alone.
 fn change_other_member(turn: &mut Turn<'_>, learner: NodeId) -> Vec<Stage> {
     let Some(leader) = turn.cluster.leading_server() else { return Vec::new() };
-    let (server, before) = (leader.id, leader.members());
+    let server = leader.id;
+    let before = leader.members();
     let change = match before.learners.iter().find(|other| **other != learner) {
         Some(other) if turn.choices.chance(SITE, 1, 2) => {
             Some(ConfChange { changes: vec![MemberChange::AddVoter(*other)], ..ConfChange::default() })
@@ -78,9 +79,8 @@ fn change_other_member(turn: &mut Turn<'_>, learner: NodeId) -> Vec<Stage> {
         _ => members::choose_change(server, turn.cluster, turn.choices),
     };
     let role = |members: &Members| (members.contains(learner), members.incoming.contains(&learner));
-    if let Some(change) =
-        change.filter(|change| before.after(change).is_some_and(|after| role(&after) == role(before)))
-    {
+    let keeps_role = |change: &ConfChange| before.after(change).is_some_and(|it| role(&it) == role(before));
+    if let Some(change) = change.filter(keeps_role) {
         members::order(turn, server, change);
     }
     Vec::new()

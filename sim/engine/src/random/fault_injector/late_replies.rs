@@ -13,11 +13,8 @@ use wavetank_process::{
 
 use super::{Fault, FaultKind, Phase, Proof, Strike, Turn, Watch};
 use crate::{
-    cluster::{Cluster, Packet, Parcel, action::Action, position},
-    environment::{
-        kv::Command,
-        network::{InFlight, MessageId},
-    },
+    cluster::{Cluster, Parcel, action::Action, position},
+    environment::{kv::Command, network::MessageId},
 };
 
 /// How many replies are held at a time.
@@ -33,7 +30,7 @@ pub(super) struct RepeatedRead {
 impl Fault for RepeatedRead {
     fn strike(&mut self, turn: &mut Turn<'_>, server: NodeId, _: Phase) -> Option<Strike> {
         let cluster = &*turn.cluster;
-        let (answer, request) = just_sent(cluster).find_map(|message| match message.payload.parcel {
+        let (answer, request) = cluster.just_sent().find_map(|message| match message.payload.parcel {
             Parcel::Reply { id, outcome: Outcome::Done(_) } if message.from == server.into() => {
                 is_open_read(id, cluster).then_some((message.id, id))
             }
@@ -65,7 +62,7 @@ impl Fault for LateRejection {
     fn strike(&mut self, turn: &mut Turn<'_>, server: NodeId, _: Phase) -> Option<Strike> {
         let cluster = &*turn.cluster;
         let leader = &cluster.servers()[position(server)];
-        let rejection = just_sent(cluster).find(|message| {
+        let rejection = cluster.just_sent().find(|message| {
             message.to == leader.id.into()
                 && message.payload.description.as_ref().is_some_and(|about| {
                     about.promise == Promise::None && about.known_kind() == MessageKind::AppendEntriesReply
@@ -115,14 +112,14 @@ fn release_if(turn: &mut Turn<'_>, kind: FaultKind, prepare: impl FnOnce(&mut Cl
 /// If another client has just sent a read to the server, delivers it, and after it the repeated
 /// `request`. Returns `None` unless both have arrived.
 fn repeat_read(server: NodeId, request: RequestId, cluster: &mut Cluster) -> Option<()> {
-    let other = just_sent(cluster).find(|message| {
+    let other = cluster.just_sent().find(|message| {
         matches!(message.payload.parcel, Parcel::Request { id, .. }
             if message.to == server.into() && id.client != request.client && is_open_read(id, cluster))
     });
     let other = other.filter(|_| is_open_read(request, cluster))?.id;
     cluster.apply(Action::Deliver(other)).ok()?;
     cluster.apply(Action::Retry { client: request.client, to: server }).ok()?;
-    let repeated = just_sent(cluster).find(|message| message.from == request.client.into())?.id;
+    let repeated = cluster.just_sent().find(|message| message.from == request.client.into())?.id;
     cluster.apply(Action::Deliver(repeated)).ok().map(drop)
 }
 
@@ -140,8 +137,4 @@ fn is_open_read(id: RequestId, cluster: &Cluster) -> bool {
     let client = (0..cluster.clients()).map(|place| cluster.client(place)).find(|it| it.id() == id.client);
     let request = client.and_then(|client| client.repeatable(id));
     matches!(request.and_then(|bytes| cluster.recorder().command(bytes)), Some(Command::Get { .. }))
-}
-
-fn just_sent(cluster: &Cluster) -> impl Iterator<Item = &InFlight<Packet>> {
-    cluster.network().sent_in(cluster.events())
 }

@@ -101,12 +101,13 @@ pub(super) fn stray(turn: &mut Turn<'_>, server: NodeId, _: Phase) -> Option<Str
 
 /// Waits for one of the rare messages to a follower, and asks that follower to campaign before it arrives.
 pub(super) fn cross_with_campaign(turn: &mut Turn<'_>, _: NodeId, _: Phase) -> Option<Strike> {
-    let message = turn.cluster.network().sent_in(turn.cluster.events()).next()?;
-    // Without these odds, the more frequent kinds would always come first.
+    let message = turn.cluster.just_sent().next()?;
+    // One in this many messages is crossed. Otherwise the more frequent kinds would always come first.
     let odds = match message.payload.known_kind() {
         MessageKind::TimeoutNow => 2,
+        kind if kind.has_snapshot() && !turn.cluster.options().is_without(EARLY_CAMPAIGN) => 8,
         MessageKind::ReadIndexReply => 32,
-        kind => (kind.has_snapshot() && !turn.cluster.options().is_without(EARLY_CAMPAIGN)).then_some(8)?,
+        _ => return None,
     };
     let server = message.to.server()?;
     let follows = turn.cluster.servers().get(position(server))?.observation?.role == Role::Follower;

@@ -258,10 +258,7 @@ impl TermStep<'_> {
 
     /// Whether the log of a server is up to date for a quorum of its members.
     fn can_win(&self, candidate: NodeId) -> bool {
-        let last = |id| self.turn.cluster.shown(id).map(|shown| (shown.last.term, shown.last.index));
-        let agrees =
-            |id: NodeId| position(id) < self.turn.cluster.servers().len() && last(id) <= last(candidate);
-        self.turn.cluster.servers()[position(candidate)].members().is_quorum(agrees)
+        self.turn.cluster.can_win(candidate, |_| true)
     }
 
     /// The other servers, in the order in which they hear the candidate until it leads. Leaders are

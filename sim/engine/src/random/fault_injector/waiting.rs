@@ -23,8 +23,19 @@ const SITE: Site = Site::of(labels::FAULT_REQUEST, FaultKind::ForwardedRequest a
 /// first attempt was never answered.
 const PATIENCE: u64 = 4;
 
-/// How many requests the followers get at once.
+/// How many requests the followers get simultaneously.
 const BURST: u64 = 3;
+
+#[derive(PartialEq)]
+enum Request {
+    Transfer,
+    Write,
+    Read,
+}
+
+/// What a follower is asked. In a run without transfers, it gets a read instead.
+const REQUESTS: [Request; 6] =
+    [Request::Transfer, Request::Transfer, Request::Write, Request::Read, Request::Read, Request::Read];
 
 /// The messages in which a follower forwards a request.
 const FORWARDED: &[MessageKind] =
@@ -43,15 +54,14 @@ pub(super) fn ask_followers(turn: &mut Turn<'_>, leader: NodeId, _: Phase) -> Op
     let mut is_forwarded = false;
     for _ in 0..BURST {
         let server = *turn.choices.pick(SITE, &followers);
-        match turn.choices.choose(SITE, 6) {
-            0 | 1 if may_transfer => {
+        match turn.choices.pick(SITE, &REQUESTS) {
+            Request::Transfer if may_transfer => {
                 let control = Control::Transfer(*turn.choices.pick(SITE, &followers));
                 _ = turn.cluster.apply(Action::Order { server, control });
             }
-            choice => _ = ask(turn, server, choice != 2),
+            request => _ = ask(turn, server, *request != Request::Write),
         }
-        let mut sent = turn.cluster.network().sent_in(turn.cluster.events());
-        is_forwarded |= sent.any(|message| FORWARDED.contains(&message.payload.known_kind()));
+        is_forwarded |= turn.cluster.just_sent().any(|it| FORWARDED.contains(&it.payload.known_kind()));
     }
     if is_forwarded {
         turn.counters.count_optional(FaultKind::ForwardedRequest.name());
@@ -105,5 +115,5 @@ fn ask(turn: &mut Turn<'_>, server: NodeId, is_read: bool) -> Option<()> {
 }
 
 fn has_just_replied(cluster: &Cluster) -> bool {
-    cluster.network().sent_in(cluster.events()).any(|message| message.to.server().is_none())
+    cluster.just_sent().any(|message| message.to.server().is_none())
 }

@@ -143,7 +143,9 @@ impl Run {
         } else {
             // The others have to be a quorum.
             servers.retain(|server| self.cluster.apply(Action::KeepFault { server: *server, fault }).is_ok());
-            servers.first()?;
+            if servers.is_empty() {
+                return None;
+            }
         }
         let next_turn = self.cluster.now();
         let lasting =

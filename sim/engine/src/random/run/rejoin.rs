@@ -10,7 +10,7 @@ use super::{Run, Stage};
 use crate::{
     cluster::{
         REJOINED_EMPTY,
-        action::{Action, Demand, Effect, WrongStart},
+        action::{Action, Demand, Effect},
     },
     environment::network::{Filter, Treatment},
 };
@@ -55,7 +55,7 @@ impl Run {
         // Other removed servers may not know that, and could form a quorum with the empty one.
         self.switch_off_removed();
         let is_wiped = self.cluster.meets(Demand::Membership { server, belongs: false })
-            && self.cluster.apply(Action::Mistake { server, mistake: WrongStart::EmptyDisk }).is_ok();
+            && self.cluster.apply(Action::Wipe(server)).is_ok();
         Some(if is_wiped { self.change_and_rest(MemberChange::AddVoter(server)) } else { Stage::Over })
     }
 

@@ -1,8 +1,25 @@
 //! Diagnoses a member that fails to catch up with its leader.
 
-use wavetank_engine::cluster::backdrop::HealthyServer;
+use wavetank_engine::cluster::{action::Action, backdrop::HealthyServer, event::What};
 
 use super::{Stall, period::Period};
+
+pub(super) fn old_replies_are_believed(
+    period: &Period<'_>,
+    leader: &HealthyServer,
+    member: &HealthyServer,
+) -> Option<Stall> {
+    let wipe = Action::Wipe(member.id);
+    let is_wipe = |what: &What| matches!(what, What::Done { action, .. } if *action == wipe);
+    (lags(period, leader, member) && period.trace.iter().any(|event| is_wipe(&event.what))).then(|| Stall {
+        seen: format!(
+            "{} was removed, wiped and added again, and its log is stuck at {}",
+            member.id, member.state.last
+        ),
+        rule: "with `allows_empty_rejoin`, a leader forgets what a removed server has acknowledged. It \
+               ignores that server's earlier replies, even if they arrive after it was added again",
+    })
+}
 
 pub(super) fn nothing_is_sent(
     period: &Period<'_>,
