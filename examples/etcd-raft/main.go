@@ -74,7 +74,7 @@ type declaration struct {
 	Supports      []string        `json:"supports"`
 	Endures       []string        `json:"endures"`
 	Enforces      []string        `json:"enforces,omitempty"`
-	Semantics     map[string]bool `json:"semantics"`
+	Semantics     map[string]any  `json:"semantics"`
 }
 
 type newEntries struct {
@@ -149,7 +149,10 @@ func declare() *declaration {
 		MembersChange: true,
 		Supports:      []string{"limits", "read", "repeated_read", "any_role", "apply_later", "update", "unreachable"},
 		Endures:       []string{"slow_disk", "deaf", "mute", "bad_link", "pauses", "load"},
-		Semantics:     map[string]bool{"confirms_answers": !*leases},
+		Semantics:     map[string]any{
+			"confirms_answers": !*leases,
+			"deviations":       map[string]string{"timer-kept": "the library restarts the timer in each new term"},
+		},
 	}
 	if hasNewerFeatures {
 		d.Supports = append(d.Supports, "forget_leader")

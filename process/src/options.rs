@@ -34,6 +34,10 @@ pub struct Tuning {
     /// The maximum number of in-flight payload bytes per follower. Must be at least 1. The last
     /// message may exceed the limit.
     pub max_inflight_bytes: Option<u64>,
+    /// The maximum number of entries in an `AppendEntries` message. Must be at least 1. Unlike a limit in
+    /// bytes, this also counts entries without a command.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_message_entries: Option<u64>,
     /// The maximum total size, in bytes, of the entries applied in one batch. Must be at least 1. A
     /// single entry may exceed the limit.
     pub max_applying_bytes: Option<u64>,

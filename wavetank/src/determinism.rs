@@ -6,7 +6,7 @@
 use wavetank_process::Observation;
 use wavetank_sim::{
     checking::{checks::Violation, names},
-    cluster::event::{Event, What},
+    cluster::event::{Event, What, with_digests},
     random::run::Verdict,
 };
 
@@ -27,7 +27,12 @@ pub(crate) fn unrepeatable(title: &str, run: impl Fn() -> Option<Traced>) -> Vio
 /// Calls `run` twice, and describes what the runs show. Each finding begins with a line break.
 pub(crate) fn evidence(run: impl Fn() -> Option<Traced>) -> String {
     let Some(((verdict, first), (_, second))) = run().zip(run()) else { return String::new() };
-    let mut text = first_difference(&first, &second).map(|found| format!("\n{found}")).unwrap_or_default();
+    let in_hidden_data = || {
+        let ((_, first), (_, second)) = with_digests(|| run().zip(run()))?;
+        first_difference(&first, &second)
+    };
+    let difference = first_difference(&first, &second).or_else(in_hidden_data);
+    let mut text = difference.map(|found| format!("\n{found}")).unwrap_or_default();
     if let Verdict::Fail(violation) = verdict {
         text += &format!("\nThe run also violates {}: {}", violation.check, violation.finding().trim_end());
     }

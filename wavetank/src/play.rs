@@ -80,7 +80,11 @@ pub(crate) fn play_warned(scenario: &Scenario, subject: Subject<'_>, journal: Jo
 /// If `then` contains an expectation, that expectation is the rule under test and must hold. In
 /// that case, or if the scenario has `preconditions`, no steps are skipped. If a run passes without
 /// meeting one of those, the verdict is an error.
+///
+/// A subject lasts for one run, so this leaves out the scenario's `variants`. To run them too, pass each of its
+/// [cases](Scenario::cases).
 pub fn examine(scenario: &Scenario, subject: Subject<'_>) -> Outcome {
+    let scenario = &scenario.cases()[0];
     let is_expectation = |scripted: &Scripted| {
         matches!(
             scripted.step,
@@ -127,7 +131,6 @@ fn take_in_question(
             }
             Ok(())
         }
-        (Err(_), Step::Transfer { .. }) if player.was_refused() && question.may_refuse.is_some() => Ok(()),
         // Some implementations have sent nothing that could be lost.
         (Err(Failure::Step(_)), Step::Drop(_)) => Ok(()),
         // The reader of this reason does not have the question's file.
@@ -364,6 +367,7 @@ pub(crate) fn player(
     subject: Subject<'_>,
     journal: impl Into<Journal>,
 ) -> Result<Player, Mistake> {
+    scenario.assert_single()?;
     check_settings(scenario, &subject)?;
     let files = given::files(scenario, subject.programs)?;
     Ok(Player::with_journal(scenario.cluster(), &files, subject, journal.into()))
@@ -499,11 +503,17 @@ impl Scenario {
             self.announce(player, scripted);
             match (take(player, position, scripted), player.cluster().violation()) {
                 (_, Some(violation)) => return Ok(Some(Verdict::Fail(violation.clone()))),
+                (Err(_), None) if self.tolerates_refusal(player, &scripted.step) => (),
                 (Err(failure), None) => return self.fail(player, failure, scripted),
                 (Ok(()), None) => (),
             }
         }
         Ok(None)
+    }
+
+    /// Whether this step is a transfer that was just refused, as `may_refuse` allows.
+    fn tolerates_refusal(&self, player: &Player, step: &Step) -> bool {
+        self.may_refuse.is_some() && matches!(step, Step::Transfer { .. }) && player.was_refused()
     }
 
     /// Plays the steps of `then`, and skips those that cannot be taken.

@@ -16,7 +16,7 @@ use std::mem;
 
 use wavetank_process::DeclarationSyntax;
 use wavetank_sim::{
-    checking::{checks::Violation, invariants, names},
+    checking::{checks::Violation, invariants},
     cluster::{
         backdrop::Backdrop,
         event::{Event, What},
@@ -64,7 +64,9 @@ pub(crate) fn deviations(
     program: &dyn wavetank_sim::cluster::implementation::Implementation,
     summary: &wavetank_sim::random::explore::Summary,
 ) -> impl Iterator<Item = String> {
-    program.declared().semantics.deviations.into_iter().map(|(rule, reason)| {
+    // Random runs cannot break a rule that only scenarios check.
+    let deviations = program.declared().semantics.deviations.into_iter();
+    deviations.filter(|(rule, _)| !invariants::is_for_scenarios(rule)).map(|(rule, reason)| {
         let times = counted(summary.allowed.get(&rule).copied().unwrap_or(0), "time");
         format!("rule {rule} was broken {times}, which is allowed: {reason}")
     })
@@ -227,24 +229,41 @@ pub(crate) fn message_lines(message: &str, longest: usize) -> Vec<Line> {
     lines.iter().flat_map(|line| indented(line)).collect()
 }
 
-/// The name of the rule that the violation breaks, and how to allow that if it can be safe.
-fn rule(violation: &Violation, trace: &[Event]) -> Option<String> {
-    let rule = invariants::find(violation.about.rule.as_ref()?).ok()?;
-    let cannot_declare = |backdrop: &Backdrop| backdrop.vocabulary.declarations == DeclarationSyntax::None;
+/// The name of the rule that the violation breaks, how to declare a deviation from it, and what that gives up.
+/// Raft's safety properties are no rules, so they never get this advice.
+fn rule(violation: &Violation, trace: &[Event]) -> Vec<Line> {
+    let rule = violation.about.rule.as_ref().and_then(|rule| invariants::find(rule).ok());
+    let Some(rule) = rule else { return Vec::new() };
+    let named = format!("the broken invariant is named `{}`", rule.name);
+    let can_declare = |backdrop: &&Backdrop| backdrop.vocabulary.declarations != DeclarationSyntax::None;
     // A rule with a declaration applies only to a Raft that has asked for it.
-    let may_be_allowed = !names::is_about_safety(rule.check)
-        && invariants::declaration(rule.name).is_none()
-        && !Event::backdrop(trace).is_some_and(cannot_declare);
+    let backdrop = Event::backdrop(trace).filter(|_| invariants::declaration(rule.name).is_none());
+    let Some(backdrop) = backdrop.filter(can_declare) else { return paragraph(&named) };
+    let declaration = to_allow(rule.name, backdrop.is_program, backdrop.vocabulary.declarations);
     let advice =
-        if may_be_allowed { ". If this is intentional, allow it in `semantics.deviations`" } else { "" };
-    Some(format!("the broken invariant is named `{}`{advice}", rule.name))
+        format!("{named}. If your design breaks it on purpose, declare that. {}", rule.cost_of_allowing());
+    [paragraph(&advice), vec![Line::plain(format!("to allow it: {declaration}"))]].concat()
+}
+
+/// The line of code that declares a deviation from a rule.
+pub(crate) fn to_allow(rule: &str, is_program: bool, syntax: DeclarationSyntax) -> String {
+    let reason = "why this is safe";
+    match syntax {
+        _ if !is_program => format!(r#"harness.allow_deviation("{rule}", "{reason}")"#),
+        DeclarationSyntax::Go => {
+            format!(
+                r#"Semantics: wavetank.Semantics{{Deviations: map[string]string{{"{rule}": "{reason}"}}}}"#
+            )
+        }
+        _ => format!(r#""semantics": {{"deviations": {{"{rule}": "{reason}"}}}}"#),
+    }
 }
 
 /// The steps and events that led to a violation, the final state, and a legend for both.
 fn story(violation: &Violation, trace: &[Event]) -> Vec<Line> {
     let outline = story::for_report(violation, trace);
     let lines = outline.iter().flat_map(|(level, line)| story_line(*level, line)).collect();
-    let rule = rule(violation, trace).as_deref().map(paragraph).unwrap_or_default();
+    let rule = rule(violation, trace);
     let omissions = service_report::omissions(outline.iter().filter_map(|(_, line)| line.event), trace);
     [
         lines,

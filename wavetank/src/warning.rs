@@ -87,25 +87,14 @@ impl Warning {
     /// `None` for a rule that this version does not know, from the summary of a later one.
     fn of_rule(rule: &str, implementation: &dyn Implementation) -> Option<Self> {
         let text = invariants::find(rule).ok()?.text;
-        let reason = "why this is safe";
         let declared = implementation.declared();
         let syntax = declared.vocabulary.declarations;
-        let [to_fail, to_allow] = match syntax {
-            _ if !declared.is_program => [
-                format!(r#"harness.enforce("{rule}")"#),
-                format!(r#"harness.allow_deviation("{rule}", "{reason}")"#),
-            ],
-            DeclarationSyntax::Go => [
-                format!(r#"Enforces: []string{{"{rule}"}}"#),
-                format!(
-                    r#"Semantics: wavetank.Semantics{{Deviations: map[string]string{{"{rule}": "{reason}"}}}}"#
-                ),
-            ],
-            _ => [
-                format!(r#""enforces": ["{rule}"]"#),
-                format!(r#""semantics": {{"deviations": {{"{rule}": "{reason}"}}}}"#),
-            ],
+        let to_fail = match syntax {
+            _ if !declared.is_program => format!(r#"harness.enforce("{rule}")"#),
+            DeclarationSyntax::Go => format!(r#"Enforces: []string{{"{rule}"}}"#),
+            _ => format!(r#""enforces": ["{rule}"]"#),
         };
+        let to_allow = report::to_allow(rule, declared.is_program, syntax);
         Some(Self {
             rule: rule.to_owned(),
             runs: 1,

@@ -117,10 +117,11 @@ const ENTRY_BYTES: u64 = 32;
 impl From<&RaftOptions> for JsonLimits {
     fn from(options: &RaftOptions) -> Self {
         let snapshot_entries = options.snapshots.snapshot_every_entries;
+        let most_entries = options.tuning.max_message_entries.unwrap_or(u64::MAX);
         Self {
             snapshot_entries,
             kept_entries: snapshot_entries.map(|_| options.snapshots.keep_entries_behind_snapshot),
-            message_entries: (options.max_message_bytes / ENTRY_BYTES).max(1),
+            message_entries: (options.max_message_bytes / ENTRY_BYTES).min(most_entries).max(1),
             message_bytes: options.max_message_bytes,
             inflight_messages: options.max_inflight_messages,
             pre_vote: options.pre_vote,

@@ -56,11 +56,16 @@ fn decides(line: &str) -> bool {
 ///
 /// # Errors
 /// When the process fails, or its output cannot be read.
-pub(super) fn replay_elsewhere(target: &str, implementation: Option<&str>) -> Result<Record, Mistake> {
+pub(super) fn replay_elsewhere(
+    target: &str,
+    implementation: Option<&str>,
+    has_digests: bool,
+) -> Result<Record, Mistake> {
     let problem = |why: String| Mistake::new(format!("the second process did not report its run: {why}"));
     let program = std::env::current_exe().map_err(|error| problem(error.to_string()))?;
     let mut command = Command::new(program);
     command.args(["replay", "--json", "--trace", "--end-with-input"]).env_remove(BREAK);
+    command.args(has_digests.then_some("--digests"));
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     if let Some(name) = implementation {
         command.args(["--implementation", name]);
@@ -89,8 +94,27 @@ pub(super) fn end_with_input() {
     });
 }
 
+/// Finds the first difference between two runs. If their traces show none, it may be in the data of a message.
+/// `with_data` then repeats both runs with a digest of each message.
+///
+/// # Errors
+/// When the runs cannot be repeated.
+pub(super) fn locate(
+    [first, second]: [Record; 2],
+    with_data: impl FnOnce() -> Result<[Record; 2], Mistake>,
+    place: &str,
+) -> Result<Option<Violation>, Mistake> {
+    if first != second && first.trace == second.trace {
+        let [first, second] = with_data()?;
+        if first.trace != second.trace {
+            return Ok(difference(&first, &second, place));
+        }
+    }
+    Ok(difference(&first, &second, place))
+}
+
 /// Finds the first difference between two records: its event, and a description in several lines.
-pub(super) fn difference(here: &Record, there: &Record, place: &str) -> Option<Violation> {
+fn difference(here: &Record, there: &Record, place: &str) -> Option<Violation> {
     if here == there {
         return None;
     }

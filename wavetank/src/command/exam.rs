@@ -292,8 +292,8 @@ fn print_answers(
     table: &Table<'_>,
     output: &mut Output,
 ) {
-    for answer in answers.iter().filter(|_| arguments.trace) {
-        output.line(format_args!("question {}", answer.question.name()));
+    for answer in answers.iter().filter(|_| arguments.trace).flat_map(Answer::cases) {
+        output.line(format_args!("question {}", answer.question.title()));
         render::trace(output, &answer.trace);
         output.line("");
     }
@@ -320,4 +320,6 @@ fn json_line(answer: &Answer, result: &str, warnings: &[Warning]) -> Object {
         .with_any("known", answer.is_known().then_some(true))
         .with_any("deterministic", answer.is_unrepeatable.then_some(false))
         .with_list("warnings", &own)
+        .with_any("variant", question.scenario.variant.as_ref())
+        .with_list("untested_cases", &answer.untested_cases())
 }

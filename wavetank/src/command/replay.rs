@@ -13,7 +13,7 @@ use linearizability::OutcomeCounts;
 use wavetank_process::service::{Function, Settings};
 use wavetank_sim::{
     checking::checks::Violation,
-    cluster::{Keep, Tally},
+    cluster::{Keep, Tally, event::with_digests},
     limits::debugger::{self, Breakpoint},
     random::run::{Report, Verdict},
 };
@@ -69,6 +69,9 @@ pub(super) struct Arguments {
     /// Exit when stdin is closed (used by the subprocess of --check-determinism)
     #[arg(long, hide = true)]
     end_with_input: bool,
+    /// Add a digest to each message in the trace (used by the same subprocess)
+    #[arg(long, hide = true)]
+    digests: bool,
     /// Time limit for shrinking, or 0 to skip shrinking [default: continue while shrinking makes
     /// progress]
     #[arg(long, visible_aliases = ["until", "time"], value_name = "TIME", value_parser = parse_limit)]
@@ -104,8 +107,10 @@ pub(super) fn replay(arguments: &Arguments, output: &mut Output) -> Result<Exit,
     let dumped_at = arguments.dump.write(&target)?;
     let mut printer = TracePrinter::new(arguments.trace, arguments.json);
     let keep = Keep { trace: true, recording: true, ..Keep::default() };
-    let report =
-        printer.stream(output, keep, |journal| debugger::with_stop_of(stop, || target.play(journal)))?;
+    let report = printer.stream(output, keep, |journal| {
+        let play = || debugger::with_stop_of(stop, || target.play(journal));
+        if arguments.digests { with_digests(play) } else { play() }
+    })?;
     printer.finish(&report.trace, output);
     breakpoint.assert_reached(report.events)?;
     let checked = arguments.check_determinism;
@@ -173,17 +178,25 @@ fn check_determinism(
     target: &Target,
     report: &Report,
 ) -> Result<Option<Violation>, Mistake> {
+    let play = || Ok::<_, Mistake>(Record::from(&target.play(Keep { trace: true, ..Keep::default() })?));
+    let elsewhere = |has_digests| {
+        determinism::replay_elsewhere(
+            &arguments.given.target,
+            arguments.given.implementation.given(),
+            has_digests,
+        )
+    };
     let first = Record::from(report);
-    let again = Record::from(&target.play(Keep { trace: true, ..Keep::default() })?);
-    if let Some(difference) = determinism::difference(&first, &again, "in the same process") {
-        return Ok(Some(difference));
+    let again = play()?;
+    if first != again {
+        let with_data = || with_digests(|| Ok([play()?, play()?]));
+        return determinism::locate([first, again], with_data, "in the same process");
     }
     if !implementations::known().is_program {
         return Ok(None);
     }
-    let elsewhere =
-        determinism::replay_elsewhere(&arguments.given.target, arguments.given.implementation.given())?;
-    Ok(determinism::difference(&first, &elsewhere, "in another process"))
+    let with_data = || Ok([with_digests(play)?, elsewhere(true)?]);
+    determinism::locate([first, elsewhere(false)?], with_data, "in another process")
 }
 
 /// The verdict of a replay. This is the verdict of the run, unless the run differs from the saved

@@ -12,6 +12,7 @@ use std::{cmp::Reverse, collections::BTreeMap};
 
 use wavetank_sim::{
     checking::{checks::Violation, names},
+    script::Step,
     signature::Signature,
 };
 
@@ -127,6 +128,7 @@ fn has_own_bug(answer: &Answer, alike: &[&Answer]) -> bool {
         Fit::Related => !decisive.any(|other| fit(other) == Fit::Exact && is_nearby(other)),
         // What also stops questions before their decisive steps is a bug of something more basic.
         Fit::Unexpected => alike.iter().all(|other| other.was_decisive && fit(other) == Fit::Unexpected),
+        Fit::OtherRule => false,
     }
 }
 
@@ -138,11 +140,27 @@ enum Fit {
     /// It is [related](RELATED_CHECKS) to that check.
     Related,
     Unexpected,
+    /// The violation itself shows that it is about another rule.
+    OtherRule,
+}
+
+/// Whether `recover` has found a fault that the question is not about. It demands more than any question does.
+fn is_beyond_question(answer: &Answer) -> bool {
+    let Some(violation) = answer.violation().filter(|it| it.check == names::LIVENESS) else { return false };
+    let has = |is_meant: fn(&Step) -> bool| answer.question.steps().any(is_meant);
+    let is_other_kind = match violation.about.kind.as_deref() {
+        Some("leaders-deposed" | "request-dropped") => true,
+        Some("transfer-fails") => !has(|step| matches!(step, Step::Transfer { .. })),
+        Some("change-unfinished") => !has(|step| matches!(step, Step::Change(_))),
+        _ => false,
+    };
+    is_other_kind && has(|step| matches!(step, Step::Recover))
 }
 
 fn fit(answer: &Answer) -> Fit {
     let check = answer.violation().map_or("", |violation| &violation.check);
     match answer.question.scenario.breaks() {
+        _ if is_beyond_question(answer) => Fit::OtherRule,
         _ if check == names::EXPECTATION && answer.question.expects_its_rule() => Fit::Exact,
         Some(breaks) if breaks == check => Fit::Exact,
         Some(breaks) if are_related(breaks, check) => Fit::Related,

@@ -20,6 +20,10 @@
 //!   the situation. Include the decisive event itself, such as the arrival of a stale message,
 //!   unless the steps guarantee it. A run that lacks one of them is "not reached" instead of
 //!   "passed".
+//! - `variants` lists other cases of the same rule, such as the other side of a comparison. Each has a
+//!   phrase in `about`, and replaces some of `cluster`, `given`, `breaks`, `may_refuse`, `seen`, `script`,
+//!   `then` and `preconditions`. Steps in `more` follow those of `script`. The question fails if any case
+//!   does, and passes if any other is reached.
 //! - A correct Raft does not fail it with any timer seed. A server's timer may fire at any time from
 //!   one to two election timeouts after it was reset. A candidate may become a follower between its
 //!   attempts. To require that a timer fires, restart its server first, and then expect `campaigned`.
@@ -47,6 +51,23 @@ pub(crate) struct Question {
 impl Question {
     pub(crate) fn name(&self) -> &str {
         self.scenario.name()
+    }
+
+    /// The name, and which variant this is.
+    pub(crate) fn title(&self) -> String {
+        match &self.scenario.variant {
+            Some(variant) => format!("{} ({variant})", self.name()),
+            None => self.name().to_owned(),
+        }
+    }
+
+    /// The question itself, and then its variants.
+    pub(crate) fn cases(&self) -> impl Iterator<Item = Self> {
+        self.scenario.cases().iter().map(|case| {
+            let mut scenario = case.clone();
+            scenario.cluster_mut().timer_seed = self.scenario.cluster().timer_seed;
+            Self { chapter: self.chapter, scenario }
+        })
     }
 
     /// Whether all other questions need what this one asks for. Such questions come first.
@@ -392,7 +413,7 @@ pub(crate) fn questions(only: &[String]) -> Vec<Question> {
 pub(crate) fn for_known_failures() -> known::Questions {
     let mut hasher = StateHasher::default();
     // Only what decides the run counts, and not how a question is described.
-    for question in questions(&[]) {
+    for question in questions(&[]).iter().flat_map(Question::cases) {
         let Script { cluster, steps } = question.scenario.whole_script();
         let steps = steps.iter().map(ToString::to_string).collect::<Vec<_>>();
         hasher.add(&(question.name(), cluster.settings(), steps));
@@ -417,7 +438,7 @@ mod tests {
 
     #[test]
     fn every_question_states_a_precondition() {
-        for question in questions(&[]) {
+        for question in questions(&[]).iter().flat_map(Question::cases) {
             assert!(!question.scenario.preconditions.is_empty(), "{}", question.name());
         }
     }

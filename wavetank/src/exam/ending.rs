@@ -2,7 +2,7 @@
 //! failure report, the verdict, and a suggested command. The most important information is printed
 //! last, where it is most visible in a terminal.
 
-use wavetank_sim::checking::{checks::Violation, names};
+use wavetank_sim::checking::{checks::Violation, invariants, names};
 
 use super::{
     blame::{Failure, grouped},
@@ -141,9 +141,12 @@ impl Ending<'_> {
         let question = &answer.question;
         let title = match breaks_its_rule {
             // Without these words, the rule reads like what has happened.
-            true => format!("{}: broken rule: {}", question.name(), question.rule()),
+            true => format!("{}: broken rule: {}", question.title(), question.rule()),
             // The rule of the question would mislead.
-            false => format!("{} in question {}", violation.check, question.name()),
+            false => match violation.about.rule.as_ref().and_then(|rule| invariants::find(rule).ok()) {
+                Some(rule) => format!("{}: broken rule: {}", rule.name, rule.text.trim_end_matches('.')),
+                None => format!("{} in question {}", violation.check, question.title()),
+            },
         };
         // If several questions fit, it is not known whose bug this is.
         let is_only =
@@ -252,7 +255,9 @@ impl Ending<'_> {
                 0 => name.to_owned(),
                 others => format!("{name} and {others} more"),
             };
-            rows.push(row(Tone::Failed, "stopped", &format!("{questions} ({})", alike[0].violation.check)));
+            let Violation { check, about, .. } = alike[0].violation;
+            let rule = about.rule.as_ref().map(|rule| format!(", rule {rule}")).unwrap_or_default();
+            rows.push(row(Tone::Failed, "stopped", &format!("{questions} ({check}{rule})")));
         }
         rows.extend(self.runs.iter().flat_map(|runs| runs.others.clone()));
         for Failure { answer, violation, .. } in own {

@@ -89,9 +89,32 @@ pub(crate) struct Answer {
     /// Whether an election was lost, although a correct Raft can win it.
     is_unsteered: bool,
     warnings: Warnings,
+    /// The answers to the other cases of a question with variants.
+    others: Vec<Self>,
 }
 
 impl Answer {
+    /// Returns the answer that matters most among those to the cases of a question, with the others in it.
+    fn of_cases(mut cases: Vec<Self>) -> Self {
+        let rank = |answer: &Self| match answer.grade {
+            Grade::Failed(_) if answer.was_decisive => 0,
+            Grade::Failed(_) => 1,
+            Grade::Open(Open::Endless | Open::NotAsked, _) => 2,
+            Grade::Known(_) => 3,
+            _ if answer.warnings != Warnings::default() && answer.grade == Grade::Passed => 4,
+            Grade::Passed => 5,
+            Grade::Open(Open::NotReached | Open::NotSupported, _) => 6,
+        };
+        let first = (0..cases.len()).min_by_key(|place| rank(&cases[*place])).unwrap_or_default();
+        let answer = cases.remove(first);
+        Self { others: cases, ..answer }
+    }
+
+    /// The answers to all cases of the question, beginning with the one that decides its result.
+    pub(crate) fn cases(&self) -> impl Iterator<Item = &Self> {
+        [self].into_iter().chain(&self.others)
+    }
+
     /// The answer to a question that was not played.
     fn unplayed(question: &Question, open: Open, why: &str) -> Self {
         Self::graded(question, Grade::Open(open, why.to_owned()))
@@ -111,6 +134,7 @@ impl Answer {
             has_hung: false,
             is_unsteered: false,
             warnings: Warnings::default(),
+            others: Vec::new(),
         }
     }
 
@@ -149,11 +173,22 @@ impl Answer {
         is_fatal && self.question.is_basic()
     }
 
+    /// Describes the other cases that have no result, if the question has one.
+    pub(crate) fn untested_cases(&self) -> Vec<String> {
+        let untested = |case: &Self| {
+            let Grade::Open(open, why) = &case.grade else { return None };
+            let name = case.question.scenario.variant.as_deref().unwrap_or("the first case");
+            Some(format!("{name}: {}: {why}", open.words()))
+        };
+        let has_result = !matches!(self.grade, Grade::Open(..));
+        self.others.iter().filter(|_| has_result).filter_map(untested).collect()
+    }
+
     pub(crate) fn is_known(&self) -> bool {
         matches!(self.grade, Grade::Known(_))
     }
 
-    /// Reports the result to the gate, and marks a failure that the gate knows.
+    /// Marks a failure that the gate knows.
     fn pass_through(&mut self, gate: &Gate) {
         let source = Source::Question(self.question.name());
         self.is_listed = gate.lists_question(self.question.name());
@@ -170,14 +205,16 @@ impl Answer {
                     self.grade = Grade::Known(violation);
                 }
             }
-            Grade::Passed => gate.note_clean(source),
-            // A question that was not reached does not show that its bug is gone.
-            Grade::Failed(_) | Grade::Known(_) | Grade::Open(..) => (),
+            Grade::Passed | Grade::Failed(_) | Grade::Known(_) | Grade::Open(..) => (),
         }
     }
 
     pub(crate) fn breaks(&self, rule: &str) -> bool {
-        self.warnings.rules().any(|broken| broken == rule)
+        self.broken_rules().any(|broken| broken == rule)
+    }
+
+    fn broken_rules(&self) -> impl Iterator<Item = &'static str> {
+        self.cases().flat_map(|case| case.warnings.rules())
     }
 }
 
@@ -270,8 +307,16 @@ impl UnderTest<'_> {
         let timed = questions.iter().filter(|question| question.steps().any(takes_time));
         let repeated = timed.take(REPEATED_QUESTIONS).map(Question::name).collect::<Vec<_>>();
         let answer = |question: &Question| {
-            let answer = self.answer_surely(question, repeated.contains(&question.name()), limits);
-            answer.unwrap_or_else(|| Answer::unplayed(question, Open::NotAsked, &limits.why_ended()))
+            let answer_case = |case: Question| {
+                let is_repeated = repeated.contains(&case.name()) && case.scenario.variant.is_none();
+                let answer = self.answer_surely(&case, is_repeated, limits);
+                answer.unwrap_or_else(|| Answer::unplayed(&case, Open::NotAsked, &limits.why_ended()))
+            };
+            let answer = Answer::of_cases(question.cases().map(answer_case).collect());
+            if answer.reason(Open::NotAsked).is_none() {
+                (limits.progress)(question);
+            }
+            answer
         };
         let (basic, others) = questions.split_at(questions.partition_point(Question::is_basic));
         let mut answers = Vec::new();
@@ -294,12 +339,25 @@ impl UnderTest<'_> {
         } else {
             answers.par_extend(others.par_iter().map(answer));
         }
-        answers.iter_mut().for_each(|answer| answer.pass_through(self.gate));
+        let answers = Vec::from_iter(answers.into_iter().map(|answer| self.report_to_gate(answer)));
         let was_asked = |answer: &&Answer| answer.reason(Open::NotAsked).is_none();
         if answers.iter().filter(was_asked).count() == catalogue::names().len() {
             self.gate.note_whole_exam();
         }
         answers
+    }
+
+    /// Reports the result of a question to the gate. A known failure of one case does not hide the others.
+    fn report_to_gate(&self, mut answer: Answer) -> Answer {
+        let others = std::mem::take(&mut answer.others);
+        let mut cases = Vec::from_iter([answer].into_iter().chain(others));
+        cases.iter_mut().for_each(|case| case.pass_through(self.gate));
+        let answer = Answer::of_cases(cases);
+        // A question that was not reached does not show that its bug is gone.
+        if answer.grade == Grade::Passed {
+            self.gate.note_clean(Source::Question(answer.question.name()));
+        }
+        answer
     }
 
     /// Returns a failed question as a scenario that `wavetank run` can repeat. Returns `None` if it does not
@@ -368,7 +426,6 @@ impl UnderTest<'_> {
             };
             answer.grade = Grade::Failed(determinism::unrepeatable(question.name(), traced));
         }
-        (limits.progress)(question);
         Some(answer)
     }
 
@@ -448,7 +505,7 @@ impl UnderTest<'_> {
 
     /// The rules that were broken without failing a question.
     pub(crate) fn warnings(&self, answers: &[Answer]) -> Vec<Warning> {
-        let rules = answers.iter().flat_map(|answer| answer.warnings.rules());
+        let rules = answers.iter().flat_map(Answer::broken_rules);
         let with_questions = |warning: Warning| {
             let broken = answers.iter().filter(|answer| answer.breaks(warning.rule()));
             let has_failed =

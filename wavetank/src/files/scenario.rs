@@ -8,6 +8,7 @@ mod steps;
 mod validate;
 mod in_test;
 mod timing;
+mod variants;
 
 use std::{
     fs,
@@ -54,8 +55,12 @@ pub struct Scenario {
     pub(crate) then: Vec<Scripted>,
     /// The states and events without which an exam question is not reached.
     pub(crate) preconditions: Vec<(Precondition, Place)>,
-    /// In an exam question: the server that may refuse a transfer without ending the question.
+    /// The server that may refuse a transfer without ending the scenario.
     pub(crate) may_refuse: Option<Refuser>,
+    /// If an exam question has variants: the question without them, and each of them.
+    cases: Vec<Self>,
+    /// If this is a variant: how it differs from its question.
+    pub(crate) variant: Option<String>,
     /// What can happen after the script, in an exhaustive search.
     may: Option<(May, Place)>,
     /// Whether `recover` changes the members.
@@ -113,6 +118,8 @@ struct ScenarioFile<'a> {
     may_refuse: Option<Refuser>,
     #[serde(default, borrow)]
     may: Option<&'a RawValue>,
+    #[serde(default, borrow)]
+    variants: Vec<&'a RawValue>,
 }
 
 impl Scenario {
@@ -135,6 +142,21 @@ impl Scenario {
     #[cfg(feature = "cli")]
     pub(crate) fn is_named_by_comment(&self) -> bool {
         self.implementation.is_none() && self.implementation_in_comment.is_some()
+    }
+
+    /// Returns the scenarios that the exam runs for this question: the question itself, and then each of its
+    /// `variants`.
+    pub fn cases(&self) -> &[Self] {
+        if self.cases.is_empty() { std::slice::from_ref(self) } else { &self.cases }
+    }
+
+    /// Refuses to play a question as one scenario, if that would leave out its variants.
+    pub(crate) fn assert_single(&self) -> Result<(), Mistake> {
+        if self.cases.is_empty() {
+            return Ok(());
+        }
+        let expected = "only the exam plays variants. Write each of them as a scenario of its own";
+        Err(self.mistake(self.place_of("variants"), "this scenario has variants", expected))
     }
 
     /// The scenario's cluster, to play it with other settings.
@@ -357,6 +379,8 @@ pub(crate) fn parse_script(path: &str, source: &str) -> Result<Scenario, Mistake
         then: then?,
         preconditions,
         may_refuse: file.may_refuse,
+        cases: Vec::new(),
+        variant: None,
         may,
         recovers_with_changes: true,
         recovers_with_transfers: true,
@@ -364,5 +388,14 @@ pub(crate) fn parse_script(path: &str, source: &str) -> Result<Scenario, Mistake
     };
     validate::validate(&scenario)?;
     scenario.vary_timing(seed.unwrap_or(0));
+    if !file.variants.is_empty() {
+        for case in variants::cases(source).map_err(|error| mistake(whole, error))? {
+            if case.about.is_none() && !scenario.cases.is_empty() {
+                let expected = "expected `about` in each variant, with a phrase that says how it differs";
+                return Err(scenario.mistake(scenario.place_of("variants"), "unnamed variant", expected));
+            }
+            scenario.cases.push(Scenario { variant: case.about, ..parse_script(path, &case.source)? });
+        }
+    }
     Ok(scenario)
 }

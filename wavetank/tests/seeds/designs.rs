@@ -139,7 +139,8 @@ fn questions() -> Vec<Scenario> {
     let paths = paths.expect("the folder can be read");
     let questions =
         paths.iter().map(|path| scenario::load(path).unwrap_or_else(|mistake| panic!("{mistake}")));
-    questions.filter(|question| !question.source().contains(" snapshot(")).collect()
+    let cases = questions.flat_map(|question| question.cases().to_vec());
+    cases.filter(|case| !case.source().contains(" snapshot(")).collect()
 }
 
 /// Asks a question. `None` if the witness takes another course, or cannot do what the question needs.

@@ -4,7 +4,7 @@
 //! "dissertation" refers to "Consensus: Bridging Theory and Practice".
 
 use super::checks::{Violation, built_in};
-pub use super::rules::{RULES, Rule, Warnings, declaration, depends_on_design, find};
+pub use super::rules::{RULES, Rule, Warnings, declaration, depends_on_design, find, is_for_scenarios};
 use crate::checking::names;
 
 /// The invariants that the simulator itself checks, without a [`Check`](crate::checks::Check).

@@ -32,6 +32,23 @@ pub struct Rule {
 }
 
 impl Rule {
+    /// Says in a sentence what the checks no longer notice if this rule may be broken.
+    #[doc(hidden)] // Internal.
+    pub fn cost_of_allowing(&self) -> &'static str {
+        match self.check {
+            names::MONOTONIC | names::VOTES | names::PROMISES => {
+                "A server that forgets its promise is then only found if a run goes on to a second vote in a \
+                 term or to a lost entry, which is much rarer."
+            }
+            names::COMMIT_TERM | names::COMMIT_DURABILITY | names::CONFIGURATION_SAFETY => {
+                "An unsafe commit is then only found if a run goes on to lose that entry, which is much rarer."
+            }
+            names::FRESH_ANSWERS => "A stale read is then only found if a client sees an outdated value.",
+            names::LINEARIZABILITY => "Clients then cannot take a refusal to mean that nothing has happened.",
+            _ => "Delays and needless elections of this kind are then no longer reported.",
+        }
+    }
+
     /// The rule as a part of a sentence.
     pub(crate) fn as_clause(&self) -> String {
         let (first, rest) = self.text.trim_end_matches('.').split_at(1);
@@ -44,7 +61,7 @@ const fn rule(name: &'static str, check: &'static str, text: &'static str) -> Ru
 }
 
 /// All rules.
-pub const RULES: [Rule; 44] = [
+pub const RULES: [Rule; 45] = [
     rule("vote-kept", names::MONOTONIC, "A server keeps its vote until the term ends."),
     rule(
         "committed-kept",
@@ -252,6 +269,11 @@ pub const RULES: [Rule; 44] = [
         names::LIVENESS,
         "A leadership transfer completes within two election timeouts even if its target was just promoted.",
     ),
+    rule(
+        "timer-kept",
+        names::LIVENESS,
+        "A server does not reset its election timer when it refuses a vote to a candidate with a later term.",
+    ),
 ];
 
 /// Looks up a rule by name.
@@ -263,6 +285,12 @@ pub fn find(name: &str) -> Result<&'static Rule, String> {
         let names = RULES.map(|rule| rule.name).join(", ");
         format!("unknown rule {name:?}; available rules: {names}")
     })
+}
+
+/// Whether only scenarios check this rule.
+#[doc(hidden)] // Internal.
+pub fn is_for_scenarios(name: &str) -> bool {
+    RULES.iter().skip_while(|rule| rule.name != "leader-undisturbed").any(|rule| rule.name == name)
 }
 
 /// The name and the value of the field of [`Semantics`] that demands a rule, if there is one.
@@ -316,6 +344,7 @@ impl<'a> Consequence<'a> {
     pub(crate) fn of(rule: &'a str, semantics: &Semantics, enforces: &BTreeSet<String>) -> Self {
         // To allow a rule also allows the same behaviour where another rule reports it.
         let related: &[&str] = match rule {
+            "vote-durable" => &["vote-kept"],
             "committed-by-new-members" => &["committed-on-majority"],
             "refused-not-committed" => &["refusal-final"],
             "answer-recent" if !enforces.contains(rule) => &["answer-confirmed"],

@@ -35,6 +35,8 @@ pub struct Backdrop {
     pub is_black_box: bool,
     /// The vocabulary of the first implementation.
     pub vocabulary: Vocabulary,
+    /// Whether that implementation is an external program.
+    pub is_program: bool,
     /// The command in each entry that a leader has appended, if its implementation can describe it.
     pub commands: BTreeMap<EntryId, Bytes>,
     /// The calls of a service, each by the target of the log lines that show its recorded values.

@@ -148,7 +148,9 @@ impl Cluster {
         world.note(None, || {
             let servers = simulated.len() as u64;
             let vocabulary = declaration.vocabulary.clone();
-            let backdrop = Backdrop { servers, election_timeout, options, vocabulary, ..Default::default() };
+            let is_program = declaration.is_program;
+            let backdrop =
+                Backdrop { servers, election_timeout, options, vocabulary, is_program, ..Default::default() };
             What::Opened { backdrop: Arc::new(backdrop) }
         });
         if simulated.iter().any(|server| server.software.declared().semantics.links == Links::Ordered) {

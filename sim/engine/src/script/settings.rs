@@ -37,8 +37,8 @@ pub struct ScenarioCluster {
     pub election_timeout_ticks: u64,
     /// The time between two heartbeats, in ticks.
     pub heartbeat_ticks: u64,
-    /// The maximum payload of one `AppendEntries`, in bytes. With 0, each message carries one
-    /// entry.
+    /// The maximum payload of one `AppendEntries`, in bytes. A message may always have one entry.
+    /// Entries without a command count as 0 bytes, so `tuning` has a limit on their number.
     pub max_message_bytes: u64,
     /// The maximum number of unanswered `AppendEntries` per follower.
     pub max_inflight_messages: usize,

@@ -31,7 +31,8 @@ fn evaluate(Transition { server, before, now, cluster }: Transition<'_>) -> Find
     let entry = |index| server.written().and_then(|log| log.entry(index));
     let Some(committed) = entry(now.commit) else { return Finding::Unconcerned };
     if committed.term != now.term {
-        if may_have_inherited(server, now, cluster) {
+        let is_founding = server.declared.setup.founding_entry && now.commit.0 == 1;
+        if is_founding || may_have_inherited(server, now, cluster) {
             return Finding::Trivial;
         }
         return Finding::violated(format!(
