@@ -265,3 +265,64 @@ fn playing_again_gives_the_same_run() {
         assert_eq!(hashes[0], hashes[1], "{}", scenario.name());
     }
 }
+
+#[test]
+fn the_core_has_none_of_the_bugs_that_were_reported_for_other_rafts() {
+    let [core] = core();
+    Harness::implementation(core).play_folder(scenario_folder().join("reports"));
+}
+
+fn play_text(text: &str) -> scenario::Outcome {
+    let scenario = scenario::parse("test.ron", text).unwrap_or_else(|mistake| panic!("{mistake}"));
+    scenario::play(&scenario, Subject::new(&core()))
+}
+
+#[test]
+fn a_refused_transfer_is_an_error_unless_the_scenario_allows_it() {
+    let allowed = include_str!("../../scenarios/reports/ra-435.ron");
+    assert_eq!(play_text(allowed).verdict, Ok(Verdict::Pass));
+    let mistake = play_text(&allowed.replace("may_refuse: leader,", "")).verdict.unwrap_err();
+    assert_eq!(mistake.expected(), "n1 refuses: n4 is not a voter");
+}
+
+#[test]
+fn a_limit_on_the_entries_of_a_message_counts_those_without_a_command() {
+    let sends_many_messages = |tuning: &str| {
+        let outcome = play_text(&format!(
+            r#"Scenario(story: "A test.", cluster: (pre_vote: false, tuning: ({tuning})),
+            given: [(server: n1, log: [1, 1, 1, 1, 1, 1]), (server: n2, log: [1])],
+            script: [elect(n1), settle, expect(sent(kind: AppendEntries, to: n2, at_least: 7))])"#
+        ));
+        outcome.verdict == Ok(Verdict::Pass)
+    };
+    assert!(sends_many_messages("max_message_entries: 1"));
+    assert!(!sends_many_messages(""));
+}
+
+const WITH_VARIANTS: &str = r#"Scenario(
+    story: "A test.",
+    breaks: Liveness,
+    script: [elect(n1), settle],
+    then: [expect(leader(n1))],
+    preconditions: [at_start(not(no_leader))],
+    variants: [
+        (about: "after a transfer", more: [transfer(to: n2), settle]),
+        (about: "alone", cluster: (voters: 1), then: [expect(term(n1, 1))]),
+    ],
+)"#;
+
+#[test]
+fn a_variant_inherits_the_parts_that_it_leaves_out() {
+    let question = scenario::parse("question.ron", WITH_VARIANTS).unwrap();
+    let passes = |case| scenario::examine(case, Subject::new(&core())).verdict == Ok(Verdict::Pass);
+    assert_eq!(Vec::from_iter(question.cases().iter().map(passes)), [true, false, true]);
+    assert_eq!(Vec::from_iter(question.cases().iter().map(|case| case.steps().count())), [2, 4, 2]);
+}
+
+#[test]
+fn variants_are_never_left_out_in_silence() {
+    let mistake = play_text(WITH_VARIANTS).verdict.unwrap_err();
+    assert!(mistake.expected().starts_with("only the exam plays variants"), "{mistake}");
+    let unnamed = scenario::parse("question.ron", &WITH_VARIANTS.replace(r#"about: "alone", "#, ""));
+    assert!(unnamed.unwrap_err().expected().contains("`about`"));
+}

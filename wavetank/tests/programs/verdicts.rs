@@ -2,6 +2,7 @@
 //! and bugs in rules that need a declaration give warnings.
 
 mod program;
+mod blame;
 mod correct;
 mod warnings;
 mod progress;

@@ -97,6 +97,17 @@ mod tests {
     }
 
     #[test]
+    fn a_founding_entry_is_committed_from_the_beginning() {
+        let mut cluster = cluster(1);
+        durable(&mut cluster[0], 2, None, &[1]);
+        let at = |commit| Observation { commit: LogIndex(commit), ..observation(Role::Leader, 2) };
+        let fact = Fact::Observed { before: &at(0), now: &at(1) };
+        assert!(matches!(CommitTerm.check(&fact, 0, &cluster), Finding::Violated(_)));
+        std::sync::Arc::make_mut(&mut cluster[0].declared).setup.founding_entry = true;
+        assert_eq!(CommitTerm.check(&fact, 0, &cluster), Finding::Trivial);
+    }
+
+    #[test]
     fn a_leader_may_show_late_what_an_earlier_leader_has_committed() {
         let mut cluster = cluster(3);
         durable(&mut cluster[0], 4, None, &[1, 2, 2, 4]);

@@ -1,0 +1,68 @@
+//! A report names the rule that was broken, and the message in which two runs differ.
+
+use std::process::Command;
+
+use super::program::{Edit, command};
+
+/// Returns the output in one line.
+fn wavetank(arguments: &[&str]) -> String {
+    let mut wavetank = Command::new(env!("CARGO_BIN_EXE_wavetank"));
+    let output = wavetank.current_dir(env!("CARGO_TARGET_TMPDIR")).args(arguments).output();
+    let text = String::from_utf8(output.expect("the command is there").stdout).expect("it is text");
+    Vec::from_iter(text.split_whitespace()).join(" ")
+}
+
+/// As in Kafka, a follower replaces its vote with the ID of its leader.
+const REPLACES_VOTE: Edit =
+    ("    this.leader = leader;\n", "    this.leader = leader;\n    this.vote = leader ?? this.vote;\n");
+
+#[test]
+#[ignore = "needs node"]
+fn a_report_says_how_to_declare_a_deviation_and_what_that_gives_up() {
+    let ask = |name, semantics| {
+        let raft = command(name, &[REPLACES_VOTE], semantics);
+        wavetank(&["exam", &raft, "--only", "candidate-ignores-leader-of-own-term"])
+    };
+    let report = ask("replaces-vote", "");
+    assert!(report.contains("FAILED vote-kept: broken rule: A server keeps its vote"), "{report}");
+    assert!(report.contains("only found if a run goes on to a second vote"), "{report}");
+    assert!(report.contains(r#"to allow it: "semantics": {"deviations": {"vote-kept":"#), "{report}");
+
+    let report = ask("declares-replaced-vote", "deviations: {'vote-kept': 'it names the leader'}");
+    assert!(report.contains("1 passed, 0 failed"), "{report}");
+}
+
+#[test]
+#[ignore = "needs node"]
+fn no_deviation_is_suggested_for_a_safety_property() {
+    let keeps_conflicts = ("this.termAt(prev + 1 + offset) !== entry.term", "prev + offset >= this.last()");
+    let raft = command("keeps-conflicts", &[keeps_conflicts], "");
+    let report = wavetank(&["exam", &raft, "--only", "conflicting-entries-kept"]);
+    assert!(report.contains("0 passed, 1 failed") && !report.contains("deviation"), "{report}");
+}
+
+#[test]
+#[ignore = "needs node"]
+fn a_question_is_not_blamed_for_another_demand_of_the_recovery() {
+    let steps_down = (
+        "      this.expireTransfer(ticks);\n",
+        "      this.led = (this.led ?? 0) + ticks;\n      \
+         if (this.led > 2 * this.electionTicks) return (this.led = 0), this.follow(this.term, null);\n",
+    );
+    let raft = command("steps-down", &[steps_down], "");
+    let report = wavetank(&["exam", &raft, "--only", "leader-begins-without-an-entry"]);
+    assert!(report.contains("leaders keep being deposed"), "{report}");
+    assert!(!report.contains("broken rule: A new leader serves reads"), "{report}");
+}
+
+#[test]
+#[ignore = "needs node"]
+fn a_message_is_named_if_only_its_hidden_data_is_not_deterministic() {
+    let draws = ("granted: true,", "granted: true, data: String(Math.random()),");
+    let raft = command("random-data", &[draws], "");
+    let replayed = wavetank(&["replay", "0", "--implementation", &raft, "--check-determinism"]);
+    let explored = wavetank(&["explore", &raft, "--seeds", "1"]);
+    for report in [replayed, explored] {
+        assert!(report.contains("RequestVoteReply") && report.contains("digest of all data"), "{report}");
+    }
+}
