@@ -154,10 +154,7 @@ impl Answers {
         let joined = observed.iter().filter(|seen| seen.members().contains(seen.id));
         let mut members = joined.map(|seen| Arc::clone(seen.shared_members())).collect::<Vec<_>>();
         members.dedup();
-        let has_leader = checks::leader(observed).is_some_and(|leader| {
-            let Some(now) = leader.observation else { return false };
-            leader.written().is_none_or(|log| log.term_at(now.commit) == Some(now.term))
-        });
+        let has_leader = checks::leader(observed).is_some_and(ObservedServer::has_committed_in_term);
         self.requests += 1;
         self.times.push(now);
         if self.last_requests.len() <= client {

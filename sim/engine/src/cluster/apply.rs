@@ -81,6 +81,12 @@ impl Cluster {
         self.follow(action, effect)
     }
 
+    /// Applies these actions, and skips those that are impossible. For example, another fault may have
+    /// cut a link already, or taken a server down.
+    pub(crate) fn apply_possible(&mut self, actions: impl IntoIterator<Item = Action>) {
+        actions.into_iter().for_each(|action| _ = self.apply(action));
+    }
+
     /// From now on, requests to this disk may be answered in any order.
     fn let_disk_reorder(&mut self, server: NodeId) -> Result<(), Impossible> {
         let (simulated, _) = self.server_mut(server)?;

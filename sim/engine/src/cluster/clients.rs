@@ -52,8 +52,14 @@ impl Cluster {
         self.clients[place].client.stop();
     }
 
-    pub(super) fn simulated_clients(&self) -> &[SimulatedClient] {
-        &self.clients
+    /// The clients, in the order in which they were added.
+    pub(crate) fn all_clients(&self) -> impl DoubleEndedIterator<Item = &Client> {
+        self.clients.iter().map(|simulated| &simulated.client)
+    }
+
+    /// How many operations of all clients have been acknowledged.
+    pub(crate) fn acknowledged_operations(&self) -> u64 {
+        self.all_clients().map(|client| client.counts().acknowledged).sum()
     }
 
     /// Returns the number of clients.

@@ -73,10 +73,9 @@ impl Cluster {
         }
         let servers = self.ids().map(Action::Start);
         let clients = self.options().clients.iter().cloned().map(Action::AddClient);
-        for action in servers.chain(clients).collect::<Vec<_>>() {
-            // This fails for the spare of a service, and after a process has panicked at its start.
-            _ = self.apply(action);
-        }
+        let actions = Vec::from_iter(servers.chain(clients));
+        // This fails for the spare of a service, and after a process has panicked at its start.
+        self.apply_possible(actions);
         self
     }
 

@@ -186,6 +186,12 @@ impl Cluster {
         &self.world.network
     }
 
+    /// How many messages were lost because their link was cut.
+    pub(crate) fn cut_messages(&self) -> u64 {
+        let counters = self.network().counters();
+        counters.cut_at_send + counters.cut_in_flight
+    }
+
     /// Returns the network counters, excluding messages whose receiver was down. Those messages
     /// would have been lost even without a network fault.
     pub fn noticed(&self) -> NetworkCounters {

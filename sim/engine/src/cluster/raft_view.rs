@@ -130,7 +130,7 @@ impl View for RaftView {
                 durable: server.durable().cloned(),
             })
         };
-        let clients = cluster.clients.iter().map(|simulated| &simulated.client);
+        let clients = cluster.all_clients();
         let refused =
             clients.filter(|client| matches!(client.status(), Some(client::Status::Refused { .. })));
         let end = End {

@@ -80,9 +80,7 @@ fn state_of(server: &ObservedServer, now: &Observation) -> &'static str {
     let members = server.members();
     match now.role {
         Role::Leader if members.is_joint() => "joint leader",
-        Role::Leader if server.written().is_some_and(|log| log.term_at(now.commit) != Some(now.term)) => {
-            "new leader"
-        }
+        Role::Leader if !server.has_committed_in_term() => "new leader",
         Role::Follower if !members.contains(server.id) => "non-member",
         Role::Follower if !members.votes(server.id) => "learner",
         role => role.name(),

@@ -278,6 +278,11 @@ impl Choices {
         &options[self.choose(site, options.len() as u64) as usize]
     }
 
+    /// Like [`pick`](Self::pick), but returns `None` without consuming a choice if there are no options.
+    pub(crate) fn pick_if_any<'a, T>(&mut self, site: Site, options: &'a [T]) -> Option<&'a T> {
+        (!options.is_empty()).then(|| self.pick(site, options))
+    }
+
     /// Returns a duration with a minimum of `min` and an average of `mean`. The excess over `min`
     /// is approximately exponentially distributed, and is at most eleven times its own average. The
     /// mildest result is `min`. If `mean` is not greater than `min`, this returns `min` without

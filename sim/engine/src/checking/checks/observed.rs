@@ -374,6 +374,13 @@ impl ObservedServer {
         self.written.as_deref().map(Auditor::state)
     }
 
+    /// Whether the server runs, and has committed an entry of its term. Of a log that cannot be read, this
+    /// is assumed.
+    pub(crate) fn has_committed_in_term(&self) -> bool {
+        let Some(now) = self.observation else { return false };
+        self.written().is_none_or(|log| log.term_at(now.commit) == Some(now.term))
+    }
+
     /// The part of the log that was written last, on the disk or in the cache. Corruption there looks
     /// like a torn tail.
     pub(crate) fn unproven(&self) -> Option<Range<u64>> {

@@ -40,8 +40,7 @@ pub(super) fn unsettled(cluster: &Cluster, demand: Demand) -> Option<Unsettled> 
             lacks(Unsettled::CLIENT_NOT_SERVED, "`Setup` keeps failing")
         }
         Demand::Service => {
-            let clients = cluster.clients.iter().map(|simulated| &simulated.client);
-            let probers = clients.filter_map(|client| Some((client.id(), client.only()?)));
+            let probers = cluster.all_clients().filter_map(|client| Some((client.id(), client.only()?)));
             starting_member(cluster).or_else(|| cluster.recorder().unsettled(&probers.collect::<Vec<_>>()))
         }
         Demand::Applied(index) => lagging_member(cluster, index),

@@ -34,15 +34,7 @@ pub(crate) struct Roster {
 
 impl Roster {
     pub(in crate::cluster) fn new(servers: u64, founders: Arc<Members>, has_repeated_changes: bool) -> Self {
-        Self {
-            servers,
-            founders,
-            changes: Vec::new(),
-            lost: None,
-            damaged: BTreeSet::new(),
-            emptied: BTreeSet::new(),
-            has_repeated_changes,
-        }
+        Self { servers, founders, has_repeated_changes, ..Self::default() }
     }
 
     fn is_requested(&self, change: MemberChange) -> bool {

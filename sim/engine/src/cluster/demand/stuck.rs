@@ -57,11 +57,9 @@ impl Demands<'_> {
 
     /// Returns the first thing that keeps the members from applying the leader's whole log.
     fn broken_link(&self) -> Option<&'static str> {
-        let Some((leader, led)) =
-            checks::leader(self.cluster.servers()).and_then(|it| Some((it, it.observation?)))
-        else {
-            return Some(NO_LEADER);
-        };
+        let Some(leader) = checks::leader(self.cluster.servers()) else { return Some(NO_LEADER) };
+        // A leader always has an observation, since that is what shows its role.
+        let led = leader.observation?;
         let lagging = self.lagging(true).map(|member| lag(leader, &led, member));
         let members = leader.members();
         let stays_joint = members.is_joint() && members.leaves_by_itself;

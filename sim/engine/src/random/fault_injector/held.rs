@@ -1,6 +1,8 @@
 //! Holds back messages of one kind until a new leader is elected, so that they are stale when they
 //! arrive.
 
+use std::collections::BTreeSet;
+
 use wavetank_process::raft_core::NodeId;
 
 use super::{Fault, FaultKind, Phase, Proof, Strike, Turn};
@@ -9,6 +11,7 @@ use crate::{
     environment::{
         choices::{Choices, Site, labels},
         network::{Endpoint, InFlight, MessageId},
+        order::inserted,
     },
 };
 
@@ -48,16 +51,8 @@ fn choose_messages(victim: Endpoint, cluster: &Cluster, choices: &mut Choices) -
         |message: &&InFlight<Packet>| !message.held && (message.from == victim || message.to == victim);
     let kind = |message: &InFlight<Packet>| message.payload.description.as_ref().map(|about| about.kind);
     // Each kind once, in alphabetical order.
-    let mut kinds = Vec::new();
-    for kind in cluster.network().in_flight().filter(concerned).filter_map(kind) {
-        if let Err(place) = kinds.binary_search(&kind) {
-            kinds.insert(place, kind);
-        }
-    }
-    if kinds.is_empty() {
-        return None;
-    }
-    let chosen = *choices.pick(Site::global(labels::FAULT_HOLD), &kinds);
+    let kinds: BTreeSet<_> = inserted(cluster.network().in_flight().filter(concerned).filter_map(kind));
+    let chosen = *choices.pick_if_any(Site::global(labels::FAULT_HOLD), &Vec::from_iter(kinds))?;
     let messages =
         cluster.network().in_flight().filter(concerned).filter(|message| kind(message) == Some(chosen));
     Some(messages.map(|message| message.id).take(MAX_MESSAGES).collect())

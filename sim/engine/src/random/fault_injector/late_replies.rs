@@ -134,7 +134,7 @@ fn compact(server: NodeId, index: LogIndex, cluster: &mut Cluster) -> bool {
 
 /// Whether this request is a read for which its client still waits, and which it may send again.
 fn is_open_read(id: RequestId, cluster: &Cluster) -> bool {
-    let client = (0..cluster.clients()).map(|place| cluster.client(place)).find(|it| it.id() == id.client);
+    let client = cluster.all_clients().find(|it| it.id() == id.client);
     let request = client.and_then(|client| client.repeatable(id));
     matches!(request.and_then(|bytes| cluster.recorder().command(bytes)), Some(Command::Get { .. }))
 }

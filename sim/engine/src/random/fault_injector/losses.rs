@@ -88,6 +88,6 @@ fn silence_successor(turn: &mut Turn<'_>, predecessor: NodeId) -> Option<NodeId>
     let successor = turn.leader().filter(|leader| *leader != predecessor)?;
     let sent = turn.cluster.network().in_flight().filter(|message| message.from == successor.into());
     let drops = sent.map(|message| Action::Drop(message.id)).collect::<Vec<_>>();
-    turn.apply_possible(drops.into_iter().chain([Action::Crash(predecessor)]));
+    turn.cluster.apply_possible(drops.into_iter().chain([Action::Crash(predecessor)]));
     Some(successor)
 }

@@ -183,7 +183,7 @@ fn choose_step(leader: NodeId, cluster: &Cluster, choices: &mut Choices) -> Opti
         _ => return Some(MemberChange::Remove(leader)),
     };
     let eligible = Vec::from_iter(cluster.ids().filter(|id| is_eligible(*id)));
-    (!eligible.is_empty()).then(|| step(*choices.pick(SITE, &eligible)))
+    choices.pick_if_any(SITE, &eligible).copied().map(step)
 }
 
 #[cfg(test)]

@@ -24,11 +24,8 @@ impl Fault for OperatorErrors {
     /// Restarts a server wrongly. For an old copy of its disk, the copy is made now and used later.
     fn strike(&mut self, turn: &mut Turn<'_>, server: NodeId, _: Phase) -> Option<Strike> {
         let noticed = Vec::from_iter(turn.cluster.servers()[position(server)].semantics.notices.iter());
-        if noticed.is_empty() {
-            return None;
-        }
         let mut others = turn.cluster.ids().filter(|id| *id != server);
-        let mistake = match turn.choices.pick(Site::global(labels::FAULT_DISK), &noticed) {
+        let mistake = match turn.choices.pick_if_any(Site::global(labels::FAULT_DISK), &noticed)? {
             OperatorMistake::EmptyDisk => WrongStart::EmptyDisk,
             OperatorMistake::OldDisk => {
                 let (actions, end) = (vec![Action::BackUp(server)], restart(server, WrongStart::OldDisk));

@@ -28,10 +28,7 @@ pub(super) fn cut_one_way(turn: &mut Turn<'_>, server: NodeId, _: Phase) -> Opti
 }
 
 fn cut_for_a_while(links: Vec<Link>) -> Option<Strike> {
-    let proof = Proof::Growth(|cluster, _| {
-        let counters = cluster.network().counters();
-        counters.cut_at_send + counters.cut_in_flight
-    });
+    let proof = Proof::Growth(|cluster, _| cluster.cut_messages());
     (!links.is_empty()).then(|| Strike::Timed {
         actions: cut(&links),
         end: mend(&links),
@@ -56,7 +53,7 @@ pub(super) fn mend(links: &[Link]) -> Vec<Action> {
 
 /// Cuts a server off until all faults are healed.
 pub(super) fn isolate(turn: &mut Turn<'_>, server: NodeId) {
-    turn.apply_possible(cut(&links_of(server, turn.cluster)));
+    turn.cluster.apply_possible(cut(&links_of(server, turn.cluster)));
 }
 
 /// Both directions between the servers in `left` and all others. The server `both` stays connected

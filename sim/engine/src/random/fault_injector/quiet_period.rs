@@ -37,7 +37,7 @@ impl QuietPeriod {
         Self {
             until: cluster.now() + cluster.options().longest_election_timeout() * MAX_TIMEOUTS,
             committed: known.map(|shown| shown.commit).max().unwrap_or_default(),
-            answered: answered(cluster),
+            answered: cluster.acknowledged_operations(),
         }
     }
 
@@ -55,10 +55,6 @@ impl QuietPeriod {
 
     /// Returns the number of operations that were answered during this period.
     pub(super) fn answers(&self, cluster: &Cluster) -> u64 {
-        answered(cluster) - self.answered
+        cluster.acknowledged_operations() - self.answered
     }
-}
-
-fn answered(cluster: &Cluster) -> u64 {
-    (0..cluster.clients()).map(|client| cluster.client(client).counts().acknowledged).sum()
 }

@@ -43,28 +43,27 @@ pub(super) fn choose(turn: &mut Turn<'_>, kind: FaultKind, server: NodeId, strik
     // Only followers are asked to campaign. An implementation may skip the pre-vote after such a
     // request. If a pre-vote were already in progress, this would look like a violation.
     let follows = |id: &NodeId| cluster.shown(*id).is_some_and(|shown| shown.role == Role::Follower);
-    let order = |(server, control): (NodeId, Control)| Action::Order { server, control };
-    let requests: Vec<(NodeId, Control)> = match kind {
+    let order = |server, control| Action::Order { server, control };
+    match kind {
         FaultKind::Crash | FaultKind::PowerLoss | FaultKind::Pause if is_leader => {
             match choices.choose(site, 4) {
                 0 | 1 => Vec::new(),
-                2 => others().map(|id| (id, Control::ForgetLeader)).collect(),
-                _ => others().find(follows).map(|id| (id, Control::Campaign)).into_iter().collect(),
+                2 => others().map(|id| order(id, Control::ForgetLeader)).collect(),
+                _ => others().find(follows).map(|id| order(id, Control::Campaign)).into_iter().collect(),
             }
         }
         FaultKind::Partition | FaultKind::OneWayCut if choices.chance(site, 1, 2) => {
             let cuts = actions.iter().filter_map(|action| match action {
-                Action::Cut { from, to } => Some((*from, Control::Unreachable(*to))),
+                Action::Cut { from, to } => Some(order(*from, Control::Unreachable(*to))),
                 _ => None,
             });
             cuts.collect()
         }
         FaultKind::FullDisk if cluster.takes_snapshots() && choices.chance(site, 1, 2) => {
-            vec![(server, Control::Snapshot), (server, Control::Compact)]
+            vec![order(server, Control::Snapshot), order(server, Control::Compact)]
         }
         _ => Vec::new(),
-    };
-    requests.into_iter().map(order).collect()
+    }
 }
 
 /// A request to a server, whatever its role. A leader gets neither a transfer nor a change, since
@@ -75,7 +74,7 @@ pub(super) fn stray(turn: &mut Turn<'_>, server: NodeId, _: Phase) -> Option<Str
     let site = Site::of(labels::FAULT_REQUEST, FaultKind::StrayRequest as u64);
     let voters = cluster.latest_members().incoming.iter().copied().filter(|id| *id != server);
     let voters = voters.collect::<Vec<_>>();
-    let other = if voters.is_empty() { return None } else { *turn.choices.pick(site, &voters) };
+    let other = *turn.choices.pick_if_any(site, &voters)?;
     let mut requests = vec![Control::Unreachable(other)];
     if role != Role::Leader && 0 < turn.budget.transfers {
         requests.extend([Control::Transfer(other), Control::Transfer(other)]);

@@ -63,7 +63,7 @@ impl Fault for Return {
         let Self::Deposed(server) = *self else { return };
         let Some(leader) = turn.leader() else { return };
         if leader != server {
-            turn.apply_possible(partition::mend(&partition::links_of(server, turn.cluster)));
+            turn.cluster.apply_possible(partition::mend(&partition::links_of(server, turn.cluster)));
             // The new leader may refuse, or the other server may lose the election.
             _ = turn.cluster.apply(Action::Order { server: leader, control: Control::Transfer(server) });
             return;

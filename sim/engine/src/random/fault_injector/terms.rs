@@ -171,7 +171,7 @@ impl TermStep<'_> {
     }
 
     fn pick<T: Copy>(&mut self, among: &[T]) -> Option<T> {
-        (!among.is_empty()).then(|| *self.turn.choices.pick(SITE, among))
+        self.turn.choices.pick_if_any(SITE, among).copied()
     }
 
     fn servers(&self, fits: impl Fn(NodeId) -> bool) -> Vec<NodeId> {
@@ -217,7 +217,7 @@ impl TermStep<'_> {
         if !self.terms.group.is_empty() && self.percent(25) {
             let leader = self.leader();
             let sent = self.messages(false).into_iter().filter(|(from, ..)| *from == leader);
-            self.turn.apply_possible(sent.map(|(.., message)| Action::Drop(message)));
+            self.turn.cluster.apply_possible(sent.map(|(.., message)| Action::Drop(message)));
         }
         let candidate = self.choose_candidate();
         let voters = self.choose_voters(candidate);
@@ -282,9 +282,8 @@ impl TermStep<'_> {
         for server in self.servers(|id| self.turn.cluster.server(id).held_threads().is_some()) {
             Steering::of(self.turn.cluster).apply_at_once(Action::Resume(server));
         }
-        for (.., message) in self.messages(true) {
-            _ = self.turn.cluster.apply(Action::Release(message));
-        }
+        let releases = self.messages(true).into_iter().map(|(.., message)| Action::Release(message));
+        self.turn.cluster.apply_possible(releases);
         if !self.terms.recovers {
             self.run(&self.servers(|_| true), None, Span::ZERO);
         }
@@ -318,7 +317,7 @@ impl TermStep<'_> {
             TermActivity::Hop => self.hop(),
             TermActivity::Drop => {
                 let Some((from, to, _)) = self.pick(&self.messages(false)) else { return };
-                self.turn.apply_possible(self.on_link(from, to).into_iter().map(Action::Drop));
+                self.turn.cluster.apply_possible(self.on_link(from, to).into_iter().map(Action::Drop));
             }
             TermActivity::Hold => self.hold(),
             TermActivity::Read => self.read(),

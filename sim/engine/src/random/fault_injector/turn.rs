@@ -77,7 +77,7 @@ impl Turn<'_> {
         }
         self.counters.of(kind).fired += 1;
         self.faults.watch(kind);
-        self.apply_possible(requests);
+        self.cluster.apply_possible(requests);
         true
     }
 
@@ -124,12 +124,6 @@ impl Turn<'_> {
     /// Injects each action. Returns whether any was possible.
     pub(super) fn inject_all(&mut self, kind: FaultKind, actions: Vec<Action>) -> bool {
         0 < actions.into_iter().filter_map(|action| self.inject(kind, action)).count()
-    }
-
-    /// Applies these actions, and skips those that are impossible. For example, another fault may have
-    /// cut a link already, or taken a server down.
-    pub(super) fn apply_possible(&mut self, actions: impl IntoIterator<Item = Action>) {
-        actions.into_iter().for_each(|action| _ = self.cluster.apply(action));
     }
 
     /// Applies an action that ends a fault. A server may restart with another version of its

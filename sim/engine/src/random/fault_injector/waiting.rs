@@ -95,7 +95,7 @@ fn read_while_changing(turn: &mut Turn<'_>, leader: NodeId) -> Vec<Stage> {
         return Vec::new();
     }
     // A client that waits must keep waiting, or its lost read would go unnoticed.
-    if (0..turn.cluster.clients()).any(|place| turn.cluster.client(place).is_idle()) {
+    if turn.cluster.all_clients().any(|client| client.is_idle()) {
         _ = ask(turn, leader, true);
     }
     // A read waits for a round trip, so one is usually open.

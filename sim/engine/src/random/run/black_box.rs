@@ -96,10 +96,9 @@ impl Run {
     /// `Final` needs a quiet cluster. So clients retry nothing more, and their last requests get time to arrive.
     fn dismiss_clients(&mut self) -> Option<Stage> {
         self.cluster.service().filter(|service| service.has(Function::Final))?;
-        for place in 0..self.cluster.clients() {
-            // The client may have no open request.
-            _ = self.cluster.apply(Action::GiveUp(self.cluster.client(place).id()));
-        }
+        let dismissals = Vec::from_iter(self.cluster.all_clients().map(|client| Action::GiveUp(client.id())));
+        // A client may have no open request.
+        self.cluster.apply_possible(dismissals);
         let requests = self.cluster.network().in_flight().filter(|it| matches!(it.from, Endpoint::Client(_)));
         Some(Stage::Rest { demand: None, until: requests.map(|request| request.due).max()? })
     }
@@ -176,10 +175,9 @@ fn synchronise_clocks(cluster: &mut Cluster) {
 
 fn restart_members(cluster: &mut Cluster) {
     for action in [Action::Crash, Action::Start] {
-        for member in cluster.as_service().roster().members() {
-            // A violation may have ended the run in the meantime.
-            _ = cluster.apply(action(member));
-        }
+        let members = cluster.as_service().roster().members();
+        // A violation may have ended the run in the meantime.
+        cluster.apply_possible(members.into_iter().map(action));
     }
     cluster.count(service_branches::FINAL_RESTART);
 }

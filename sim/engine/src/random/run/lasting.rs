@@ -77,13 +77,9 @@ impl KeptFault {
             }
             LastingFault::SlowDisk => places().map(|(place, _)| cluster.disk_counters(place).requests).sum(),
             LastingFault::Deaf | LastingFault::Mute | LastingFault::BadLink | LastingFault::CutLinks => {
-                let counters = cluster.network().counters();
-                counters.cut_at_send + counters.cut_in_flight
+                cluster.cut_messages()
             }
-            LastingFault::Load => {
-                let clients = (0..cluster.clients()).map(|client| cluster.client(client));
-                clients.map(|client| client.counts().acknowledged).sum()
-            }
+            LastingFault::Load => cluster.acknowledged_operations(),
             _ => self.effects,
         }
     }
@@ -166,10 +162,8 @@ impl Run {
             operations: if never_stops { u64::MAX } else { OPERATIONS },
             ..self.patient_client(self.after(self.limit))
         };
-        for _ in 0..CLIENTS {
-            // A violation may have ended the run in the meantime.
-            _ = self.cluster.apply(Action::AddClient(client.clone()));
-        }
+        // A violation may have ended the run in the meantime.
+        self.cluster.apply_possible(vec![Action::AddClient(client); CLIENTS]);
         Some(match never_stops {
             true => Stage::Rest { demand: None, until: self.after(ABSENCE + 1) },
             false => Stage::Demand { demand: Demand::Answers, until: self.after(self.limit) },
@@ -263,7 +257,7 @@ impl Run {
         // A joint configuration must end without the faulty server too.
         let change = MemberChange::Remove(server);
         let demand = Demand::Membership { server, belongs: false };
-        if self.ask_for_change(leader, Transition::JointImplicit, change) != Ok(Effect::Done) {
+        if !self.ask_for_change(leader, Transition::JointImplicit, change) {
             return over;
         }
         Some(Stage::Demand { demand, until: self.after(self.limit) })

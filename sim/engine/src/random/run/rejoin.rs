@@ -10,7 +10,7 @@ use super::{Run, Stage};
 use crate::{
     cluster::{
         REJOINED_EMPTY,
-        action::{Action, Demand, Effect},
+        action::{Action, Demand},
     },
     environment::network::{Filter, Treatment},
 };
@@ -69,10 +69,8 @@ impl Run {
         self.cluster.interceptor_mut().get_or_insert_default().lift(&sent_by(server));
         let held = self.cluster.network().in_flight().filter(|message| message.held);
         let releases = Vec::from_iter(held.map(|message| Action::Release(message.id)));
-        for action in releases.into_iter().chain([Action::Start(server)]) {
-            // A violation may have ended the run in the meantime.
-            _ = self.cluster.apply(action);
-        }
+        // A violation may have ended the run in the meantime.
+        self.cluster.apply_possible(releases.into_iter().chain([Action::Start(server)]));
         self.cluster.count(REJOINED_EMPTY);
         Some(Stage::Demand { demand: Demand::Agreement, until: self.after(self.limit) })
     }
@@ -83,10 +81,8 @@ impl Run {
 
     /// Asks the leader for a change, and gives it time.
     fn change_and_rest(&mut self, change: MemberChange) -> Stage {
-        let leader = self.cluster.leading_server().map(|leader| leader.id);
-        match leader.map(|leader| self.ask_for_change(leader, Transition::Automatic, change)) {
-            Some(Ok(Effect::Done)) => Stage::Rest { demand: None, until: self.after(CHANGE) },
-            _ => Stage::Over,
-        }
+        let Some(leader) = self.cluster.leading_server().map(|leader| leader.id) else { return Stage::Over };
+        let is_accepted = self.ask_for_change(leader, Transition::Automatic, change);
+        if is_accepted { Stage::Rest { demand: None, until: self.after(CHANGE) } } else { Stage::Over }
     }
 }

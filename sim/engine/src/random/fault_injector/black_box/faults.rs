@@ -4,7 +4,7 @@ use wavetank_process::raft_core::{MemberChange, NodeId};
 
 use super::{SITE, UPGRADE_PROGRESS, happens, operations, plans, restarts};
 use crate::{
-    cluster::{Status, action::Action, position},
+    cluster::{action::Action, position},
     environment::disk::DiskOptions,
     random::{
         fault_injector::{
@@ -124,7 +124,7 @@ fn change_members(turn: &mut Turn<'_>, server: NodeId) -> Option<Strike> {
     let removal = NodeId::new(choices.range(SITE, 1, founders)).map(MemberChange::Remove).filter(is_possible);
     let mut changes = Vec::from_iter(addition.filter(|_| size <= founders));
     changes.extend(removal.filter(|_| LEAST_WITH_MINORITY <= founders && founders <= size));
-    let change = *changes.get(choices.choose(SITE, changes.len().max(1) as u64) as usize)?;
+    let change = *choices.pick_if_any(SITE, &changes)?;
     let mut actions = vec![members::request(server, vec![change])];
     if let MemberChange::AddVoter(spare) = change {
         actions.push(Action::Start(spare));
@@ -142,6 +142,5 @@ fn has_minority(turn: &Turn<'_>) -> bool {
 }
 
 fn can_hold_thread(turn: &Turn<'_>, server: NodeId) -> bool {
-    *turn.cluster.status(position(server)) == Status::Up
-        && turn.cluster.server(server).held_threads().is_none()
+    turn.cluster.is_up(server) && turn.cluster.server(server).held_threads().is_none()
 }

@@ -7,7 +7,7 @@ use wavetank_process::{
 };
 
 use super::{
-    plans::{REQUEST_HOPS, cut, keep_holding, mend},
+    plans::{REQUEST_HOPS, cut, keep_holding, mend, once_held},
     restarts,
 };
 use crate::{
@@ -35,7 +35,7 @@ impl Turn<'_> {
         let all = &self.service().own_operations;
         let used = all.iter().filter(|operation| !self.cluster.recorder().omits(operation.name));
         let fitting = Vec::from_iter(used.filter(|operation| kinds.contains(&operation.kind)));
-        let name = fitting.get(self.choices.choose(SITE, fitting.len().max(1) as u64) as usize)?.name;
+        let name = self.choices.pick_if_any(SITE, &fitting)?.name;
         Some(Stage::Call(server, OwnRequest { name, choice: self.choices.choose(SITE, OwnRequest::CHOICES) }))
     }
 
@@ -71,14 +71,9 @@ pub(super) fn pause_in_operation(turn: &mut Turn<'_>, server: NodeId) -> Vec<Sta
 /// Holds a thread of an operation, and lets other operations overtake it.
 pub(super) fn hold_operation(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
     let mut stages = Vec::from_iter(turn.call_any(server));
-    stages.extend([
-        turn.sleep_up_to(turn.latency() * 2),
-        turn.preempt(server, PlaceClass::Soon),
-        Stage::Await(Goal::Held(server), turn.timeout() / 4),
-        Stage::Proof(Goal::Held(server)),
-        Stage::If(Goal::Held(server), overtake, server),
-        Stage::Do(Action::Resume(server)),
-    ]);
+    stages.push(turn.sleep_up_to(turn.latency() * 2));
+    stages.push(turn.preempt(server, PlaceClass::Soon));
+    stages.extend(once_held(server, turn.timeout() / 4, overtake));
     stages
 }
 

@@ -10,7 +10,7 @@ use crate::{
     environment::{disk::DiskOptions, time::Span},
     random::fault_injector::{
         Turn,
-        episodes::{Goal, SITE, Stage},
+        episodes::{Goal, Plan, SITE, Stage},
         partition::{self, Link, links_of},
     },
 };
@@ -30,6 +30,17 @@ pub(super) fn cut(links: &[Link]) -> impl Iterator<Item = Stage> {
 
 pub(super) fn mend(links: &[Link]) -> impl Iterator<Item = Stage> {
     partition::mend(links).into_iter().map(Stage::Do)
+}
+
+/// Waits for at most `patience` until a thread of this server is held. If one is, the episode has taken
+/// effect, and `plan` follows. In either case, the server is then resumed.
+pub(super) fn once_held(server: NodeId, patience: Span, plan: Plan) -> [Stage; 4] {
+    [
+        Stage::Await(Goal::Held(server), patience),
+        Stage::Proof(Goal::Held(server)),
+        Stage::If(Goal::Held(server), plan, server),
+        Stage::Do(Action::Resume(server)),
+    ]
 }
 
 impl Turn<'_> {
@@ -207,14 +218,10 @@ pub(super) fn interrupt_write(turn: &mut Turn<'_>, victim: NodeId) -> Vec<Stage>
     let spared = turn.leader().filter(|_| turn.happens(turn.odds.usual));
     let is_free = |server: &NodeId, turn: &Turn<'_>| turn.cluster.server(*server).held_threads().is_none();
     let server = turn.others(spared).into_iter().find(|server| is_free(server, turn)).unwrap_or(victim);
-    vec![
-        turn.preempt(server, PlaceClass::Storage),
-        Stage::Write(turn.leader().unwrap_or(server)),
-        Stage::Await(Goal::Held(server), turn.timeout() / 4),
-        Stage::Proof(Goal::Held(server)),
-        Stage::If(Goal::Held(server), crash_after_sync, server),
-        Stage::Do(Action::Resume(server)),
-    ]
+    let mut stages = vec![turn.preempt(server, PlaceClass::Storage)];
+    stages.push(Stage::Write(turn.leader().unwrap_or(server)));
+    stages.extend(once_held(server, turn.timeout() / 4, crash_after_sync));
+    stages
 }
 
 fn crash_after_sync(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
@@ -233,13 +240,9 @@ fn crash_soon(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
 /// state changes meanwhile.
 pub(super) fn hold_thread(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
     let class = if turn.happens(turn.odds.unusual) { PlaceClass::Any } else { PlaceClass::Rare };
-    vec![
-        turn.preempt(server, class),
-        Stage::Await(Goal::Held(server), turn.timeout() * turn.odds.preemption),
-        Stage::Proof(Goal::Held(server)),
-        Stage::If(Goal::Held(server), keep_holding, server),
-        Stage::Do(Action::Resume(server)),
-    ]
+    let mut stages = vec![turn.preempt(server, class)];
+    stages.extend(once_held(server, turn.timeout() * turn.odds.preemption, keep_holding));
+    stages
 }
 
 pub(super) fn keep_holding(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {

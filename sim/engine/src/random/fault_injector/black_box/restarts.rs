@@ -153,7 +153,7 @@ fn damage_disk(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
         (service.lost_disks, FileDamage::LostDisk),
     ];
     let declared = Vec::from_iter(kinds.into_iter().filter(|(is_declared, _)| *is_declared));
-    let chosen = declared.get(turn.choices.choose(SITE, declared.len().max(1) as u64) as usize);
+    let chosen = turn.choices.pick_if_any(SITE, &declared);
     let Some((_, damage)) = chosen.cloned() else { return Vec::new() };
     vec![Stage::Do(Action::Damage { server, damage })]
 }
