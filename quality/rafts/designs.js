@@ -12,7 +12,8 @@
 
 const [file, ...chosen] = process.argv.slice(2);
 const source = require('fs').readFileSync(file, 'utf8').replace(/^#!.*/, '');
-const { prototype } = new Function('require', `${source}\nreturn Server;`)(require);
+const exported = "return [Server.prototype, typeof DECLARED === 'undefined' ? declarations : DECLARED];";
+const [prototype, declared] = new Function('require', `${source}\n${exported}`)(require);
 const hasPreVotes = 'onRequestPreVote' in prototype;
 /** The method that gets each line. */
 const INPUT = hasPreVotes ? 'handle' : 'step';
@@ -88,6 +89,109 @@ function receivePreVotes(server, receive, from, message) {
   }
 }
 
+// ---- Followers that pull their entries, as in Kafka
+//
+// A follower has one open fetch, which names its last entry and thereby acknowledges it. The leader
+// holds a fetch until it has news, or until its next heartbeat is due. Otherwise it only announces its
+// term. The names are those that docs/any-language.md recommends.
+
+const FETCH = 'AppendEntriesReply';
+const ANSWER = 'AppendEntries';
+const ANNOUNCEMENT = 'BeginTerm';
+
+/**
+ * The last index up to `index` whose entry is not from a later term than `term`, or else the log's base.
+ * @type {(server: Fields, index: number, term: number) => number}
+ */
+function lastIndexWithin(server, index, term) {
+  let found = Math.min(index, server.last());
+  while (found > server.base.index && server.termAt(found) > term) found--;
+  return found;
+}
+
+/** @type {(server: Fields, round: number) => void} */
+function sendFetch(server, round) {
+  const lastIndex = server.last();
+  const lastTerm = server.termAt(lastIndex);
+  server.fetches = (server.fetches ?? 0) + 1;
+  // The count begins again after a restart, so the ID also names the end of the log.
+  server.openFetch = `${server.fetches}:${lastTerm}@${lastIndex}`;
+  // Entries of earlier terms may differ from the leader's.
+  const holds = lastTerm === server.term ? lastIndex : undefined;
+  const message = { type: FETCH, term: server.term, id: server.openFetch, lastIndex, lastTerm, holds, round };
+  server.emit('send', { to: server.leader, message });
+}
+
+/** @type {(server: Fields, from: number, fetch: Fields) => void} */
+function onFetch(server, from, fetch) {
+  const peer = server.peers.get(from);
+  if (server.role !== 'leader' || !peer) return;
+  peer.silence = 0;
+  (peer.held ??= []).push(fetch);
+  const matches = server.termAt(fetch.lastIndex) === fetch.lastTerm;
+  if (!matches || fetch.lastIndex < server.last() || fetch.round < server.round) server.replicate(from);
+  if (matches) server.onAppendEntriesReply(from, { ...fetch, ok: true, holds: fetch.lastIndex });
+}
+
+/** @type {Replacement} */
+function answerFetches(server, replicate, to) {
+  const peer = server.peer(to);
+  if ((peer.silence ?? Infinity) > server.electionTicks / 2) server.send(to, { type: ANNOUNCEMENT });
+  for (const { id, lastIndex, lastTerm } of peer.held?.splice(0) ?? []) {
+    const index = lastIndexWithin(server, lastIndex, lastTerm);
+    const indexTerm = server.termAt(index);
+    peer.answers = id;
+    if (index < server.base.index || indexTerm > lastTerm) {
+      server.sendSnapshot(to);
+    } else if (index < lastIndex || indexTerm < lastTerm) {
+      server.send(to, { type: ANSWER, diverges: { index, term: indexTerm } });
+    } else {
+      peer.next = lastIndex + 1;
+      replicate(to);
+    }
+  }
+}
+
+/** @type {Replacement} */
+function sendAsPuller(server, send, to, message, early) {
+  if (message.type === ANSWER) send(to, { ...message, id: server.peer(to).answers }, early);
+  else if (message.type === FETCH || message.type === 'InstallSnapshotReply') sendFetch(server, message.round ?? 0);
+  else send(to, message, early);
+}
+
+/** @type {Replacement} */
+function receiveAsPuller(server, receive, from, message) {
+  const { type, term, diverges } = message;
+  if (![FETCH, ANSWER, ANNOUNCEMENT, 'InstallSnapshot', 'StaleTermReply'].includes(type)) return receive(from, message);
+  if (term > server.term) server.follow(term, null);
+  if (type === 'StaleTermReply') return;
+  if (term < server.term) return server.send(from, { type: 'StaleTermReply' });
+  if (type === FETCH) return onFetch(server, from, message);
+  if (type === 'InstallSnapshot') return receive(from, message);
+  if (server.leader === null) {
+    server.follow(term, from);
+    server.resetTimer();
+    return sendFetch(server, 0);
+  }
+  // Only the answer to the open fetch delays an election. A repeated announcement does not.
+  if (message.id !== server.openFetch) return;
+  if (!diverges) return receive(from, message);
+  server.write(lastIndexWithin(server, diverges.index, diverges.term), []);
+  server.resetTimer();
+  sendFetch(server, 0);
+}
+
+/**
+ * A voter campaigns if its fetch is lost. A learner cannot, so it fetches again.
+ * @type {Replacement}
+ */
+function tickAsPuller(server, tick, ticks) {
+  const timesOut = server.role === 'follower' && server.elapsed + ticks >= server.timeout;
+  for (const peer of server.peers.values()) peer.silence = (peer.silence ?? Infinity) + ticks;
+  tick(ticks);
+  if (timesOut && server.leader !== null) sendFetch(server, 0);
+}
+
 // ---- The switches
 
 /** @type {Record<string, string>} A grant and a refusal have the same name. */
@@ -136,6 +240,22 @@ const SWITCHES = {
       if (line.ticks) line.ticks = 1;
     });
     editAnswers((answer) => (answer.ticks = 1));
+  },
+  // Followers fetch their entries.
+  pull() {
+    if (hasPreVotes) throw new Error('joint-raft.js is built around a pipeline, so it cannot pull');
+    replace('replicate', answerFetches);
+    replace('send', sendAsPuller);
+    replace('receive', receiveAsPuller);
+    replace('tick', tickAsPuller);
+  },
+  // A server does nothing until its write is durable, and is never restarted.
+  synchronous() {
+    declared.semantics.writes = 'before_next_input';
+    declared.lacks_persistence = true;
+    editAnswers((answer) => {
+      for (const send of answer.send ?? []) send.early = false;
+    });
   },
 };
 

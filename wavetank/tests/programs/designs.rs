@@ -19,6 +19,10 @@ const DESIGNS: [&str; 4] = ["pre-votes", "no-campaign no-leader", "pre-votes no-
 
 const HIDDEN: &str = "pre-votes no-campaign own-names no-role no-leader";
 
+/// Designs that replicate in another way, each with a Raft that can have it.
+const REPLICATIONS: [(&str, &str); 3] =
+    [(RAFTS[0], "pull"), (RAFTS[0], "synchronous"), (RAFTS[1], "synchronous")];
+
 /// The command line of this source with a design.
 fn program(name: &str, source: &str, design: &str) -> String {
     needs::program("node");
@@ -119,6 +123,32 @@ fn a_snapshot_at_the_applied_index_may_be_installed_again() {
 
 #[test]
 #[ignore = "needs node"]
+fn figure_8_is_found_without_an_early_send_or_a_restart() {
+    let counts_old_entries = (" && this.termAt(index) === this.term; index--", "; index--");
+    let source = edited(&read(RAFTS[0]), &[counts_old_entries]);
+    for (design, question) in [
+        ("pull", "figure-8-without-early"),
+        ("synchronous", "figure-8-without-early"),
+        ("pull synchronous", "older-term-committed-by-counting"),
+    ] {
+        let (_, line) = ask(&program("mutant", &source, design), question);
+        assert_eq!(line["violation"]["check"], "CommitTerm", "{design}: {line}");
+        let (_, line) = ask(&program("correct", &read(RAFTS[0]), design), question);
+        assert_eq!(line["result"], "passed", "{design}: {line}");
+    }
+}
+
+#[test]
+#[ignore = "needs node"]
+fn a_follower_may_campaign_if_its_fetch_is_lost() {
+    for question in ["needless-snapshot-not-answered", "removed-server-raises-the-term"] {
+        let (_, line) = ask(&program("correct", &read(RAFTS[0]), "pull"), question);
+        assert_eq!(line["result"], "passed", "{line}");
+    }
+}
+
+#[test]
+#[ignore = "needs node"]
 fn a_leader_that_commits_slowly_is_overloaded_and_not_stuck() {
     const COUNTS_TICKS: &str = "this.age = (this.age ?? 0) + (line.ticks ?? 0);
         if (this.role === 'leader') this.advanceCommit();
@@ -157,6 +187,18 @@ fn nightly_each_design_passes() {
             let (code, told) = wavetank(&["explore", &program, "--seeds", "10", "--shrink", "0"]);
             assert_eq!(code, Some(0), "{raft} {design}: {told}");
         }
+    }
+}
+
+#[test]
+#[ignore = "needs node, and many minutes"]
+fn nightly_each_way_to_replicate_passes() {
+    for (raft, design) in REPLICATIONS {
+        let program = program("correct", &read(raft), design);
+        let (code, told) = wavetank(&["exam", &program, "--until", "0"]);
+        assert_eq!(code, Some(0), "{raft} {design}: {told}");
+        let (code, told) = wavetank(&["explore", &program, "--seeds", "60", "--shrink", "0"]);
+        assert_eq!(code, Some(0), "{raft} {design}: {told}");
     }
 }
 
