@@ -34,10 +34,11 @@ part_other_bugs() {
 }
 
 part_automatic() {
-    need python3
+    need python3 nodejs:node
     start_interpreters_quickly
     # The automatic mutants have no stable names, so a small run takes a small shard instead.
     shard=$(amount "$shard" 1/200) step "the exam finds them" mutants "" --automatic
+    shard=$(amount "$shard" 1/200) step "the questions find near misses" mutants "" --near-misses
 }
 
 part_shrink() {

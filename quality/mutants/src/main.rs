@@ -59,6 +59,7 @@ Examples:
   cargo run --release -p mutants -- --exam                         check that each question detects its bug
   cargo run --release -p mutants -- --others                       run the exam on mutants of other Rafts
   cargo run --release -p mutants -- --automatic                    run the exam on generated Python mutants
+  cargo run --release -p mutants -- --near-misses                  audit the questions with near misses
   cargo run --release -p mutants -- --lay-out                      only write the copy, for a compile check
 
 To add a bug, create quality/mutants/bugs/NAME.patch with the following contents:
@@ -125,6 +126,10 @@ struct Arguments {
     /// statement in the Python Raft
     #[arg(long, conflicts_with_all = ["lay_out", "scopes", "shrink", "exam", "others"])]
     automatic: bool,
+    /// Check that the questions of `wavetank exam`, without random runs, detect generated near misses
+    /// in the JavaScript Rafts' conditions on terms and indexes
+    #[arg(long, conflicts_with_all = ["lay_out", "scopes", "shrink", "exam", "others", "automatic", "pairs"])]
+    near_misses: bool,
     /// Give a JavaScript Raft each pair of bugs in quality/mutants/pairs.txt, and check that a shrunk
     /// scenario fails because of the same bug as its seed
     #[arg(long, conflicts_with_all = ["lay_out", "scopes", "shrink", "exam", "others", "automatic", "only"])]
@@ -174,8 +179,12 @@ fn examine(arguments: &Arguments) -> Result<bool, String> {
     let sources = sources(&workspace())?;
     let chosen = others::chosen(&sources)?;
     let switched = bugs.iter().chain(chosen.iter().filter_map(Mutant::switched)).cloned().collect::<Vec<_>>();
-    let mutants = if arguments.automatic { others::automatic()? } else { chosen.clone() };
-    let measures = arguments.others || arguments.automatic;
+    let mutants = match arguments {
+        Arguments { automatic: true, .. } => others::AUTOMATIC.mutants()?,
+        Arguments { near_misses: true, .. } => others::NEAR_MISSES.mutants()?,
+        _ => chosen.clone(),
+    };
+    let measures = arguments.others || arguments.automatic || arguments.near_misses;
     let is_selected = |name: &String| arguments.only.is_empty() || arguments.only.contains(name);
     let mutants = mutants.iter().filter(|mutant| is_selected(&mutant.name)).collect::<Vec<_>>();
     let is_mutant =

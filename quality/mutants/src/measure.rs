@@ -33,6 +33,9 @@ impl Found {
         if let Some(first) = failed.iter().find(|failed| failed.is_blamed).or(failed.first()) {
             return Ok(Self::ByQuestion(first.question.clone()));
         }
+        if matches!(mutant.origin, Origin::Generated { by, .. } if !by.has_random_runs) {
+            return Ok(Self::Missed);
+        }
         Ok(subject.failed_run(scratch)?.map_or(Self::Missed, Self::ByRun))
     }
 
@@ -42,7 +45,7 @@ impl Found {
             (Self::ByItsRule(question), _) => format!("the question for its rule, `{question}`"),
             (Self::ByQuestion(question), _) => format!("a question, `{question}`"),
             (Self::ByRun(check), _) => format!("random runs, `{check}`"),
-            (Self::Missed, Origin::Automatic { harmless: Some(why) }) => {
+            (Self::Missed, Origin::Generated { harmless: Some(why), .. }) => {
                 format!("missed, but harmless: {why}")
             }
             (Self::Missed, _) => "missed".to_owned(),
@@ -63,9 +66,9 @@ pub(crate) fn measure(mutants: &[&Mutant], scratch: &Scratch) -> Result<bool, St
     for &mutant in mutants {
         let found = Found::of(mutant, scratch).map_err(|error| format!("{}: {error}", mutant.name))?;
         let is_expected = match (&mutant.origin, &found) {
-            (Origin::Automatic { harmless: None }, Found::Missed) => false,
+            (Origin::Generated { harmless: None, .. }, Found::Missed) => false,
             // A harmless mutant is a correct Raft, so detecting it is a false alarm.
-            (Origin::Automatic { harmless: Some(_) }, found) => *found == Found::Missed,
+            (Origin::Generated { harmless: Some(_), .. }, found) => *found == Found::Missed,
             (_, found) => mutant.question.is_none() || matches!(found, Found::ByItsRule(_)),
         };
         println!(
@@ -74,8 +77,8 @@ pub(crate) fn measure(mutants: &[&Mutant], scratch: &Scratch) -> Result<bool, St
             mutant.name,
             found.words(&mutant.origin)
         );
-        if !is_expected && let Origin::Automatic { harmless: Some(why) } = &mutant.origin {
-            println!("  Fix this false alarm, or remove the mutant from harmless.json, which says: {why}");
+        if !is_expected && let Origin::Generated { by, harmless: Some(why) } = &mutant.origin {
+            println!("  Fix this false alarm, or remove the mutant from {}, which says: {why}", by.reasons);
         }
         as_expected &= is_expected;
         rows.push((mutant, found));
