@@ -175,11 +175,12 @@ fn bugs_found_in_published_code_are_not_in_the_core() {
 }
 
 /// Questions about situations that the design of the core rules out.
-const NOT_REACHED: [&str; 6] = [
+const NOT_REACHED: [&str; 7] = [
     "candidate-outside-the-members-refused",
     "entries-after-a-snapshot-dropped",
     "late-snapshot-behind-the-commit-index",
     "read-confirmed-by-a-refusal",
+    "read-forwarded-twice-is-lost",
     "removed-leader-confirms-its-own-read",
     "snapshot-of-a-deposed-leader-taken",
 ];

@@ -116,6 +116,12 @@ impl Question {
         self.scenario.may_refuse == Some(Refuser::NonLeader)
     }
 
+    /// Whether it requests a membership change directly after another one.
+    pub(crate) fn overlaps_changes(&self) -> bool {
+        let changes = Vec::from_iter(self.steps().map(|step| matches!(step, Step::Change(_))));
+        changes.windows(2).any(|pair| pair == [true, true])
+    }
+
     /// What a correct Raft does.
     pub(crate) fn rule(&self) -> &str {
         self.scenario.story().trim_end_matches('.')
@@ -175,7 +181,8 @@ const QUESTIONS: &[QuestionFile] = questions! {
         "timer-reset-by-a-refused-request"
         "timer-not-reset-by-a-vote"
         "timer-reset-by-a-deposed-leader"
-        "deaf-leader-leads-on";
+        "deaf-leader-leads-on"
+        "lone-leader-steps-down";
     "pre-votes":
         "pre-vote-never-repeated"
         "pre-vote-uses-up-the-vote"
@@ -253,6 +260,8 @@ const QUESTIONS: &[QuestionFile] = questions! {
     "crashes and disks":
         "vote-before-durable"
         "acknowledgement-before-durable"
+        "acknowledgement-before-the-term-is-durable"
+        "lone-voter-leads-a-term-twice"
         "term-forgotten-at-restart"
         "term-alone-forgotten-at-restart"
         "vote-forgotten-at-restart"
@@ -344,7 +353,8 @@ const QUESTIONS: &[QuestionFile] = questions! {
         "covered-entries-refused"
         "installed-snapshot-not-passed-on"
         "delivered-snapshot-counts-as-held"
-        "late-rejection-below-a-snapshot";
+        "late-rejection-below-a-snapshot"
+        "follower-unreachable-when-a-term-begins";
     "snapshots and members":
         "new-server-gets-no-snapshot"
         "members-survive-a-snapshot"
@@ -352,6 +362,7 @@ const QUESTIONS: &[QuestionFile] = questions! {
         "compaction-keeps-uncommitted-members"
         "restart-ignores-the-members-of-a-snapshot"
         "snapshot-forgets-the-learners"
+        "learner-promoted-by-a-snapshot"
         "demoted-voter-refuses-the-snapshot"
         "snapshot-forgets-the-outgoing-voters"
         "restart-ignores-a-joint-snapshot"
@@ -385,6 +396,9 @@ const QUESTIONS: &[QuestionFile] = questions! {
         "own-leader-refused-a-pre-vote"
         "term-of-a-non-voter-ignored"
         "new-leader-drops-a-read"
+        "read-forgotten-when-the-quorum-shrinks"
+        "forwarded-reads-share-one-answer"
+        "read-forwarded-twice-is-lost"
         "write-spoils-a-transfer"
         "transfer-to-a-promoted-learner-lost"
         "transfer-to-a-demoted-server-goes-on"

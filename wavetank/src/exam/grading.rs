@@ -542,7 +542,11 @@ fn left_out(question: &Question, model: &FaultModel, program: &dyn Implementatio
         "it requires removed servers to be shut down"
     } else if declared.is_asked_only_as_leader && question.asks_a_non_leader() {
         "its program does not list \"any_role\" in `supports`"
-    } else if 0 < learners && declared.setup.lacks_learners {
+    } else if declared.is_program && question.overlaps_changes() {
+        "wavetank itself refuses a second change, so the program would never get it"
+    } else if 0 < learners
+        && (declared.setup.lacks_learners || declared.is_program && !declared.members_change)
+    {
         "it does not support learners"
     } else if declared.setup.lacks_persistence && asks(|step| matches!(step, Step::Restart(_))) {
         "it does not persist its state yet, so servers cannot restart"

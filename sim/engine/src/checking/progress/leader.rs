@@ -7,7 +7,7 @@ use std::{
 
 use litemap::LiteMap;
 use wavetank_process::{
-    Description, FollowerProgress, LocalTime, MessageKind, Observation, Promise,
+    Acknowledgement, Description, FollowerProgress, LocalTime, MessageKind, Observation, Promise,
     raft_core::{LogIndex, MemberChange, NodeId},
 };
 
@@ -93,8 +93,10 @@ impl Office {
         if is_reply || !step.server.gives_up_as_etcd {
             follower.heard = now;
         }
+        // A follower that names its own last entry may name one that the leader does not have.
+        let is_match = is_reply && step.server.semantics.acknowledgement == Acknowledgement::LeadersLog;
         match message.promise {
-            Promise::Holds { index } if is_reply => follower.acknowledged = follower.acknowledged.max(index),
+            Promise::Holds { index } if is_match => follower.acknowledged = follower.acknowledged.max(index),
             _ if message.is_named(MessageKind::AppendEntriesReply) => follower.doubtful = Some(now.inputs),
             _ => (),
         }

@@ -29,7 +29,7 @@ impl Run {
         let is_allowed = self.cluster.servers().iter().all(|it| it.declared.setup.allows_empty_rejoin);
         let applies =
             self.options.tank.rejoins_empty && is_allowed && self.injector.operator.members_change();
-        let leader = self.cluster.leading_server().filter(|_| applies)?;
+        let leader = self.cluster.leading_server().filter(|_| applies && self.can_restart())?;
         // With an empty disk, the only founder would elect itself.
         let founding = self.options.tank.founding_members();
         let is_needed = |id| id == leader.id || !leader.members().is_quorum(|other| other != id);
