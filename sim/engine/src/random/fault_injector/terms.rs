@@ -221,7 +221,7 @@ impl TermStep<'_> {
         }
         let candidate = self.choose_candidate();
         let voters = self.choose_voters(candidate);
-        let attempts = if self.can_win(candidate) { ELECTIONS } else { 1 };
+        let attempts = if self.turn.cluster.can_win(candidate, |_| true) { ELECTIONS } else { 1 };
         self.terms.began = self.turn.cluster.events();
         let elections = self.turn.cluster.tally().elections;
         Steering::of(self.turn.cluster).campaign(candidate, &voters, attempts);
@@ -245,7 +245,7 @@ impl TermStep<'_> {
     fn choose_candidate(&mut self) -> NodeId {
         let votes = |id| self.turn.cluster.servers()[position(id)].members().votes(id);
         let followers = self.servers(|id| votes(id) && !self.turn.cluster.believes_to_lead(id));
-        let winners = self.servers(|id| followers.contains(&id) && self.can_win(id));
+        let winners = self.servers(|id| followers.contains(&id) && self.turn.cluster.can_win(id, |_| true));
         let again = self.servers(|id| winners.contains(&id) && self.terms.candidates.contains(&id));
         let among = match self.below(10) {
             0 => followers,
@@ -254,11 +254,6 @@ impl TermStep<'_> {
         };
         let last = self.terms.candidates.last().copied();
         self.pick(&among).or(last).unwrap_or_else(|| self.any_server())
-    }
-
-    /// Whether the log of a server is up to date for a quorum of its members.
-    fn can_win(&self, candidate: NodeId) -> bool {
-        self.turn.cluster.can_win(candidate, |_| true)
     }
 
     /// The other servers, in the order in which they hear the candidate until it leads. Leaders are

@@ -11,14 +11,11 @@ pub(super) fn old_replies_are_believed(
 ) -> Option<Stall> {
     let wipe = Action::Wipe(member.id);
     let is_wipe = |what: &What| matches!(what, What::Done { action, .. } if *action == wipe);
-    (lags(period, leader, member) && period.trace.iter().any(|event| is_wipe(&event.what))).then(|| Stall {
-        seen: format!(
-            "{} was removed, wiped and added again, and its log is stuck at {}",
-            member.id, member.state.last
-        ),
-        rule: "with `allows_empty_rejoin`, a leader forgets what a removed server has acknowledged. It \
-               ignores that server's earlier replies, even if they arrive after it was added again",
-    })
+    let was_wiped = period.trace.iter().any(|event| is_wipe(&event.what));
+    let seen = format!("{} was removed, wiped and added again, and has not caught up", member.id);
+    let rule = "with `allows_empty_rejoin`, a leader forgets what a removed server has acknowledged. It \
+                ignores that server's earlier replies, even if they arrive after it was added again";
+    (was_wiped && lags(period, leader, member)).then_some(Stall { seen, rule })
 }
 
 pub(super) fn nothing_is_sent(
