@@ -70,11 +70,11 @@ type answer struct {
 }
 
 type declaration struct {
-	MembersChange bool            `json:"members_change"`
-	Supports      []string        `json:"supports"`
-	Endures       []string        `json:"endures"`
-	Enforces      []string        `json:"enforces,omitempty"`
-	Semantics     map[string]any  `json:"semantics"`
+	MembersChange bool           `json:"members_change"`
+	Supports      []string       `json:"supports"`
+	Endures       []string       `json:"endures"`
+	Enforces      []string       `json:"enforces,omitempty"`
+	Semantics     map[string]any `json:"semantics"`
 }
 
 type newEntries struct {
@@ -149,7 +149,7 @@ func declare() *declaration {
 		MembersChange: true,
 		Supports:      []string{"limits", "read", "repeated_read", "any_role", "apply_later", "update", "unreachable"},
 		Endures:       []string{"slow_disk", "deaf", "mute", "bad_link", "pauses", "load"},
-		Semantics:     map[string]any{
+		Semantics: map[string]any{
 			"confirms_answers": !*leases,
 			"deviations":       map[string]string{"timer-kept": "the library restarts the timer in each new term"},
 		},

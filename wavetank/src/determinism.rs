@@ -6,7 +6,10 @@
 use wavetank_process::Observation;
 use wavetank_sim::{
     checking::{checks::Violation, names},
-    cluster::event::{Event, What, with_digests},
+    cluster::{
+        event::{Event, What},
+        with_digests,
+    },
     random::run::Verdict,
 };
 

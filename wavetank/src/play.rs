@@ -10,14 +10,14 @@ use wavetank_sim::{
         event::{Event, Fingerprint, What},
     },
     random::run::{self, Report, Verdict},
-    script::{Condition, Failure, Instead, Played, Player, ScenarioCluster, Step},
+    script::{Condition, Failure, Instead, Played, Player, RoleName, ScenarioCluster, Step},
 };
 
 use crate::{
     files::mistake::Place,
     files::{
         mistake::{Cause, Mistake},
-        scenario::{Scenario, Scripted, given},
+        scenario::{Refuser, Scenario, Scripted, given},
     },
     precondition::{self, Moment},
 };
@@ -513,7 +513,10 @@ impl Scenario {
 
     /// Whether this step is a transfer that was just refused, as `may_refuse` allows.
     fn tolerates_refusal(&self, player: &Player, step: &Step) -> bool {
-        self.may_refuse.is_some() && matches!(step, Step::Transfer { .. }) && player.was_refused()
+        let Step::Transfer { from, .. } = step else { return false };
+        let leads = player.evaluate(&Condition::Role(*from, RoleName::Leader)).is_ok();
+        let refuser = if leads { Refuser::Leader } else { Refuser::NonLeader };
+        player.was_refused() && self.may_refuse == Some(refuser)
     }
 
     /// Plays the steps of `then`, and skips those that cannot be taken.

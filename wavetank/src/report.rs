@@ -517,12 +517,18 @@ mod tests {
     }
 
     #[test]
-    fn no_deviation_is_advised_from_safety_or_from_a_rule_that_the_raft_has_asked_for() {
-        let mut violation = account("Own", "it is wrong", &[]).violation;
-        for name in ["vote-durable", "own-term-committed", "leadership-kept", "term-by-election"] {
-            violation.about.rule = Some(name.into());
-            assert_eq!(rule(&violation, &[]).unwrap().contains("allow it"), name == "term-by-election");
-        }
+    fn no_deviation_is_advised_from_a_safety_property_or_a_rule_that_the_raft_has_asked_for() {
+        let opened = What::Opened { backdrop: Backdrop::default().into() };
+        let trace = [Event { event: 0, time: Time::ZERO, cause: None, what: opened }];
+        let is_advised = |name: Option<&str>| {
+            let mut violation = account("Own", "it is wrong", &[]).violation;
+            violation.about.rule = name.map(str::to_owned);
+            texts(&rule(&violation, &trace)).iter().any(|line| line.starts_with("to allow it: harness."))
+        };
+        assert!(is_advised(Some("vote-durable")) && is_advised(Some("term-by-election")));
+        assert!(!is_advised(Some("leadership-kept")) && !is_advised(None));
+        let properties = ["ElectionSafety", "LogMatching", "LeaderCompleteness", "StateMachineSafety"];
+        assert!(invariants::RULES.iter().all(|rule| !properties.contains(&rule.check)));
     }
 
     #[test]

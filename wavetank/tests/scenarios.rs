@@ -175,10 +175,11 @@ fn bugs_found_in_published_code_are_not_in_the_core() {
 }
 
 /// Questions about situations that the design of the core rules out.
-const NOT_REACHED: [&str; 7] = [
+const NOT_REACHED: [&str; 8] = [
     "candidate-outside-the-members-refused",
     "entries-after-a-snapshot-dropped",
     "late-snapshot-behind-the-commit-index",
+    "older-term-committed-by-counting, variant 1",
     "read-confirmed-by-a-refusal",
     "read-forwarded-twice-is-lost",
     "removed-leader-confirms-its-own-read",
@@ -191,18 +192,20 @@ fn the_core_reaches_every_question_that_its_design_allows() {
     let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("exam");
     let paths = scenario::files_in(&folder).expect("the folder can be read");
     assert!(40 <= paths.len(), "{} questions", paths.len());
+    let mut not_reached = Vec::new();
     for path in paths {
         let scenario = scenario::load(&path).unwrap_or_else(|mistake| panic!("{mistake}"));
         assert!(scenario.breaks().is_some(), "{}", scenario.name());
-        let is_listed = NOT_REACHED.contains(&scenario.name());
-        match scenario::examine(&scenario, Subject::new(&core())).verdict {
-            Ok(Verdict::Pass) => {
-                assert!(!is_listed, "{} is reached: remove it from NOT_REACHED", scenario.name());
+        for (number, case) in scenario.cases().iter().enumerate() {
+            match scenario::examine(case, Subject::new(&core())).verdict {
+                Ok(Verdict::Pass) => (),
+                Ok(verdict) => panic!("{}: {verdict}", scenario.name()),
+                Err(_) if number == 0 => not_reached.push(scenario.name().to_owned()),
+                Err(_) => not_reached.push(format!("{}, variant {number}", scenario.name())),
             }
-            Ok(verdict) => panic!("{}: {verdict}", scenario.name()),
-            Err(reason) => assert!(is_listed, "{reason}"),
         }
     }
+    assert_eq!(not_reached, NOT_REACHED);
 }
 
 /// Asks `raft-core` a question, and returns why it was not reached. Returns `None` if it passed.
@@ -282,8 +285,10 @@ fn play_text(text: &str) -> scenario::Outcome {
 fn a_refused_transfer_is_an_error_unless_the_scenario_allows_it() {
     let allowed = include_str!("../../scenarios/reports/ra-435.ron");
     assert_eq!(play_text(allowed).verdict, Ok(Verdict::Pass));
-    let mistake = play_text(&allowed.replace("may_refuse: leader,", "")).verdict.unwrap_err();
-    assert_eq!(mistake.expected(), "n1 refuses: n4 is not a voter");
+    for instead in ["", "may_refuse: non_leader,"] {
+        let mistake = play_text(&allowed.replace("may_refuse: leader,", instead)).verdict.unwrap_err();
+        assert_eq!(mistake.expected(), "n1 refuses: n4 is not a voter");
+    }
 }
 
 #[test]
@@ -321,7 +326,7 @@ fn a_variant_inherits_the_parts_that_it_leaves_out() {
 }
 
 #[test]
-fn variants_are_never_left_out_in_silence() {
+fn a_question_with_variants_is_not_played_as_one_scenario() {
     let mistake = play_text(WITH_VARIANTS).verdict.unwrap_err();
     assert!(mistake.expected().starts_with("only the exam plays variants"), "{mistake}");
     let unnamed = scenario::parse("question.ron", &WITH_VARIANTS.replace(r#"about: "alone", "#, ""));

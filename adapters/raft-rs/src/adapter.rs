@@ -62,6 +62,7 @@ impl Adapter for RaftRs {
 
     fn semantics(_program: &str) -> Semantics {
         Semantics {
+            deviations: [("timer-kept".to_owned(), "each new term restarts the timer".to_owned())].into(),
             removed_leader_stays: true,
             steps_down_as_etcd: true,
             confirms_answers: true,

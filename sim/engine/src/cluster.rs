@@ -61,6 +61,7 @@ mod demand;
 mod raft_view;
 mod black_box;
 mod creation;
+mod digests;
 mod queries;
 mod apply;
 mod recording;
@@ -84,6 +85,8 @@ use crate::{
 use action::{Action, Applied, DiskRequestId, Effect};
 pub use copy::Uncopied;
 pub(crate) use demand::Demands;
+#[doc(hidden)] // Internal.
+pub use digests::with_digests;
 pub use entry::{Entry, FIRST_ADDED, MAX_EVENT};
 use event::{Event, What};
 pub use journal::Keep;

@@ -13,7 +13,7 @@ use linearizability::OutcomeCounts;
 use wavetank_process::service::{Function, Settings};
 use wavetank_sim::{
     checking::checks::Violation,
-    cluster::{Keep, Tally, event::with_digests},
+    cluster::{Keep, Tally, with_digests},
     limits::debugger::{self, Breakpoint},
     random::run::{Report, Verdict},
 };

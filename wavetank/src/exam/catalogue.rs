@@ -23,7 +23,8 @@
 //! - `variants` lists other cases of the same rule, such as the other side of a comparison. Each has a
 //!   phrase in `about`, and replaces some of `cluster`, `given`, `breaks`, `may_refuse`, `seen`, `script`,
 //!   `then` and `preconditions`. Steps in `more` follow those of `script`. The question fails if any case
-//!   does, and passes if any other is reached.
+//!   does. Otherwise it passes if any case is reached, and reports list the others. So a case that tests
+//!   another rule needs a question of its own.
 //! - A correct Raft does not fail it with any timer seed. A server's timer may fire at any time from
 //!   one to two election timeouts after it was reset. A candidate may become a follower between its
 //!   attempts. To require that a timer fires, restart its server first, and then expect `campaigned`.
@@ -55,9 +56,18 @@ impl Question {
 
     /// The name, and which variant this is.
     pub(crate) fn title(&self) -> String {
+        self.with_variant(self.name())
+    }
+
+    /// The rule, and which variant this is.
+    pub(crate) fn case_of_rule(&self) -> String {
+        self.with_variant(self.rule())
+    }
+
+    fn with_variant(&self, text: &str) -> String {
         match &self.scenario.variant {
-            Some(variant) => format!("{} ({variant})", self.name()),
-            None => self.name().to_owned(),
+            Some(variant) => format!("{text} ({variant})"),
+            None => text.to_owned(),
         }
     }
 
@@ -280,6 +290,7 @@ const QUESTIONS: &[QuestionFile] = questions! {
         "change-committed-by-the-old-members"
         "follower-ignores-a-change-in-its-log"
         "changes-of-members-overlap"
+        "second-change-refused"
         "change-before-own-commit"
         "heartbeat-replaces-own-commit"
         "members-not-rolled-back"

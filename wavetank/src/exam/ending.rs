@@ -144,7 +144,10 @@ impl Ending<'_> {
             true => format!("{}: broken rule: {}", question.title(), question.rule()),
             // The rule of the question would mislead.
             false => match violation.about.rule.as_ref().and_then(|rule| invariants::find(rule).ok()) {
-                Some(rule) => format!("{}: broken rule: {}", rule.name, rule.text.trim_end_matches('.')),
+                Some(rule) => {
+                    let text = rule.text.trim_end_matches('.');
+                    format!("{}: broken rule: {text} (seen in question {})", rule.name, question.title())
+                }
                 None => format!("{} in question {}", violation.check, question.title()),
             },
         };
@@ -264,7 +267,7 @@ impl Ending<'_> {
             rows.push(row(
                 Tone::Failed,
                 "FAILED",
-                &format!("{} ({})", answer.question.name(), violation.check),
+                &format!("{} ({})", answer.question.title(), violation.check),
             ));
         }
         rows

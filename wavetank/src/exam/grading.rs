@@ -173,6 +173,14 @@ impl Answer {
         is_fatal && self.question.is_basic()
     }
 
+    /// The rule of the question, with the variant if that has failed.
+    pub(crate) fn subject(&self) -> String {
+        match self.grade {
+            Grade::Failed(_) | Grade::Known(_) => self.question.case_of_rule(),
+            Grade::Passed | Grade::Open(..) => self.question.rule().to_owned(),
+        }
+    }
+
     /// Describes the other cases that have no result, if the question has one.
     pub(crate) fn untested_cases(&self) -> Vec<String> {
         let untested = |case: &Self| {
@@ -307,12 +315,19 @@ impl UnderTest<'_> {
         let timed = questions.iter().filter(|question| question.steps().any(takes_time));
         let repeated = timed.take(REPEATED_QUESTIONS).map(Question::name).collect::<Vec<_>>();
         let answer = |question: &Question| {
-            let answer_case = |case: Question| {
-                let is_repeated = repeated.contains(&case.name()) && case.scenario.variant.is_none();
+            let mut cases = Vec::<Answer>::new();
+            for case in question.cases() {
+                // Only a few hangs are waited for, and one question must not use them up.
+                if cases.iter().any(|answer| answer.has_hung) {
+                    break;
+                }
+                let is_repeated = repeated.contains(&case.name()) && cases.is_empty();
                 let answer = self.answer_surely(&case, is_repeated, limits);
-                answer.unwrap_or_else(|| Answer::unplayed(&case, Open::NotAsked, &limits.why_ended()))
-            };
-            let answer = Answer::of_cases(question.cases().map(answer_case).collect());
+                cases.push(
+                    answer.unwrap_or_else(|| Answer::unplayed(&case, Open::NotAsked, &limits.why_ended())),
+                );
+            }
+            let answer = Answer::of_cases(cases);
             if answer.reason(Open::NotAsked).is_none() {
                 (limits.progress)(question);
             }
@@ -353,8 +368,9 @@ impl UnderTest<'_> {
         let mut cases = Vec::from_iter([answer].into_iter().chain(others));
         cases.iter_mut().for_each(|case| case.pass_through(self.gate));
         let answer = Answer::of_cases(cases);
-        // A question that was not reached does not show that its bug is gone.
-        if answer.grade == Grade::Passed {
+        // A case that was not reached does not show that its bug is gone.
+        let is_reached = answer.cases().all(|case| case.reason(Open::NotReached).is_none());
+        if answer.grade == Grade::Passed && is_reached {
             self.gate.note_clean(Source::Question(answer.question.name()));
         }
         answer
@@ -382,7 +398,7 @@ impl UnderTest<'_> {
         let subject = self.tested.subject();
         let name = Some(subject.programs[0].name());
         let scenario = crate::files::scenario::text::scenario(
-            question.rule(),
+            &question.case_of_rule(),
             name,
             &violation.check,
             script,

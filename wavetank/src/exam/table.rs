@@ -87,7 +87,7 @@ impl<'a> Table<'a> {
                 _ => None,
             },
             drawing: Drawing {
-                name: answer.question.rule().to_owned(),
+                name: answer.subject(),
                 verdict: answer.verdict(),
                 members: answer.question.scenario.founding_members(),
                 trace: &answer.trace,
@@ -181,7 +181,7 @@ impl<'a> Table<'a> {
         let name = answer.question.name();
         let lacks_name = self.detail == Detail::Verbose && answer.violation().is_some();
         let option = if lacks_name { format!(" --only {name}") } else { String::new() };
-        row(tone, self.result(answer), &format!("{}{why}{option}", answer.question.rule()))
+        row(tone, self.result(answer), &format!("{}{why}{option}", answer.subject()))
     }
 
     pub(crate) fn counts(&self) -> Counts {

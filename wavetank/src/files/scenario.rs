@@ -390,11 +390,16 @@ pub(crate) fn parse_script(path: &str, source: &str) -> Result<Scenario, Mistake
     scenario.vary_timing(seed.unwrap_or(0));
     if !file.variants.is_empty() {
         for case in variants::cases(source).map_err(|error| mistake(whole, error))? {
-            if case.about.is_none() && !scenario.cases.is_empty() {
-                let expected = "expected `about` in each variant, with a phrase that says how it differs";
-                return Err(scenario.mistake(scenario.place_of("variants"), "unnamed variant", expected));
+            if !scenario.cases.is_empty() && (case.about.is_none() || case.is_whole_question) {
+                let expected = "expected `about` in each variant, with a phrase that says how it differs, \
+                                and neither `story` nor `variants`";
+                return Err(scenario.mistake(scenario.place_of("variants"), "invalid variant", expected));
             }
-            scenario.cases.push(Scenario { variant: case.about, ..parse_script(path, &case.source)? });
+            // An error shows lines of the variant's own text, which the file does not have.
+            let shown =
+                case.about.as_ref().map_or_else(|| path.to_owned(), |it| format!("{path}, variant {it:?}"));
+            let parsed = parse_script(&shown, &case.source)?;
+            scenario.cases.push(Scenario { name: scenario.name.clone(), variant: case.about, ..parsed });
         }
     }
     Ok(scenario)

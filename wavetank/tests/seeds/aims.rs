@@ -112,3 +112,9 @@ fn a_model_without_crashes_restarts_no_server_in_its_recovery_phase() {
     assert!(0 < draw(&FaultModel::default()));
     assert_eq!(draw(&FaultModel { crashes: Amount::NONE, ..FaultModel::default() }), 0);
 }
+
+#[test]
+fn every_lasting_fault_can_be_drawn() {
+    let most = FaultModel::default().lasting_fault.bounds().map(|(_, most)| most);
+    assert_eq!(most, Some(wavetank_process::LastingFault::DRAWN.len() as u64));
+}

@@ -290,7 +290,8 @@ pub fn find(name: &str) -> Result<&'static Rule, String> {
 /// Whether only scenarios check this rule.
 #[doc(hidden)] // Internal.
 pub fn is_for_scenarios(name: &str) -> bool {
-    RULES.iter().skip_while(|rule| rule.name != "leader-undisturbed").any(|rule| rule.name == name)
+    let is_in_runs = matches!(name, "request-answered" | "operator-answered");
+    !is_in_runs && find(name).is_ok_and(|rule| rule.check == names::LIVENESS)
 }
 
 /// The name and the value of the field of [`Semantics`] that demands a rule, if there is one.

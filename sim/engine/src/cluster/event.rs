@@ -5,7 +5,7 @@
 //! of all inputs to processes and clients, and of the resulting states. Two runs with the same
 //! fingerprint are identical.
 
-use std::{cell::Cell, fmt, sync::Arc};
+use std::{fmt, sync::Arc};
 
 use linearizability::printable::printable;
 use serde::{Serialize, Serializer};
@@ -35,29 +35,6 @@ use crate::{
 /// The prefix of the note appended to a trace line when the server's clock is skewed. In JSON
 /// traces, this note is the only place where the local time appears.
 pub const OWN_CLOCK: &str = " (by its own clock at ";
-
-thread_local! {
-    static SHOWS_DIGESTS: Cell<bool> = const { Cell::new(false) };
-}
-
-/// Calls `run`. In the traces of its runs, each message between servers has a digest of all its bytes. This
-/// finds the message in which two runs differ, even if its description leaves out that part.
-#[doc(hidden)] // Internal.
-pub fn with_digests<T>(run: impl FnOnce() -> T) -> T {
-    let before = SHOWS_DIGESTS.replace(true);
-    let result = run();
-    SHOWS_DIGESTS.set(before);
-    result
-}
-
-/// What follows the description of a message with these bytes.
-pub(super) fn digest_of(bytes: &[u8]) -> String {
-    if SHOWS_DIGESTS.get() {
-        format!(" (digest of all data: {:08x})", xxh3_128(bytes) as u32)
-    } else {
-        String::new()
-    }
-}
 
 /// The [operations](What::File) that have failed. For blocking code, `wavetank_fs` gives the last two names.
 pub(crate) const FAILED_READ: &str = "failed_read";

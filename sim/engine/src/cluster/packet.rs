@@ -55,7 +55,7 @@ impl Packet {
     /// The content in words. `peer` renders a message between servers.
     pub(super) fn words(&self, recorder: &dyn Recorder, peer: impl FnOnce(&[u8]) -> String) -> String {
         let (id, words) = match &self.parcel {
-            Parcel::Peer(bytes) => return peer(bytes) + &super::event::digest_of(bytes),
+            Parcel::Peer(bytes) => return peer(bytes) + &super::digests::digest_of(bytes),
             Parcel::Request { id, bytes } => (id, recorder.request(bytes)),
             Parcel::Reply { id, outcome: Outcome::Done(bytes) } => (id, recorder.answer(bytes)),
             Parcel::Reply { id, outcome: Outcome::Refused { leader } } => {

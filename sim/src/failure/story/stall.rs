@@ -46,10 +46,10 @@ const WITHOUT_LEADER: [Finding; 8] = [
 
 /// What is looked for between a leader and each member.
 const FOR_MEMBERS: [FindingForMember; 7] = [
-    replication::old_replies_are_believed,
     replication::nothing_is_sent,
     replication::later_term_is_not_learned,
     replication::member_is_silent,
+    replication::wiped_server_stays_behind,
     replication::snapshot_does_not_help,
     replication::entries_do_not_help,
     replication::commit_is_not_passed_on,

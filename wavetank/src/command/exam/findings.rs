@@ -64,6 +64,15 @@ pub(super) fn add_questions(
             details: rules,
         });
     }
+    let cases_of = |answer: &Answer| {
+        let with_rule = |case| format!("{} ({case})", answer.question.rule());
+        Vec::from_iter(answer.untested_cases().into_iter().map(with_rule))
+    };
+    let details = Vec::from_iter(answers.iter().flat_map(cases_of));
+    if !details.is_empty() {
+        let text = format!("{} of questions that have a result", count(details.len() as u64, "case"));
+        findings.untested.push(Item { text, details });
+    }
 }
 
 fn failure(drawing: &Drawing<'_>, questions: usize) -> Option<Failure> {

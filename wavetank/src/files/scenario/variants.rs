@@ -32,13 +32,20 @@ struct Parts<'a> {
 pub(super) struct Case {
     pub(super) about: Option<String>,
     pub(super) source: String,
+    /// Whether it has a story or variants of its own, which only a question may have.
+    pub(super) is_whole_question: bool,
 }
 
 /// Returns the question without its variants, followed by each of these.
 pub(super) fn cases(source: &str) -> Result<Vec<Case>, SpannedError> {
     let question: Parts<'_> = language().from_str(source)?;
     let cases = [&question].into_iter().chain(&question.variants);
-    Ok(cases.map(|case| Case { about: case.about.clone(), source: case.text(&question) }).collect())
+    let written = |case: &Parts<'_>| Case {
+        about: case.about.clone(),
+        source: case.text(&question),
+        is_whole_question: case.story.is_some() || !case.variants.is_empty(),
+    };
+    Ok(cases.map(written).collect())
 }
 
 impl Parts<'_> {

@@ -66,3 +66,32 @@ fn a_message_is_named_if_only_its_hidden_data_is_not_deterministic() {
         assert!(report.contains("RequestVoteReply") && report.contains("digest of all data"), "{report}");
     }
 }
+
+#[test]
+#[ignore = "needs node"]
+fn a_known_failure_of_one_case_does_not_hide_a_variant() {
+    let conflict = "this.termAt(prev + 1 + offset) !== entry.term";
+    let keeps_earlier = (conflict, "!(this.termAt(prev + 1 + offset) <= entry.term)");
+    let crashes_at_later = (
+        "    if (firstNew >= 0) this.write",
+        "    if (firstNew >= 0 && this.termAt(prev + 1 + firstNew) > entries[firstNew].term) throw new Error();\n    \
+         if (firstNew >= 0) this.write",
+    );
+    let ask = |edits: &[Edit], flag| {
+        let raft = command("two-cases", edits, "");
+        wavetank(&["exam", &raft, "--only", "conflicting-entries-kept", "--known", "two-cases.ron", flag])
+    };
+    ask(&[keeps_earlier], "--accept");
+    assert!(ask(&[keeps_earlier], "--json").contains(r#""result":"known""#));
+
+    let line = ask(&[keeps_earlier, crashes_at_later], "--json");
+    assert!(line.contains(r#""check":"Panic""#) && !line.contains(r#""result":"known""#), "{line}");
+    assert!(line.contains(r#""variant":"with a later term"#), "{line}");
+}
+
+#[test]
+fn a_pass_lists_the_cases_that_were_not_reached() {
+    let line = wavetank(&["exam", "--only", "older-term-committed-by-counting", "--json"]);
+    assert!(line.contains(r#""result":"passed""#), "{line}");
+    assert!(line.contains(r#""untested_cases":["with a follower that already has"#), "{line}");
+}

@@ -1,16 +1,21 @@
 //! Diagnoses a member that fails to catch up with its leader.
 
-use wavetank_engine::cluster::{action::Action, backdrop::HealthyServer, event::What};
+use wavetank_engine::cluster::{
+    action::{Action, WrongStart},
+    backdrop::HealthyServer,
+    event::What,
+};
 
 use super::{Stall, period::Period};
 
-pub(super) fn old_replies_are_believed(
+pub(super) fn wiped_server_stays_behind(
     period: &Period<'_>,
     leader: &HealthyServer,
     member: &HealthyServer,
 ) -> Option<Stall> {
-    let wipe = Action::Wipe(member.id);
-    let is_wipe = |what: &What| matches!(what, What::Done { action, .. } if *action == wipe);
+    let wipes =
+        [Action::Wipe(member.id), Action::Mistake { server: member.id, mistake: WrongStart::EmptyDisk }];
+    let is_wipe = |what: &What| matches!(what, What::Done { action, .. } if wipes.contains(action));
     let was_wiped = period.trace.iter().any(|event| is_wipe(&event.what));
     let seen = format!("{} was removed, wiped and added again, and has not caught up", member.id);
     let rule = "with `allows_empty_rejoin`, a leader forgets what a removed server has acknowledged. It \
