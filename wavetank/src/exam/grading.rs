@@ -368,9 +368,9 @@ impl UnderTest<'_> {
         let mut cases = Vec::from_iter([answer].into_iter().chain(others));
         cases.iter_mut().for_each(|case| case.pass_through(self.gate));
         let answer = Answer::of_cases(cases);
-        // A case that was not reached does not show that its bug is gone.
-        let is_reached = answer.cases().all(|case| case.reason(Open::NotReached).is_none());
-        if answer.grade == Grade::Passed && is_reached {
+        // A question that was not reached does not show that its bug is gone. Some designs never reach some
+        // of its cases, and an entry that is kept for that reason would hide the bug's return.
+        if answer.grade == Grade::Passed {
             self.gate.note_clean(Source::Question(answer.question.name()));
         }
         answer

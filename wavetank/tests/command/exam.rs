@@ -134,9 +134,9 @@ fn a_broken_invariant_comes_last_and_a_question_without_its_premise_is_not_reach
     told.says("\n  FAILED         longer-log-of-an-older-term-wins (LeaderCompleteness)\n");
     assert!(ending(&told).ends_with("--only up-to-date-check-dropped --trace\n"), "{told:?}");
     assert!(!told.stdout.contains("random runs"), "{told:?}");
-    let refused = sandbox.wavetank(&["exam", &program, "--only", "timer-reset-by-a-refused-request"]);
+    let refused = sandbox.wavetank(&["exam", &program, "--only", "vote-granted-to-earlier-term"]);
     let legend = "\n(not reached: the test's precondition was not met";
-    refused.exited(3).says("  not reached    A server does not reset its election timer").says(legend);
+    refused.exited(3).says("  not reached    A server does not vote for a candidate from").says(legend);
 }
 
 #[test]

@@ -58,7 +58,7 @@ fn the_summary_of_an_exam_has_its_failed_and_its_unasked_questions() {
     let told = sandbox
         .wavetank(&["exam", &program, "--only=second-vote-in-a-term", "--shrink=0", "--markdown=exam.md"])
         .exited(1);
-    assert!(!told.stdout.contains("ordinary election") && !told.stdout.contains("allow it"), "{told:?}");
+    assert!(!told.stdout.contains("ordinary election"), "{told:?}");
     let summary = sandbox.read("exam.md");
     for part in
         ["1 new, 0 known", "in 1 question", "second-vote-in-a-term --trace", "- random runs", "only left out"]

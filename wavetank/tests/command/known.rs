@@ -44,8 +44,10 @@ fn an_accepted_bug_passes_until_another_one_appears_and_its_fix_is_noticed() {
     let file = sandbox.read("known.ron");
     assert!(file.contains(reason) && file.contains("// ask Monday"), "{file}");
 
-    exam(&[IGNORES_LOG], &[]).exited(0).says("Monotonic/vote-kept: no longer needed");
-    exam(&[IGNORES_LOG], &["--accept"]).exited(0).says("0 added, 1 removed");
+    // With both bugs, a variant of the second question has also shown the first one.
+    exam(&[IGNORES_LOG], &[]).exited(0).says("Monotonic/vote-kept: did not occur this time");
+    exam(&[], &[]).exited(0).says("Monotonic/vote-kept: no longer needed");
+    exam(&[], &["--accept"]).exited(0).says("0 added, 2 removed");
     let file = sandbox.read("known.ron");
     assert!(!file.contains("vote-kept"), "{file}");
     assert!(file.ends_with("// ask Monday\n// No longer needed (Monotonic): see \"bug 7\"\n"), "{file}");

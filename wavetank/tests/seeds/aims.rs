@@ -115,6 +115,6 @@ fn a_model_without_crashes_restarts_no_server_in_its_recovery_phase() {
 
 #[test]
 fn every_lasting_fault_can_be_drawn() {
-    let most = FaultModel::default().lasting_fault.bounds().map(|(_, most)| most);
-    assert_eq!(most, Some(wavetank_process::LastingFault::DRAWN.len() as u64));
+    let all = 1..=wavetank_process::LastingFault::DRAWN.len() as u64;
+    assert_eq!(FaultModel::default().lasting_fault, Amount::Sometimes(all));
 }

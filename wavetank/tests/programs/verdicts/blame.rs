@@ -12,23 +12,23 @@ fn wavetank(arguments: &[&str]) -> String {
     Vec::from_iter(text.split_whitespace()).join(" ")
 }
 
-/// As in Kafka, a follower replaces its vote with the ID of its leader.
-const REPLACES_VOTE: Edit =
-    ("    this.leader = leader;\n", "    this.leader = leader;\n    this.vote = leader ?? this.vote;\n");
+/// As in Kafka, a follower only remembers its leader once it knows one.
+const DROPS_VOTE: Edit =
+    ("    this.leader = leader;\n", "    this.leader = leader;\n    if (leader) this.vote = null;\n");
 
 #[test]
 #[ignore = "needs node"]
 fn a_report_says_how_to_declare_a_deviation_and_what_that_gives_up() {
     let ask = |name, semantics| {
-        let raft = command(name, &[REPLACES_VOTE], semantics);
-        wavetank(&["exam", &raft, "--only", "candidate-ignores-leader-of-own-term"])
+        let raft = command(name, &[DROPS_VOTE], semantics);
+        wavetank(&["exam", &raft, "--only", "no-write"])
     };
-    let report = ask("replaces-vote", "");
+    let report = ask("drops-vote", "");
     assert!(report.contains("FAILED vote-kept: broken rule: A server keeps its vote"), "{report}");
     assert!(report.contains("only found if a run goes on to a second vote"), "{report}");
     assert!(report.contains(r#"to allow it: "semantics": {"deviations": {"vote-kept":"#), "{report}");
 
-    let report = ask("declares-replaced-vote", "deviations: {'vote-kept': 'it names the leader'}");
+    let report = ask("declares-dropped-vote", "deviations: {'vote-kept': 'the leader is known'}");
     assert!(report.contains("1 passed, 0 failed"), "{report}");
 }
 
@@ -47,7 +47,7 @@ fn a_question_is_not_blamed_for_another_demand_of_the_recovery() {
     let steps_down = (
         "      this.expireTransfer(ticks);\n",
         "      this.led = (this.led ?? 0) + ticks;\n      \
-         if (this.led > 2 * this.electionTicks) return (this.led = 0), this.follow(this.term, null);\n",
+         if (this.led > this.electionTicks) return (this.led = 0), this.follow(this.term, null);\n",
     );
     let raft = command("steps-down", &[steps_down], "");
     let report = wavetank(&["exam", &raft, "--only", "leader-begins-without-an-entry"]);

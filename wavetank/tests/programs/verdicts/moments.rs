@@ -90,7 +90,7 @@ fn a_leader_that_stays_because_it_hears_one_follower_is_found() {
         "return Math.max(0, ...[...this.peers.values()].map((peer) => peer.heardAt));",
     );
     // Other rules would end the runs before their links are cut.
-    let allows = ("  enforces: [\n", "  enforces: [], unused: [\n");
+    let allows = ("  enforces: [\n", "  enforces: [] ?? [\n");
     let model = FaultModel {
         lasting_fault: Amount::exactly(LastingFault::CutLinks as u64 + 1),
         voters: Amount::exactly(5),
