@@ -28,7 +28,7 @@
 
 use wavetank_process::raft_core::NodeId;
 
-use super::{Fault, FaultKind, FaultTimer, Phase, Proof, Strike, Turn};
+use super::{Fault, FaultKind, FaultTimer, Phase, Proof, Strike, Turn, waiting::depose_while_writing};
 use crate::{
     checking::members::Members,
     cluster::{Status, action::Action, position},
@@ -79,8 +79,14 @@ pub(super) fn repair(server: NodeId) -> Vec<Action> {
     vec![Action::MendDisk(server), Action::Start(server)]
 }
 
+/// Slows a disk down. If it is the leader's, the leader may also be deposed while it writes.
 pub(super) fn slow_down(turn: &mut Turn<'_>, server: NodeId, _: Phase) -> Option<Strike> {
-    slow_down_with(turn, server, |slow| slow)
+    let deposed = turn.leader().filter(|_| 0 < turn.budget.partitions && turn.choices.chance(SITE, 1, 2));
+    let strike = slow_down_with(turn, deposed.unwrap_or(server), |slow| slow)?;
+    if let Some(leader) = deposed {
+        turn.episodes.begin(FaultKind::Partition, depose_while_writing, leader, false, turn.cluster.now());
+    }
+    Some(strike)
 }
 
 /// Makes a disk many times slower, but leaves it fast enough to elect a leader. `None` if all disks

@@ -1,4 +1,5 @@
-//! Requests that wait in a cluster: behind a follower that forwards them, or while the quorum changes.
+//! Requests that wait in a cluster: behind a follower that forwards them, while the quorum changes, or
+//! at a leader that was deposed.
 //!
 //! Clients soon learn who leads, and their requests are answered within a round trip. So by chance,
 //! few requests are forwarded together, and few are open just when a voter leaves. Here, clients
@@ -9,7 +10,12 @@ use wavetank_process::{
     raft_core::{ConfChange, NodeId},
 };
 
-use super::{FaultCounters, FaultKind, Phase, Strike, Turn, episodes::Stage, schedule::running};
+use super::{
+    FaultCounters, FaultKind, Phase, Strike, Turn,
+    episodes::{Goal, Stage},
+    partition,
+    schedule::running,
+};
 use crate::{
     checking::checks::ObservedServer,
     cluster::{Cluster, action::Action},
@@ -25,6 +31,9 @@ const PATIENCE: u64 = 4;
 
 /// How many requests the followers get simultaneously.
 const BURST: u64 = 3;
+
+/// How many writes a deposed leader gets, one for each round trip.
+const LATE_WRITES: u64 = 8;
 
 #[derive(PartialEq)]
 enum Request {
@@ -101,6 +110,25 @@ fn read_while_changing(turn: &mut Turn<'_>, leader: NodeId) -> Vec<Stage> {
     // A read waits for a round trip, so one is usually open.
     let round_trip = turn.cluster.options().network.latency_mean * 2;
     vec![Stage::Sleep(round_trip.max(turn.timeout() / 20)), Stage::Then(read_while_changing, leader)]
+}
+
+/// Cuts a leader off until it has a successor, and gives it writes while it returns. It must then replace
+/// entries that are not durable yet, and must not take their completion for that of the new ones.
+pub(super) fn depose_while_writing(turn: &mut Turn<'_>, leader: NodeId) -> Vec<Stage> {
+    let links = partition::links_of(leader, turn.cluster);
+    let latency = turn.cluster.options().network.latency_mean;
+    turn.counters.of(FaultKind::Partition).fired += 1;
+    let mut stages = Vec::from_iter(partition::cut(&links).into_iter().map(Stage::Do));
+    stages.push(Stage::Await(Goal::LeaderOtherThan(leader), turn.timeout() * PATIENCE));
+    stages.push(Stage::Proof(Goal::LeaderOtherThan(leader)));
+    stages.extend(partition::mend(&links).into_iter().map(Stage::Do));
+    stages.extend((0..LATE_WRITES).flat_map(|_| [Stage::Then(write, leader), Stage::Sleep(latency * 2)]));
+    stages
+}
+
+fn write(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
+    _ = ask(turn, server, false);
+    Vec::new()
 }
 
 /// Whether the server's log has a change that is not applied yet, or will soon have one.
