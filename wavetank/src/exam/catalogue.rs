@@ -301,6 +301,7 @@ const QUESTIONS: &[QuestionFile] = questions! {
         "non-voter-never-forgets-its-leader"
         "learners-counted-for-a-commit"
         "commit-waits-for-learners"
+        "election-waits-for-learners"
         "votes-of-learners-counted"
         "learner-campaigns"
         "learner-campaigns-during-a-change"
