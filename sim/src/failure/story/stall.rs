@@ -48,8 +48,8 @@ const WITHOUT_LEADER: [Finding; 8] = [
 const FOR_MEMBERS: [FindingForMember; 7] = [
     replication::nothing_is_sent,
     replication::later_term_is_not_learned,
-    replication::member_is_silent,
     replication::wiped_server_stays_behind,
+    replication::member_is_silent,
     replication::snapshot_does_not_help,
     replication::entries_do_not_help,
     replication::commit_is_not_passed_on,
