@@ -56,10 +56,13 @@ fn the_rafts_in_javascript_get_the_same_results_with_other_timers() {
 fn etcds_raft_gets_the_same_results_with_other_timers() {
     // Its adapter also takes options from the seed. With a small quota for uncommitted entries, a leader
     // that is cut off cannot build a long log. With synchronous writes, a server cannot commit a second
-    // membership change before it has applied the first.
+    // membership change before it has applied the first. Only some seeds let followers forward reads.
     assert_same_results(&etcd_raft(), |line| {
         let needs_asynchronous_writes = line["question"] == "successor-counts-old-members";
+        let needs_forwarding = line["question"].as_str().is_some_and(|name| name.contains("forwarded"));
+        let is_clean = line["result"] == "passed" && line["warnings"].is_null();
         line.to_string().contains("does not have a longer log")
+            || (needs_forwarding && is_clean)
             || (needs_asynchronous_writes && line["result"] == "not reached")
     });
 }
