@@ -27,11 +27,52 @@ serve(
     refuse=refuse,
     invalid=lambda request: b"x",
     record=lambda request: request.record([3]),
+    run=lambda request: exec(request.value, globals(), {"r": request}),
     wait=lambda request: lock.acquire(),
     thread=lambda request: _thread.get_native_id(),
     imports=lambda request: list(set(sys.modules) - before),
     http=lambda request: server.http("GET", "/", timeout=request.timeout),
 )
+"""
+DEFINITIONS = """
+global collections, datetime, decimal, Colour, Row, Mute
+import collections, dataclasses, datetime, decimal, enum
+Colour = enum.Enum("Colour", "RED BLUE")
+Row = dataclasses.make_dataclass("Row", [("hidden", object, dataclasses.field(repr=False))])
+Mute = type("Mute", (), {"__str__": lambda self: 1 / 0})
+"""
+# The values in one row are equal.
+VALUES = r"""
+1
+"1"
+True
+1.5
+float("nan") == float("inf") - float("inf")
+float("inf")
+10**5000
+10**5000 + 1
+b"1" == bytearray(b"1") == memoryview(b"1")
+b"\xff"
+"\udcfe"
+"\udcff"
+"\\udcff"
+{"$bytes": "1"}
+[0, 8] == (0, 8) == collections.deque([0, 8])
+{0, 8} == frozenset([8, 0]) == {8: 1, 0: 1}.keys()
+{1: 2, (3,): 4} == {(3,): 4, 1: 2}
+{1: 2}
+{"1": 2} == collections.Counter("11")
+ValueError("a") == ValueError("a")
+ValueError("b")
+KeyError("a")
+Colour.RED
+Colour.BLUE
+Row({0, 8}) == Row({8, 0})
+Row(1)
+decimal.Decimal("0.1")
+decimal.Decimal("0.10000000000000000001")
+datetime.datetime(2026, 1, 1, tzinfo=datetime.timezone.utc)
+datetime.datetime(2026, 1, 2, tzinfo=datetime.timezone.utc)
 """
 RESPONSE = b"HTTP/1.0 200 OK\r\nConnection: Keep-Alive\r\ncontent-length: 1\r\n\r\n"
 
@@ -85,6 +126,38 @@ class ClientTest(unittest.TestCase):
     def test_a_record_precedes_its_answer(self) -> None:
         self.assertEqual(self.ask("record"), {"id": 7, "record": [3]})
         self.assertEqual(json.loads(self.answers.readline())["result"], "ok")
+
+    def finding(self, statement: str) -> dict:
+        finding = self.ask("run", value=statement)
+        self.assertEqual(json.loads(self.answers.readline())["result"], "ok")
+        return finding
+
+    def test_only_equal_values_agree(self) -> None:
+        self.ask("run", value=DEFINITIONS)
+        seen: set[str] = set()
+        for row in VALUES.strip().splitlines():
+            statements = [self.finding(f"r.agree('s', 1, {value})")["agree"] for value in row.split(" == ")]
+            texts = {json.dumps(statement, sort_keys=True) for statement in statements}
+            self.assertTrue(len(texts) == 1 and texts.isdisjoint(seen), row)
+            seen |= texts
+
+    def test_json_is_stated_as_it_is(self) -> None:
+        value = {"a": [None, True, 2**80, -0.5, "é"], "$b": {}}
+        self.assertEqual(self.finding(f"r.agree('s', 1, {value})")["agree"]["value"], value)
+
+    def test_no_failure_is_lost(self) -> None:
+        self.ask("run", value=DEFINITIONS)
+        for statement, reason in {
+            "r.fail(ValueError('wrong total'), 3)": "ValueError wrong total; 3",
+            "r.fail(b'a', Mute())": "b'a' <Mute that cannot be printed>",
+            "r.fail('\\udcff')": "\\udcff",
+            "r.fail('kind', '%d', 3)": "request.fail cannot use its arguments TypeError",
+            "r.agree('s', 1)": "'value'",
+            "r.agree('s', 1, (x for x in []))": "generator",
+            "r.agree('s', 1, lambda: 1)": "function",
+            "cycle = []; cycle.append(cycle); r.agree('s', 1, cycle)": "contains itself",
+        }.items():
+            self.assertIn(reason, " ".join(self.finding(statement)["fail"].values()))
 
     def test_requests_overlap_and_threads_are_reused(self) -> None:
         self.send("wait")

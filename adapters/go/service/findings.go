@@ -3,10 +3,14 @@ package service
 // This file lets an operation judge what it has seen, without waiting for Check.
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"reflect"
 	"strconv"
 	"unicode/utf8"
+
+	"wavetank/internal/exact"
 )
 
 // sendFinding is set by the driver. The JSON of a finding is that of a binary's client.
@@ -15,21 +19,56 @@ var sendFinding func(call uint64, finding any)
 // Fail fails the run, and returns. The kind identifies the failure, so it should be the same in every
 // run. The details are formatted as by [fmt.Sprintf].
 func Fail(ctx context.Context, kind, format string, details ...any) {
-	fields := map[string]string{"kind": kind, "details": fmt.Sprintf(format, details...)}
-	sendFinding(callOf(ctx, "Fail"), map[string]any{"fail": fields})
+	report(ctx, "Fail", func() any { return failure(kind, fmt.Sprintf(format, details...)) })
 }
 
 // Agree fails the run if any call, on any server, states another value of this subject at the same
-// index, such as a revision. Indexes and values are compared as [fmt.Sprint] prints them, so they must
-// contain no pointers. The subject identifies the failure.
+// index, such as a revision. The subject identifies the failure.
+//
+// Values are compared by their content, including unexported fields and what pointers lead to. Their types
+// do not count, but 1 differs from "1". Errors are compared as [fmt.Sprint] prints them. So is a slice, a map
+// or a struct with unexported references, such as [time.Time], if it has a String method.
+// A value that contains a function, a channel or itself cannot be compared, which also fails the run.
 func Agree(ctx context.Context, subject string, index, value any) {
-	fields := map[string]string{"subject": subject, "index": exactText(index), "value": exactText(value)}
-	sendFinding(callOf(ctx, "Agree"), map[string]any{"agree": fields})
+	report(ctx, "Agree", func() any {
+		indexText, indexErr := textOfIndex(index)
+		valueText, valueErr := exact.Text(value)
+		if err := cmp.Or(indexErr, valueErr); err != nil {
+			return failure("Agree cannot compare "+subject, err.Error())
+		}
+		// During an upgrade, other servers may have an earlier module, which sends only the second text.
+		texts := [2]string{valueText, escaped(fmt.Sprint(value))}
+		return map[string]any{"agree": map[string]any{"subject": escaped(subject), "index": indexText, "value": texts}}
+	})
 }
 
-// exactText escapes invalid UTF-8, all of which JSON would turn into the same character.
-func exactText(value any) string {
-	text := fmt.Sprint(value)
+func failure(kind, details string) any {
+	return map[string]any{"fail": map[string]string{"kind": escaped(kind), "details": escaped(details)}}
+}
+
+// textOfIndex leaves a string without quotes. If 1 and "1" were two indexes, their values would never be compared.
+func textOfIndex(index any) (string, error) {
+	if v := reflect.ValueOf(index); v.Kind() == reflect.String {
+		return escaped(v.String()), nil
+	}
+	return exact.Text(index)
+}
+
+// report sends a finding, or else ends the process.
+func report(ctx context.Context, function string, finding func() any) {
+	isSent := false
+	defer func() {
+		// The caller may recover from the panic that is in progress, but not from one in another goroutine.
+		if !isSent {
+			go panic("service." + function + " has panicked. It needs the context of a request")
+		}
+	}()
+	sendFinding(callOf(ctx, function), finding())
+	isSent = true
+}
+
+// escaped quotes invalid UTF-8, all of which JSON would turn into the same character.
+func escaped(text string) string {
 	if !utf8.ValidString(text) {
 		return strconv.Quote(text)
 	}

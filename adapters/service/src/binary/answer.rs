@@ -10,8 +10,13 @@ use wavetank_process::service::{Finding, plain_text};
 const KNOWN_FIELDS: [&str; 10] =
     ["id", "result", "value", "error", "record", "op", "key", "client", "sequence", "history"];
 
+/// Some libraries begin their output with a byte order mark.
+fn without_mark(line: &str) -> &str {
+    line.trim_start_matches('\u{feff}')
+}
+
 pub(super) fn parse(line: &str) -> Result<Value, &'static str> {
-    serde_json::from_slice(line.trim_start_matches('\u{feff}').as_bytes()).map_err(|_| match line.len() {
+    serde_json::from_slice(without_mark(line).as_bytes()).map_err(|_| match line.len() {
         ..MAX_LINE_BYTES => "it is not JSON. Print anything else to standard error",
         _ => "it is longer than the limit of 64 MiB",
     })
@@ -23,13 +28,58 @@ pub(super) fn id_of(answer: &Value) -> Option<usize> {
 }
 
 /// Returns what a line states with the field `fail` or `agree`.
-pub(super) fn finding_in(answer: &Value) -> Result<Option<Finding>, &'static str> {
+pub(super) fn finding_in(line: &str, answer: &Value) -> Result<Option<Finding>, &'static str> {
     const SHAPE: &str = r#"it needs either "fail" with a "kind" and "details", or "agree" with a "subject", an "index" and a "value""#;
     let fields = ["fail", "agree"].into_iter().filter(|name| !answer[name].is_null());
     let fields = Map::from_iter(fields.map(|name| (name.to_owned(), answer[name].clone())));
-    (!fields.is_empty())
-        .then(|| serde_json::from_str(&Value::Object(fields).to_string()).or(Err(SHAPE)))
-        .transpose()
+    if fields.is_empty() {
+        return Ok(None);
+    }
+    let mut finding = serde_json::from_str(&Value::Object(fields).to_string()).or(Err(SHAPE))?;
+    if let Finding::Agree { index, value, .. } = &mut finding {
+        let [exact_index, exact_value] = exact_statement(line).ok_or(SHAPE)?;
+        // If 1 and "1" were two indexes, their values would never be compared.
+        if !index.is_string() {
+            *index = exact_index.into();
+        }
+        *value = exact_value.into();
+    }
+    Ok(Some(finding))
+}
+
+fn fields_of(json: &str) -> Option<BTreeMap<String, &RawValue>> {
+    serde_json::from_str(json).ok()
+}
+
+/// Returns the texts of the index and the value in a line with `agree`.
+fn exact_statement(line: &str) -> Option<[String; 2]> {
+    let statement = fields_of(without_mark(line))?.remove("agree")?.get();
+    // Serde also reads a struct from an array of its fields.
+    let [_, index, value] = match fields_of(statement) {
+        Some(fields) => ["subject", "index", "value"].map(|name| fields.get(name).copied()),
+        None => serde_json::from_str::<[&RawValue; 3]>(statement).ok()?.map(Some),
+    };
+    Some([exact_text(index?)?, exact_text(value?)?])
+}
+
+/// Returns one spelling of some JSON. A [`Value`] would round long integers, and confuse adjacent floats.
+fn exact_text(json: &RawValue) -> Option<String> {
+    let json = json.get();
+    Some(match json.bytes().next()? {
+        b'{' => {
+            let field = |(name, value)| Some(format!("{}:{}", Value::String(name), exact_text(value)?));
+            let fields = fields_of(json)?.into_iter().map(field).collect::<Option<Vec<_>>>()?;
+            format!("{{{}}}", fields.join(","))
+        }
+        b'[' => {
+            let items = serde_json::from_str::<Vec<&RawValue>>(json).ok()?;
+            let items = items.into_iter().map(exact_text).collect::<Option<Vec<_>>>()?;
+            format!("[{}]", items.join(","))
+        }
+        b'"' => serde_json::from_str::<Value>(json).ok()?.to_string(),
+        b'-' | b'0'..=b'9' if json.contains(['.', 'e', 'E']) => format!("{:?}", json.parse::<f64>().ok()?),
+        _ => json.to_owned(),
+    })
 }
 
 /// Go, for one, capitalises the names of fields.
@@ -41,7 +91,7 @@ pub(super) fn value_of(answer: &Value) -> &Value {
 
 /// Returns the JSON of the value as it is written. A [`Value`] would round a long integer, which may be a key.
 pub(super) fn exact_value(line: &str) -> Option<String> {
-    let fields = serde_json::from_str::<BTreeMap<String, &RawValue>>(line).ok()?;
+    let fields = fields_of(line)?;
     fields.iter().rfind(|(name, _)| name.eq_ignore_ascii_case("value")).map(|(_, value)| value.to_string())
 }
 
@@ -58,4 +108,25 @@ pub(super) fn misplaced_value(answer: &Value, op: &str) -> Option<String> {
     Some(format!(
         "the client's answer to {op} has no \"value\", which counts as null, and this field is ignored: {name:?}"
     ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn compared_text(value: &str) -> String {
+        let line = format!(r#"{{"agree": {{"subject": "s", "index": 1, "value": {value} }}}}"#);
+        let Ok(Some(Finding::Agree { value, .. })) = finding_in(&line, &parse(&line).unwrap()) else {
+            panic!("{line} is no statement")
+        };
+        plain_text(&value)
+    }
+
+    #[test]
+    fn only_equal_values_agree() {
+        for [one, other] in [["1", r#""1""#], ["[18446744073709551616]", "[18446744073709551617]"]] {
+            assert_ne!(compared_text(one), compared_text(other));
+        }
+        assert_eq!(compared_text(r#"{"b": [1e2, null], "a": "\u0061"}"#), r#"{"a":"a","b":[100.0,null]}"#);
+    }
 }

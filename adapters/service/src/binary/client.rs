@@ -215,7 +215,7 @@ impl Client {
         let request = self.requests.get_mut(id).ok_or("it needs the \"id\" of a request")?;
         // A client may use one struct for all its lines, and leave the unused fields null.
         let has_result = !answer["result"].is_null();
-        match (answer::finding_in(&answer), &request.purpose) {
+        match (answer::finding_in(line, &answer), &request.purpose) {
             (Ok(None), _) => (),
             // An answer may have further fields of any name.
             (Err(_), _) if has_result => self.warnings.push(

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use wavetank_process::{
     preemption::{Hold, Preempted},
     raft_core::NodeId,
-    service::{Arguments, Ending, StackFrame, Thread},
+    service::{Arguments, Ending, Finding, StackFrame, Thread},
 };
 
 use super::record::{Order, Record, Report, outcome, source, status};
@@ -71,13 +71,25 @@ pub(super) fn record_of(input: ServiceInput<'_>, now: u64) -> Record<Order> {
     }
 }
 
+/// The value of `Agree` is its exact text and its former one. An earlier module sends only the latter.
+fn finding_in(data: &[u8]) -> Option<Finding> {
+    let mut finding = serde_json::from_slice(data).ok()?;
+    if let Finding::Agree { value, former_text, .. } = &mut finding
+        && value.is_array()
+    {
+        *former_text = value[1].as_str().map(str::to_owned);
+        *value = value[0].take();
+    }
+    Some(finding)
+}
+
 /// Returns `None` for a record that only concerns the kernel.
 pub(super) fn event_of(record: Record<Report>) -> Option<ServiceEvent> {
     let Record { kind, first, second, .. } = record;
     Some(match kind {
         Report::Idle => ServiceEvent::Idle { timer: (second != 0).then_some(first), is_midway: false },
         Report::Recorded => ServiceEvent::Recorded(first, record.text()),
-        Report::Finding => ServiceEvent::Found(first, serde_json::from_slice(&record.data).ok()?),
+        Report::Finding => ServiceEvent::Found(first, finding_in(&record.data)?),
         Report::Finished => {
             let ending = match second {
                 outcome::SUCCEEDED => Ending::Succeeded(record.text()),

@@ -178,7 +178,7 @@ impl<S: System> Supervisor<S> {
 
     pub(super) fn pass_finding(&mut self, call: u64, finding: Finding, context: &mut Context<'_>) {
         let Some(arguments) = self.calls.all.get(call as usize) else { return };
-        if let Finding::Agree { subject, index, value } = &finding {
+        if let Finding::Agree { subject, index, value, .. } = &finding {
             let statement = format!(
                 "{} sees {subject} at {}: {}",
                 label(arguments),

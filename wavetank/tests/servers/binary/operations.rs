@@ -46,7 +46,8 @@ fn an_operation_fails_the_run() {
     let report = audit_on_two_servers(r#"r.fail("rule 2 is broken", r.choice)"#);
     let about = report.violates("Assertion", &["rule 2 is broken, in c1 #1 (audit on n1): 7"]).about();
     assert_eq!([&about["kind"], &about["context"][0]], ["operation-failed", "rule 2 is broken"]);
-    audit_on_two_servers("r.fail(None)").violates("Panic", &["invalid line", r#"with a "kind""#]);
+    audit_on_two_servers(r#"os.write(1, b'{"id": %d, "fail": {}}\n' % r.id)"#)
+        .violates("Panic", &["invalid line", r#"with a "kind""#]);
 }
 
 #[test]
@@ -55,8 +56,11 @@ fn servers_must_agree_on_a_value_at_an_index() {
         "Assertion",
         &["disagree on rows at 5", r#"on n1) sees {"x":"1"}"#, r#"on n2) sees {"x":"2"}"#],
     );
-    audit_on_two_servers(r#"r.agree("rows", os.environ["ID"], os.environ["ID"]); r.agree("keys", 1, [3])"#)
-        .passes();
+    audit_on_two_servers(
+        r#"r.agree("rows", os.environ["ID"], os.environ["ID"]); r.agree("keys", 1, {b"3"})"#,
+    )
+    .passes();
+    audit_on_two_servers(r#"r.agree("sum", 1, 2**80 + int(os.environ["ID"]))"#).violates("Assertion", &[]);
 }
 
 #[test]

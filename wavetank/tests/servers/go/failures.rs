@@ -20,6 +20,18 @@ fn an_operation_fails_the_run() {
 }
 
 #[test]
+fn no_finding_is_lost() {
+    for (bug, check, text) in [
+        ("prints-alike", "Assertion", "disagree on words at 7"),
+        ("mixes-modules", "Assertion", "disagree on words at 7"),
+        ("states-a-function", "Assertion", "a func() has no content"),
+        ("recovers", "Panic", "needs the context of a request"),
+    ] {
+        failing(bug).play(&[WAIT, "recover"]).violates(check, &[text]);
+    }
+}
+
+#[test]
 fn a_hang_is_placed_at_its_loop() {
     let signature = failing("loops").prefixed("WAVETANK_ANSWER_SECONDS=1").signature();
     assert_eq!(["kind", "at", "caller"].map(|field| &signature[field]), ["hung", "loop", "main"]);
