@@ -35,7 +35,7 @@ pub use {
         support,
     },
     lines::{Lines, MAX_LINE_BYTES},
-    network::{Capture, Message, ip_of, refuse, render},
+    network::{Capture, GROUP_DATAGRAM, Message, ip_of, refuse, render},
     random::Random,
     status::{Status, USER, directory_entry, next_entries},
 };

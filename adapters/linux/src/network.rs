@@ -26,6 +26,7 @@ use segment::Segment;
 pub use segment::{Message, refuse, render};
 pub(crate) use socket::Received;
 use socket::{Capacity, Socket, State};
+pub use udp::GROUP_DATAGRAM;
 
 /// The possible initial sizes of a server's TCP buffers. Linux's defaults are close to the larger
 /// sizes, but a run sends too little data to fill such buffers.

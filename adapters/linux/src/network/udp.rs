@@ -12,6 +12,9 @@ use super::{
 };
 use crate::call::{Id, Outcome, ensure, unsupported};
 
+/// The name of an unsupported feature. Many real networks lack it too.
+pub const GROUP_DATAGRAM: &str = "multicast or broadcast";
+
 const MAX_DATAGRAM_BYTES: usize = 65_507;
 
 /// About this much of the receive buffer goes to each datagram, in addition to its data.
@@ -31,7 +34,7 @@ impl Network {
         ensure(to.as_ref().is_none_or(Address::is_bound), EINVAL)?;
         let to = to.as_ref().or(self.sockets[&id].peer.as_ref()).ok_or(EDESTADDRREQ)?.inet();
         if to.ip().is_multicast() || to.ip().is_broadcast() {
-            return unsupported("multicast or broadcast");
+            return unsupported(GROUP_DATAGRAM);
         }
         let [from, to] = self.route(id, to)?;
         ensure(data.len() <= MAX_DATAGRAM_BYTES, EMSGSIZE)?;

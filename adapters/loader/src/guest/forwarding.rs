@@ -4,7 +4,7 @@ use std::mem;
 
 use bytes::Bytes;
 use linux_raw_sys::{errno::*, general::*, net::*};
-use wavetank_linux::name_of_call;
+use wavetank_linux::{GROUP_DATAGRAM, name_of_call};
 
 use super::{
     Guest,
@@ -129,12 +129,10 @@ impl Guest {
             Answer::Blocked(of_socket) => self.wait(Wait::Kernel(call), timeout.or(of_socket)),
             Answer::Refused(errno, feature) => self.refuse(&feature, errno),
             Answer::Syncing => self.wait(Wait::Sync, None),
-            Answer::Unsupported(what) if call.number == __NR_sendmsg && !self.threads.children.is_empty() => {
-                self.fail_if_listed(
-                    call.number,
-                    &format!("{what}, probably to give work to its idle child, such as starting a program"),
-                )
-            }
+            Answer::Unsupported(what) if self.may_pass_work(call, &what) => self.fail_if_listed(
+                call.number,
+                &format!("{what}, probably to give work to its idle child, such as starting a program"),
+            ),
             // A call that exceeds the size of the disk has taken effect, so it cannot fail.
             Answer::Unsupported(what) if may_fill_disk(call) => self.unsupported(&what),
             Answer::Unsupported(what) => self.fail_if_listed(call.number, &what),
@@ -142,6 +140,11 @@ impl Guest {
                 self.fail_if_listed(call.number, &format!("the system call {}", name_of_call(call.number)))
             }
         }
+    }
+
+    /// Whether a call that uses this unsupported feature may be passing descriptors to a child.
+    fn may_pass_work(&self, call: Call, what: &str) -> bool {
+        call.number == __NR_sendmsg && what != GROUP_DATAGRAM && !self.threads.children.is_empty()
     }
 
     /// Makes a call that cannot block, on behalf of no thread. If it waits for the disk, it returns

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use linux_raw_sys::{errno::ENOSYS, general::*};
-use wavetank_linux::name_of_call;
+use wavetank_linux::{GROUP_DATAGRAM, name_of_call};
 use wavetank_process::counter::Gap;
 
 use super::{
@@ -44,6 +44,19 @@ const MAX_MISSING: usize = 200;
 
 /// The guest has got over a refusal after this many further calls. Writes do not count, since it may print a stack.
 const SUSPECT_CALLS: u32 = 24;
+
+/// These transfer a message or change a map. On Linux that does not fail, so programs have no other way.
+const ESSENTIAL_CALLS: [u32; 9] = [
+    __NR_sendto,
+    __NR_sendmsg,
+    __NR_sendmmsg,
+    __NR_recvfrom,
+    __NR_recvmsg,
+    __NR_recvmmsg,
+    __NR_mmap,
+    __NR_munmap,
+    __NR_mprotect,
+];
 
 #[derive(Default)]
 pub(super) struct Gaps {
@@ -126,15 +139,25 @@ impl Guest {
     pub(super) fn fail_if_listed(&mut self, number: u32, what: &str) -> Outcome {
         let name = name_of_call(number);
         if !self.launch.failing_calls.contains(&name) {
-            let names = [&self.launch.failing_calls[..], &[name]].concat();
-            self.unsupported(&format!("{what}\n  if it can do without that, set `failing_calls: {names:?}`"));
+            let advice = if ESSENTIAL_CALLS.contains(&number) && what != GROUP_DATAGRAM {
+                format!("turn off the feature that needs this. Few programs continue if {name} fails")
+            } else {
+                let names = [&self.launch.failing_calls[..], &[name]].concat();
+                format!("if it can do without that, set `failing_calls: {names:?}`")
+            };
+            self.unsupported(&format!("{what}\n  {advice}"));
         }
         if !self.gaps.reported.contains(&Gap::Feature(what.to_owned())) {
             let warning =
                 format!("{name} failed because it is in `failing_calls`, so this was not tested: {what}");
             self.link.send(&Report::Warning(warning));
         }
-        self.refuse(what, ENOSYS)
+        self.note_refusal(what);
+        self.gaps.suspect(format!(
+            "{name} failed because it is in `failing_calls`. If the program cannot do without {what}, \
+             turn off the feature that needs it"
+        ));
+        Err(ENOSYS.into())
     }
 
     pub(super) fn unsupported(&mut self, what: &str) -> ! {
@@ -147,7 +170,7 @@ impl Guest {
             self.link.send(&Report::Suspect(self.gaps.suspect.clone()));
         }
         let stack = match self.turn.lasting_stack.take() {
-            Some(lasting) if matches!(ending, Ending::Hung) => lasting,
+            Some(lasting) if matches!(ending, Ending::Hung | Ending::Starved) => lasting,
             _ => self.stack(usize::MAX).iter().map(|frame| frame.function.clone()).collect(),
         };
         self.ask(&Report::Ended(ending, stack));

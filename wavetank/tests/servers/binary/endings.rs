@@ -65,6 +65,22 @@ fn the_printed_line_lets_an_unsupported_call_fail() {
 }
 
 #[test]
+fn a_call_that_no_program_can_miss_is_not_advised_to_fail() {
+    let subject = super::program(
+        "void run(void) {
+        int ends[2];
+        struct cmsghdr control = {sizeof control, SOL_SOCKET, SCM_RIGHTS};
+        socketpair(AF_UNIX, SOCK_STREAM, 0, ends);
+        if (sendmsg(ends[0], &(struct msghdr){.msg_control = &control, sizeof control}, 0) < 0) exit(1);
+    }",
+    );
+    let report = subject.start();
+    assert!(!report.violates("Unsupported", &["turn off the feature"]).to_string().contains("failing_calls"));
+    let subject = subject.with(r#"failing_calls: ["sendmsg"]"#);
+    subject.start().violates("Panic", &["sendmsg failed because it is in `failing_calls`"]);
+}
+
+#[test]
 fn the_printed_line_supplies_a_system_file() {
     let subject = super::program(
         r#"void print(char *format) {
