@@ -30,7 +30,8 @@ pub(crate) enum Event {
 pub(crate) struct Timer {
     /// The value of the timer's clock at the start of the run.
     pub(crate) origin: u64,
-    pub(crate) due: Option<u64>,
+    /// It is negative if the first expiration was before the start of the run.
+    pub(crate) due: Option<i128>,
     pub(crate) period: u64,
     pub(crate) expirations: u64,
 }
@@ -97,10 +98,11 @@ impl Edges {
 impl Timer {
     /// Returns `true` if it has expired.
     pub(crate) fn advance(&mut self, now: u64) -> bool {
+        let now = i128::from(now);
         let Some(due) = self.due.filter(|due| *due <= now) else { return false };
-        let count = 1 + (now - due).checked_div(self.period).unwrap_or(0);
+        let count = 1 + ((now - due) as u64).checked_div(self.period).unwrap_or(0);
         self.expirations += count;
-        self.due = (self.period != 0).then(|| due.saturating_add(count * self.period));
+        self.due = (self.period != 0).then(|| due + i128::from(count * self.period));
         true
     }
 }

@@ -1,6 +1,7 @@
 // Waiting for descriptors: epoll, poll, select, eventfd and timerfd.
 #include "probe.h"
 
+#include <signal.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
 #include <sys/select.h>
@@ -206,6 +207,23 @@ static void timers(clockid_t clock) {
     SHOW(read_count(timer));
 }
 
+// A periodic timer that began before the process keeps its phase, and counts what it has missed.
+static void old_timers(void) {
+    enum { AGE = 9000, HOUR = 3600, TOLERANCE = 60 };
+    struct itimerspec old = {.it_interval = {HOUR}, .it_value = {time(NULL) - AGE}}, left;
+    int descriptor = timerfd_create(CLOCK_REALTIME, 0);
+    SHOW(timerfd_settime(descriptor, TFD_TIMER_ABSTIME, &old, NULL));
+    SHOW(read_count(descriptor));
+    SHOW(timerfd_gettime(descriptor, &left));
+    SHOW(labs(left.it_value.tv_sec - HOUR / 2) < TOLERANCE);
+
+    timer_t timer;
+    SHOW(timer_create(CLOCK_REALTIME, &(struct sigevent){.sigev_notify = SIGEV_NONE}, &timer));
+    SHOW(timer_settime(timer, TIMER_ABSTIME, &old, NULL));
+    SHOW(timer_gettime(timer, &left));
+    SHOW(labs(left.it_value.tv_sec - HOUR / 2) < TOLERANCE);
+}
+
 void probe_events(void) {
     triggers(0);
     triggers(EPOLLET);
@@ -218,4 +236,5 @@ void probe_events(void) {
     counters();
     timers(CLOCK_MONOTONIC);
     timers(CLOCK_REALTIME);
+    old_timers();
 }

@@ -28,14 +28,15 @@ struct Timer {
     signal: u32,
     thread: Option<ThreadId>,
     value: u64,
-    due: Option<u64>,
+    /// It is negative if the first expiration was before the start of the run.
+    due: Option<i128>,
     period: u64,
     /// How many further expirations its last signal stands for.
     overruns: u64,
 }
 
 impl Timer {
-    fn expiry(&self) -> Option<u64> {
+    fn expiry(&self) -> Option<i128> {
         let counts_work = matches!(self.clock, CLOCK_PROCESS_CPUTIME_ID | CLOCK_THREAD_CPUTIME_ID);
         self.due.filter(|_| !counts_work && 0 <= self.clock.cast_signed())
     }
@@ -45,15 +46,16 @@ impl Guest {
     /// Returns when a timer or the alarm next sends a signal.
     pub(super) fn next_timed_signal(&self) -> Option<u64> {
         let sending = self.timers.all.values().filter(|timer| timer.signal != 0);
-        sending.filter_map(Timer::expiry).chain(self.signals.alarm).min()
+        sending.filter_map(Timer::expiry).map(|due| due.max(0) as u64).chain(self.signals.alarm).min()
     }
 
     pub(super) fn fire_timers(&mut self) {
+        let now = i128::from(self.now);
         let mut signals = Vec::new();
         for (id, timer) in self.timers.all.iter_mut() {
-            let Some(due) = timer.expiry().filter(|due| *due <= self.now) else { continue };
-            let missed = (self.now - due).checked_div(timer.period);
-            timer.due = missed.map(|missed| due + (missed + 1) * timer.period);
+            let Some(due) = timer.expiry().filter(|due| *due <= now) else { continue };
+            let missed = ((now - due) as u64).checked_div(timer.period);
+            timer.due = missed.map(|missed| due + i128::from((missed + 1) * timer.period));
             // A timer has at most one signal pending.
             let earlier = if self.signals.withdraw_of_timer(*id) { timer.overruns + 1 } else { 0 };
             timer.overruns = (earlier + missed.unwrap_or(0)).min(i32::MAX as u64);
@@ -102,7 +104,7 @@ impl Guest {
                 let period = read_time(call.args[2], 1)?.ok_or(EINVAL)?;
                 let time = read_time(call.args[2] + VALUE, 1)?.filter(|time| *time != 0);
                 let origin = if call.flags(1) & TIMER_ABSTIME == 0 { 0 } else { self.clock(timer.clock)? };
-                let due = time.map(|time| (self.now + time).saturating_sub(origin));
+                let due = time.map(|time| i128::from(self.now + time) - i128::from(origin));
                 self.timers.all.insert(id, Timer { due, period, overruns: 0, ..timer });
                 if call.args[3] == 0 { Ok(0) } else { self.write_setting(timer, call.args[3]) }
             }
@@ -116,6 +118,7 @@ impl Guest {
     fn write_setting(&self, timer: Timer, address: u64) -> Outcome {
         write_time(address, timer.period, 1)?;
         // 0 would mean that it is not armed.
-        write_time(address + VALUE, timer.due.map_or(0, |due| due.saturating_sub(self.now).max(1)), 1)
+        let left = timer.due.map_or(0, |due| (due - i128::from(self.now)).max(1));
+        write_time(address + VALUE, left as u64, 1)
     }
 }

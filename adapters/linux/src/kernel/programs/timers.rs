@@ -41,7 +41,7 @@ impl Kernel {
         let now = self.time_of_process();
         let timer = self.timer(call.int(0))?;
         timer.advance(now);
-        let left = timer.due.map_or(0, |due| due - now);
+        let left = timer.due.map_or(0, |due| due as u64 - now);
         call.write_words(
             address,
             [timer.period, left].map(|time| timespec(time.cast_signed())).as_flattened(),
@@ -59,7 +59,7 @@ impl Kernel {
         let now = self.time_of_process();
         let timer = self.timer(call.int(0))?;
         let is_absolute = call.flags(1) & TFD_TIMER_ABSTIME != 0;
-        let due = if is_absolute { value.saturating_sub(timer.origin) } else { now + value };
+        let due = i128::from(value) + if is_absolute { -i128::from(timer.origin) } else { now.into() };
         *timer = Timer { origin: timer.origin, due: (value != 0).then_some(due), period, expirations: 0 };
         // A timer that expires immediately gives a new edge, even if it was readable before.
         self.sample_edges();
@@ -77,7 +77,7 @@ impl Kernel {
             if timer.advance(now) {
                 self.changed.push(*id);
             }
-            next = next.into_iter().chain(timer.due).min();
+            next = next.into_iter().chain(timer.due.map(|due| due as u64)).min();
         }
         next
     }
