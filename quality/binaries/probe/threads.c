@@ -88,6 +88,26 @@ static void spins(long delay_us) {
     SHOW(join(other));
 }
 
+static void *wait_for_ever(void *unused) {
+    while (true) pause();
+    return unused;
+}
+
+static void say_name(pthread_t thread) {
+    char name[16] = "";
+    SHOW(pthread_getname_np(thread, name, sizeof name));
+    // The static build has a prefix only on Linux.
+    SAY("%s", strstr(name, "probe") ?: name);
+}
+
+static void names(void) {
+    pthread_t other = spawn(wait_for_ever, NULL);
+    say_name(other);
+    SHOW(pthread_setname_np(other, "worker"));
+    say_name(other);
+    say_name(pthread_self());
+}
+
 void probe_threads(void) {
     SHOW(gettid() == getpid());
     SHOW(sched_yield());
@@ -98,4 +118,5 @@ void probe_threads(void) {
     conditions();
     spins(0);
     spins(MOMENT_US);
+    names();
 }

@@ -119,8 +119,9 @@ impl Guest {
             __NR_close_range => self.close_range(call),
             __NR_fchdir => self.change_folder(call),
             __NR_getcwd => self.getcwd(call),
+            __NR_write => self.write(call),
             // These are too frequent for a search of the table.
-            __NR_write | __NR_writev | __NR_sendto | __NR_recvfrom | __NR_accept4 => self.forward(call),
+            __NR_writev | __NR_sendto | __NR_recvfrom | __NR_accept4 => self.forward(call),
             _ if !call.paths().is_empty() => self.call_on_path(call),
 
             number => match wavetank_linux::support(number, Scope::Loader) {

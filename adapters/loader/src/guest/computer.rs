@@ -100,20 +100,36 @@ impl Guest {
         Some((self.threads.all.iter().find(|thread| id.parse() == Ok(thread.id))?.id, rest))
     }
 
+    /// Returns the thread whose name is in the file at this path. Another thread can write to that file.
+    pub(super) fn thread_named_in(&self, path: &str) -> Option<u32> {
+        let entry = own_entry(path, self.launch.process_id)?;
+        let (id, entry) = self.entry_of_thread(entry).unwrap_or((self.launch.process_id, entry));
+        (entry == "comm").then_some(id)
+    }
+
+    /// Performs `write`, which renames a thread if it goes to the file with its name.
+    pub(super) fn write(&mut self, call: Call) -> Outcome {
+        let count = self.forward(call)?;
+        if let Some(id) = self.mounted.get(&call.int(0)).and_then(|file| self.thread_named_in(&file.path)) {
+            self.threads.with_id(id)?.rename(host::read(call.args[1], NAME_BYTES.min(count as usize))?);
+        }
+        Ok(count)
+    }
+
     /// Returns a file in the folder of the process, or of the thread with this id.
     fn process_file(&mut self, id: u32, entry: &str) -> Option<String> {
         let stack = &self.space.stack;
         let stack_pages = (stack.end - stack.start) / PAGE;
         let group = self.launch.process_id;
         let threads = self.threads.all.len();
-        let name = self.launch.executable.rsplit('/').next().unwrap_or_default();
+        let name = String::from_utf8_lossy(&self.name_of_thread(id)).into_owned();
         let joined = |texts: &[OsString]| texts.iter().map(|text| text.to_string_lossy() + "\0").collect();
         Some(match entry {
             // The C library finds the first thread's stack here.
             "maps" => format!("{:x}-{:x} rw-p 00000000 00:00 0 [stack]\n", stack.start, stack.end),
             "cmdline" => joined(&self.launch.arguments),
             "environ" => joined(&self.launch.environment),
-            "comm" => format!("{name:.15}\n"),
+            "comm" => format!("{name}\n"),
             "statm" => format!("{stack_pages} {stack_pages} 0 0 0 {stack_pages} 0\n"),
             "stat" => {
                 let [faults_and_times, rest] = [9, 24].map(|count| " 0".repeat(count));
@@ -121,14 +137,14 @@ impl Guest {
                 let memory =
                     format!("{} {stack_pages} {} 0 0 {}", stack_pages * PAGE, u64::MAX, stack.end - PAGE);
                 format!(
-                    "{id} ({name:.15}) R 1 {group} {group} 0 -1{faults_and_times} 20 0 {threads} 0 {start} {memory}{rest}\n"
+                    "{id} ({name}) R 1 {group} {group} 0 -1{faults_and_times} 20 0 {threads} 0 {start} {memory}{rest}\n"
                 )
             }
             "status" => {
                 let sizes = ["Peak", "Size", "HWM", "RSS"]
                     .map(|kind| format!("Vm{kind}:\t{} kB\n", (stack_pages * PAGE) >> 10));
                 format!(
-                    "Name:\t{name:.15}\nState:\tR (running)\nPid:\t{id}\nPPid:\t1\n{}Threads:\t{threads}\n",
+                    "Name:\t{name}\nState:\tR (running)\nPid:\t{id}\nPPid:\t1\n{}Threads:\t{threads}\n",
                     sizes.concat()
                 )
             }
@@ -147,12 +163,14 @@ impl Guest {
     pub(super) fn prctl(&mut self, call: Call) -> Outcome {
         match call.flags(0) {
             PR_SET_NAME => {
-                let mut name = host::read_text(call.args[1])?;
-                name.resize(NAME_BYTES - 1, 0);
-                self.thread().name[..name.len()].copy_from_slice(&name);
+                self.thread().rename(host::read_text(call.args[1])?);
                 Ok(0)
             }
-            PR_GET_NAME => host::write(call.args[1], &self.thread().name),
+            PR_GET_NAME => {
+                let mut name = self.name_of_thread(self.threads.all[self.threads.current].id);
+                name.resize(NAME_BYTES, 0);
+                host::write(call.args[1], &name)
+            }
             // These options only affect core dumps, debuggers and memory performance.
             PR_SET_VMA | PR_SET_DUMPABLE | PR_SET_PTRACER | PR_SET_THP_DISABLE => Ok(0),
             // No parent ever dies, no program has privileges, and timers are late anyway.

@@ -131,8 +131,6 @@ impl Guest {
         match own_entry(path, self.launch.process_id)? {
             "exe" => Some(self.launch.executable.clone()),
             "cwd" => Some(self.launch.folder.clone()),
-            // A thread names another one by writing to this file.
-            entry if entry.starts_with("task/") && entry.ends_with("/comm") => Some("/dev/null".to_owned()),
             entry => Some(self.mounted.get(&entry.strip_prefix("fd/")?.parse().ok()?)?.path.clone()),
         }
     }
@@ -265,12 +263,13 @@ impl Guest {
     fn call_outside_disk(&mut self, call: Call, path: String, target: Target) -> Outcome {
         let status = self.status_of(&path, &target);
         let kind = status.map(|status| status.mode & S_IFMT);
+        let is_writable = self.thread_named_in(&path).is_some();
         match call.number {
             __NR_newfstatat => status?.write(call.args[2]),
             __NR_statfs => status.and_then(|_| self.forward(call.with_text(0, "/")?)),
             __NR_faccessat | __NR_faccessat2 => {
                 ensure(status?.mode & S_IXUSR != 0 || call.flags(2) & X_OK == 0, EACCES)?;
-                ensure(call.flags(2) & W_OK == 0, EROFS).and(Ok(0))
+                ensure(is_writable || call.flags(2) & W_OK == 0, EROFS).and(Ok(0))
             }
             __NR_readlinkat => match target {
                 Target::Link(target) => return_link(call, target.as_bytes()),
@@ -281,7 +280,7 @@ impl Guest {
                 self.launch.folder = normalised(&path);
                 Ok(0)
             }
-            __NR_openat if call.flags(2) & (O_ACCMODE | O_CREAT | O_TRUNC) == O_RDONLY => {
+            __NR_openat if is_writable || call.flags(2) & (O_ACCMODE | O_CREAT | O_TRUNC) == O_RDONLY => {
                 ensure(kind? == S_IFDIR || call.flags(2) & O_DIRECTORY == 0, ENOTDIR)?;
                 let content = match target {
                     Target::OnHost(on_host) => self.open_on_host(&path, on_host)?.content,
@@ -289,7 +288,7 @@ impl Guest {
                     Target::Link(_) => return Err(ELOOP.into()),
                     Target::Folder(names) => listing(&path, names),
                 };
-                let flags = call.flags(2) & (O_CLOEXEC | O_NONBLOCK);
+                let flags = call.flags(2) & (O_ACCMODE | O_CLOEXEC | O_NONBLOCK);
                 let number =
                     self.forward(Call::new(__NR_openat, &[0, 0, flags.into()]).with_text(1, "/dev/null")?)?;
                 self.mounted.insert(

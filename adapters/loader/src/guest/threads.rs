@@ -101,6 +101,11 @@ impl Thread {
         self.wake();
     }
 
+    pub(super) fn rename(&mut self, mut name: Vec<u8>) {
+        name.resize(NAME_BYTES - 1, 0);
+        self.name[..name.len()].copy_from_slice(&name);
+    }
+
     pub(super) fn wake(&mut self) {
         self.wait = None;
         self.deadline = None;
@@ -138,6 +143,14 @@ impl Threads {
 impl Guest {
     pub(super) fn thread(&mut self) -> &mut Thread {
         &mut self.threads.all[self.threads.current]
+    }
+
+    /// A thread has the name of the executable until it gets its own.
+    pub(super) fn name_of_thread(&self, id: ThreadId) -> Vec<u8> {
+        let thread = self.threads.all.iter().find(|thread| thread.id == id);
+        let own = thread.map(|thread| &thread.name[..]).filter(|name| name[0] != 0);
+        let name = own.unwrap_or(self.launch.executable.rsplit('/').next().unwrap_or_default().as_bytes());
+        name.iter().copied().take_while(|byte| *byte != 0).take(NAME_BYTES - 1).collect()
     }
 
     /// Lets the current thread wait, for at most this many nanoseconds.
