@@ -6,6 +6,8 @@ mod control;
 mod paths;
 mod files;
 mod sockets;
+mod interfaces;
+mod netlink;
 mod transfer;
 mod process;
 mod calls;
@@ -15,6 +17,7 @@ mod programs;
 use std::{cell::RefCell, rc::Rc};
 
 use linux_raw_sys::general::{O_RDONLY, O_WRONLY};
+use litemap::LiteMap;
 use wavetank_fs::simulated::disk::Files;
 
 use crate::{
@@ -22,7 +25,7 @@ use crate::{
     descriptors::{Descriptors, Limits, Object},
     device::{Channel, Device},
     disk::Disk,
-    network::{Message, Network},
+    network::{Message, Network, Options},
     random::Random,
     status::SECOND,
 };
@@ -68,6 +71,8 @@ pub struct Kernel {
     descriptors: Descriptors,
     disk: Disk,
     network: Network,
+    /// Those of each netlink socket that has any.
+    netlink_options: LiteMap<Id, Options>,
     /// What the process has written to its standard output, standard error and log files.
     logs: logs::Logs,
     /// What it has written to each [`Channel`].
@@ -94,6 +99,7 @@ impl Kernel {
             descriptors: Descriptors::default(),
             disk: Disk::new(files, EPOCH.cast_signed(), random.number()),
             network: Network::new(settings.server, settings.boots, random.number()),
+            netlink_options: LiteMap::new(),
             random,
 
             logs: logs::Logs::default(),

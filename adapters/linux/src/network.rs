@@ -22,6 +22,7 @@ use crate::call::{Id, Outcome, ensure};
 pub use address::ip_of;
 pub(crate) use address::{Address, MAX_SERVERS, family_of};
 pub use capture::Capture;
+pub(crate) use options::{MAX_BUFFER, Options};
 use segment::Segment;
 pub use segment::{Message, refuse, render};
 pub(crate) use socket::Received;
@@ -87,7 +88,7 @@ impl Network {
             Address::Inet(address::UNBOUND)
         };
         let is_tcp = is_stream && !is_unix;
-        let bytes = if is_tcp { self.tcp_buffer_bytes } else { options::MAX_BUFFER as usize };
+        let bytes = if is_tcp { self.tcp_buffer_bytes } else { MAX_BUFFER as usize };
         let id = if is_unix || self.last_private_id.is_none() {
             self.next_private_id()
         } else {

@@ -4,6 +4,7 @@
 #include <arpa/inet.h>
 #include <cpuid.h>
 #include <ifaddrs.h>
+#include <net/if.h>
 #include <sched.h>
 #include <sys/auxv.h>
 #include <sys/random.h>
@@ -76,6 +77,8 @@ static void interfaces(void) {
         struct sockaddr_in *address = (struct sockaddr_in *)interface->ifa_addr;
         if (!address || address->sin_family != AF_INET) continue;
         SAY("%s has %s", interface->ifa_name, inet_ntoa(address->sin_addr));
+        address = (struct sockaddr_in *)interface->ifa_broadaddr;
+        if (interface->ifa_flags & IFF_BROADCAST) SAY("broadcast to %s", inet_ntoa(address->sin_addr));
     }
 }
 

@@ -1,6 +1,7 @@
 // Blocking sockets and pipes, which Go's runtime never uses.
 #include "probe.h"
 
+#include <linux/netlink.h>
 #include <sys/ioctl.h>
 #include <sys/sendfile.h>
 #include <sys/uio.h>
@@ -114,6 +115,31 @@ static void files_to_sockets(void) {
     SAY("%.6s", received);
 }
 
+static int option(int descriptor, int level, int name) {
+    int value;
+    return getsockopt(descriptor, level, name, &value, &(socklen_t){sizeof value}) < 0 ? -1 : value;
+}
+
+static void netlink_options(void) {
+    int route = socket(AF_NETLINK, SOCK_RAW, NETLINK_ROUTE);
+    SHOW(option(route, SOL_SOCKET, SO_DOMAIN));
+    SHOW(option(route, SOL_SOCKET, SO_SNDBUF) > 0);
+    SHOW(setsockopt(route, SOL_SOCKET, SO_RCVBUF, &(int){32768}, sizeof(int)));
+    SHOW(option(route, SOL_SOCKET, SO_RCVBUF));
+    SHOW(setsockopt(route, SOL_NETLINK, NETLINK_EXT_ACK, &(int){true}, sizeof(int)));
+    struct timeval timeout = {0, MOMENT_US};
+    SHOW(setsockopt(route, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout));
+    SHOW(recv(route, received, PAGE, 0));
+}
+
+static void bound_device(void) {
+    int own = socket(AF_INET, SOCK_DGRAM, 0);
+    socklen_t length = PAGE;
+    SHOW(setsockopt(own, SOL_SOCKET, SO_BINDTODEVICE, "lo", 2));
+    SHOW(getsockopt(own, SOL_SOCKET, SO_BINDTODEVICE, received, &length));
+    SAY("%s has %u bytes", received, length);
+}
+
 void probe_sockets(void) {
     for (int index = 0; index < LARGE; index++) sent[index] = index % PERIOD;
     enum { TCP, UNIX, PIPE, KINDS };
@@ -130,4 +156,6 @@ void probe_sockets(void) {
     whole_messages();
     files_to_sockets();
     close_during_read();
+    netlink_options();
+    bound_device();
 }

@@ -9,9 +9,7 @@
 mod polling;
 mod outlooks;
 mod timers;
-mod interfaces;
 mod streams;
-mod netlink;
 mod operator;
 
 use std::{cell::Cell, mem, rc::Rc};

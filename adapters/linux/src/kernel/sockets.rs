@@ -11,7 +11,7 @@ use crate::{
     call::{Call, Id, Outcome, Stop, ensure, refused, unsupported},
     descriptors::Object,
     disk::Follow,
-    network::{Address, family_of},
+    network::{Address, Options, family_of},
 };
 
 /// The flags that may be added to the type of a socket.
@@ -55,6 +55,21 @@ pub(super) fn report_address(
     call.write_with_length(&address.map(Address::encode).unwrap_or_default(), at, length_at)
 }
 
+/// Returns the value that `setsockopt` is given.
+pub(super) fn read_option(call: &mut Call<'_>) -> Outcome<Vec<u8>> {
+    let length = usize::try_from(call.int(4)).or(Err(EINVAL))?;
+    call.read(call.args[3], length.min(MAX_OPTION_BYTES))
+}
+
+/// Stores the result of `getsockopt`.
+pub(super) fn report_option(call: &mut Call<'_>, value: impl FnOnce() -> Outcome<Vec<u8>>) -> Outcome {
+    let room = usize::try_from(call.read_int(call.args[4])?).or(Err(EINVAL))?;
+    let mut value = value()?;
+    value.truncate(room);
+    call.write(call.args[3], &value)?;
+    call.write(call.args[4], &(value.len() as u32).to_le_bytes())
+}
+
 pub(super) fn read_address(call: &mut Call<'_>, at: u64, length: u32) -> Outcome<Vec<u8>> {
     ensure(length <= MAX_ADDRESS_BYTES, EINVAL)?;
     call.read(at, length as usize)
@@ -79,7 +94,8 @@ impl Kernel {
         if !must_wait || self.descriptors.open[&id].flags & O_NONBLOCK != 0 {
             return outcome;
         }
-        let has_timeout = self.network.sockets.get(&id).is_some_and(|socket| socket.limits_blocking());
+        let has_timeout = self.network.sockets.get(&id).is_some_and(|socket| socket.limits_blocking())
+            || self.netlink_options.get(&id).is_some_and(Options::limits_blocking);
         if has_timeout && !self.programs.are_running() {
             return unsupported("SO_RCVTIMEO or SO_SNDTIMEO on a blocking socket");
         }
@@ -215,17 +231,12 @@ impl Kernel {
 
     pub(super) fn setsockopt(&mut self, call: &mut Call<'_>) -> Outcome {
         let id = self.socket_of(call)?;
-        let length = usize::try_from(call.int(4)).or(Err(EINVAL))?;
-        let value = call.read(call.args[3], length.min(MAX_OPTION_BYTES))?;
-        self.network.sockets[&id].set_option((call.flags(1), call.flags(2)), value)
+        self.network.sockets[&id].set_option((call.flags(1), call.flags(2)), read_option(call)?)
     }
 
     pub(super) fn getsockopt(&mut self, call: &mut Call<'_>) -> Outcome {
         let id = self.socket_of(call)?;
-        let room = usize::try_from(call.read_int(call.args[4])?).or(Err(EINVAL))?;
-        let mut value = self.network.sockets[&id].option((call.flags(1), call.flags(2)))?;
-        value.truncate(room);
-        call.write(call.args[3], &value)?;
-        call.write(call.args[4], &(value.len() as u32).to_le_bytes())
+        let name = (call.flags(1), call.flags(2));
+        report_option(call, || self.network.sockets[&id].option(name))
     }
 }

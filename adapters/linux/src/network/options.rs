@@ -20,6 +20,8 @@ pub(super) const RECEIVE_BUFFER: Name = (SOL_SOCKET, SO_RCVBUF);
 const KEEP_ALIVE: Name = (SOL_SOCKET, SO_KEEPALIVE);
 const LINGER: Name = (SOL_SOCKET, SO_LINGER);
 const BROADCAST: Name = (SOL_SOCKET, SO_BROADCAST);
+const DEVICE: Name = (SOL_SOCKET, SO_BINDTODEVICE);
+const CONGESTION: Name = (TCP, TCP_CONGESTION);
 const NO_DELAY: Name = (TCP, TCP_NODELAY);
 const IDLE_SECONDS: Name = (TCP, TCP_KEEPIDLE);
 const PROBE_SECONDS: Name = (TCP, TCP_KEEPINTVL);
@@ -32,10 +34,10 @@ const SWITCHES: [Name; 5] = [REUSE_ADDRESS, REUSE_PORT, KEEP_ALIVE, BROADCAST, N
 
 /// The limits for `SO_SNDBUF` and `SO_RCVBUF`. Linux doubles the requested size.
 const MIN_BUFFER: u32 = 2_304;
-pub(super) const MAX_BUFFER: u32 = 212_992;
+pub(crate) const MAX_BUFFER: u32 = 212_992;
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Options(Vec<(Name, Vec<u8>)>);
+pub(crate) struct Options(Vec<(Name, Vec<u8>)>);
 
 /// When an idle connection is probed, and when it times out. Both times count from the peer's last segment.
 pub(super) struct KeepAlive {
@@ -55,8 +57,9 @@ fn default_of(name: Name) -> Option<i32> {
 }
 
 impl Options {
-    pub(super) fn set(&mut self, name: Name, mut value: Vec<u8>) -> Outcome {
-        ensure(name.0 == IP || size_of::<i32>() <= value.len(), EINVAL)?;
+    pub(crate) fn set(&mut self, name: Name, mut value: Vec<u8>) -> Outcome {
+        let may_be_short = name.0 == IP || matches!(name, DEVICE | CONGESTION);
+        ensure(may_be_short || size_of::<i32>() <= value.len(), EINVAL)?;
         let number = int_of(&value);
         match name {
             IDLE_SECONDS | PROBE_SECONDS => ensure((1..=i16::MAX.into()).contains(&number), EINVAL)?,
@@ -71,6 +74,11 @@ impl Options {
             }
             SEND_BUFFER | RECEIVE_BUFFER => {
                 value = (2 * number.cast_unsigned().clamp(MIN_BUFFER, MAX_BUFFER)).to_le_bytes().into();
+            }
+            // Linux returns the name with one NUL, or nothing.
+            DEVICE => {
+                value.truncate(value.iter().take_while(|byte| **byte != 0).count());
+                value.extend((!value.is_empty()).then_some(0));
             }
             (IP, IP_ADD_MEMBERSHIP | MCAST_JOIN_GROUP) => return unsupported("multicast"),
             _ if SWITCHES.contains(&name) => value = i32::from(number != 0).to_le_bytes().into(),
@@ -88,9 +96,10 @@ impl Options {
         self.0.iter().find(|(other, _)| *other == name).map(|(_, value)| &value[..])
     }
 
-    pub(super) fn value(&self, name: Name) -> Outcome<Vec<u8>> {
+    pub(crate) fn value(&self, name: Name) -> Outcome<Vec<u8>> {
         match self.given(name) {
             Some(value) => Ok(value.to_vec()),
+            None if name == DEVICE => Ok(Vec::new()),
             None if name == LINGER => Ok(vec![0; size_of::<linger>()]),
             None if TIMEOUTS.contains(&name) => Ok(vec![0; size_of::<timeval>()]),
             None => default_of(name).map(|value| value.to_le_bytes().into()).ok_or_else(|| {
@@ -104,7 +113,7 @@ impl Options {
         self.given(name).map(int_of).or_else(|| default_of(name)).unwrap_or(0).unsigned_abs().into()
     }
 
-    pub(super) fn is_on(&self, name: Name) -> bool {
+    pub(crate) fn is_on(&self, name: Name) -> bool {
         self.number(name) != 0
     }
 
@@ -126,14 +135,14 @@ impl Options {
         self.given(LINGER).is_some_and(|value| int_of(value) != 0 && int_of(&value[size_of::<i32>()..]) == 0)
     }
 
-    pub(super) fn timeout(&self, is_read: bool) -> Option<u64> {
+    pub(crate) fn timeout(&self, is_read: bool) -> Option<u64> {
         let [for_reads, for_writes] = TIMEOUTS;
         let value = words_of(self.given(if is_read { for_reads } else { for_writes })?);
         let [seconds, microseconds] = value.first_chunk()?.map(|part| part.min(u32::MAX.into()));
         Some(seconds * SECOND + microseconds * 1_000).filter(|timeout| 0 < *timeout)
     }
 
-    pub(super) fn limits_blocking(&self) -> bool {
+    pub(crate) fn limits_blocking(&self) -> bool {
         TIMEOUTS.iter().filter_map(|name| self.given(*name)).flatten().any(|byte| *byte != 0)
     }
 }

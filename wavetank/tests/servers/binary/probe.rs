@@ -48,6 +48,7 @@ fn the_computer_is_the_same_on_every_host() {
             "host n1",
             "lo has 127.0.0.1",
             "eth0 has 10.0.0.1",
+            "broadcast to 10.0.0.255",
             "end of computer",
         ];
         assert_contains(&lines.concat(), &facts);

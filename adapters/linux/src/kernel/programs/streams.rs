@@ -5,12 +5,12 @@ use std::mem::offset_of;
 use linux_raw_sys::{errno::*, general::*, ioctl::*, net::*};
 use wavetank_fs::disk::SECTOR;
 
-use super::{Attempt, READS, WRITES, interfaces};
+use super::{Attempt, READS, WRITES};
 use crate::{
     call::{Call, Memory, Outcome, Stop, ensure, refused},
     descriptors::Object,
     device::Device,
-    kernel::{Kernel, calls::dispatch, transfer::Layout},
+    kernel::{Kernel, calls::dispatch, interfaces, transfer::Layout},
 };
 
 /// The commands for terminals fail on a real server too.
@@ -60,7 +60,10 @@ impl Kernel {
         }
         let open = self.descriptors.usable(call.int(0))?;
         let socket = self.network.sockets.get(&open.id);
-        attempt.timeout = socket.and_then(|socket| socket.timeout(is_read));
+        attempt.timeout = match socket {
+            Some(socket) => socket.timeout(is_read),
+            None => self.netlink_options.get(&open.id).and_then(|options| options.timeout(is_read)),
+        };
         let is_stream = socket.is_some_and(|socket| socket.is_stream && !socket.has_packets)
             || matches!(open.object, Object::Pipe(_));
         let is_blocking = open.flags & O_NONBLOCK == 0 && flags & (MSG_DONTWAIT | MSG_PEEK) == 0;

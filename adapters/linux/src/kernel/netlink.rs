@@ -5,16 +5,23 @@ use std::mem::offset_of;
 use linux_raw_sys::{
     errno::*,
     general::*,
-    net::{AF_INET, AF_INET6, AF_NETLINK, MSG_DONTWAIT, MSG_PEEK, MSG_TRUNC, msghdr},
+    net::{
+        AF_INET, AF_INET6, AF_NETLINK, MSG_DONTWAIT, MSG_PEEK, MSG_TRUNC, SO_DOMAIN, SO_ERROR, SO_PROTOCOL,
+        SO_RCVBUF, SO_SNDBUF, SO_TYPE, SOCK_RAW, SOL_NETLINK, SOL_SOCKET, msghdr,
+    },
     netlink::{rt_scope_t::RT_SCOPE_HOST, *},
 };
 
-use super::interfaces::{self, Interface};
+use super::{
+    Kernel,
+    interfaces::{self, Interface},
+    sockets::{read_option, report_option},
+};
 use crate::{
-    call::{Buffers, Call, Outcome, ensure, refused},
+    call::{Buffers, Call, Id, Outcome, ensure, refused},
     descriptors::Object,
     events::Event,
-    kernel::Kernel,
+    network::{MAX_BUFFER, Options},
 };
 
 const HEADER_BYTES: usize = size_of::<nlmsghdr>();
@@ -39,10 +46,12 @@ impl Interface {
             .map(u32::to_le_bytes)
             .as_flattened()
             .to_vec();
+        let broadcast = [if self.ip.is_loopback() { 0 } else { u8::MAX }; 6];
         let attributes = [
             (IFLA_IFNAME, self.name),
             (IFLA_MTU, &self.mtu.to_le_bytes()),
             (IFLA_ADDRESS, &self.hardware_address),
+            (IFLA_BROADCAST, &broadcast),
         ];
         with_attributes(head, &attributes.map(|(kind, value)| (kind as u16, value)))
     }
@@ -54,8 +63,11 @@ impl Interface {
             .as_flattened()
             .to_vec();
         let ip = self.ip.octets();
-        let attributes = [(IFA_ADDRESS, &ip[..]), (IFA_LOCAL, &ip), (IFA_LABEL, self.name)];
-        with_attributes(head, &attributes.map(|(kind, value)| (kind as u16, value)))
+        let broadcast = self.broadcast().map(|address| address.octets());
+        let mut attributes = vec![(IFA_ADDRESS as u16, &ip[..]), (IFA_LOCAL as u16, &ip)];
+        attributes.extend(broadcast.as_ref().map(|address| (IFA_BROADCAST as u16, &address[..])));
+        attributes.push((IFA_LABEL as u16, self.name));
+        with_attributes(head, &attributes)
     }
 }
 
@@ -110,6 +122,18 @@ fn receive(
     Ok(count)
 }
 
+fn option(options: &Options, name: (u32, u32)) -> Outcome<Vec<u8>> {
+    let number = match name {
+        (SOL_SOCKET, SO_TYPE) => SOCK_RAW,
+        (SOL_SOCKET, SO_DOMAIN) => AF_NETLINK,
+        (SOL_SOCKET, SO_PROTOCOL) => NETLINK_ROUTE,
+        (SOL_SOCKET, SO_SNDBUF | SO_RCVBUF) if !options.is_on(name) => MAX_BUFFER,
+        (SOL_SOCKET, SO_ERROR) | (SOL_NETLINK, _) if !options.is_on(name) => 0,
+        _ => return options.value(name),
+    };
+    Ok(number.to_le_bytes().into())
+}
+
 #[expect(non_upper_case_globals, reason = "these are Linux's names")]
 impl Kernel {
     pub(super) fn concerns_netlink(&mut self, number: u32, call: &Call<'_>) -> bool {
@@ -121,6 +145,18 @@ impl Kernel {
                 .usable(call.int(0))
                 .is_ok_and(|open| matches!(open.object, Object::Event(Event::Netlink(_)))),
             _ => false,
+        }
+    }
+
+    /// Only the timeouts have an effect, since each reply fits into any buffer.
+    fn netlink_option(&mut self, number: u32, id: Id, call: &mut Call<'_>) -> Outcome {
+        let name @ (level, _) = (call.flags(1), call.flags(2));
+        ensure(matches!(level, SOL_SOCKET | SOL_NETLINK), ENOPROTOOPT)?;
+        self.netlink_options.retain(|id, _| self.descriptors.open.contains_key(id));
+        let options = self.netlink_options.entry(id).or_default();
+        match number {
+            __NR_setsockopt => options.set(name, read_option(call)?),
+            _ => report_option(call, || option(options, name)),
         }
     }
 
@@ -142,7 +178,7 @@ impl Kernel {
                 let length_at = call.args[1] + offset_of!(msghdr, msg_namelen) as u64;
                 (call.vectors(vectors, count)?, [name, length_at], call.flags(2))
             }
-            _ => return Err(refused(ENOPROTOOPT, "options of netlink")),
+            _ => return self.netlink_option(number, id, call),
         };
         if matches!(number, __NR_write | __NR_sendto | __NR_sendmsg) {
             ensure(unread.is_empty(), EBUSY)?;

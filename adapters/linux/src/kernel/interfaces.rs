@@ -33,6 +33,16 @@ pub(super) struct Interface {
     pub(super) hardware_address: [u8; 6],
 }
 
+impl Interface {
+    fn netmask(&self) -> Ipv4Addr {
+        !Ipv4Addr::from(u32::MAX >> self.prefix)
+    }
+
+    pub(super) fn broadcast(&self) -> Option<Ipv4Addr> {
+        (!self.ip.is_loopback()).then(|| self.ip | !self.netmask())
+    }
+}
+
 pub(super) fn of(server: u64) -> [Interface; 2] {
     const WORKING: u32 = IFF_UP as u32 | IFF_RUNNING as u32;
     let loopback = Interface {
@@ -95,15 +105,13 @@ pub(super) fn ioctl(server: u64, call: &mut Call<'_>) -> Outcome {
         return call.write(call.args[2], all.iter().find(|it| it.index == index).ok_or(ENODEV)?.name);
     }
     let named = all.iter().find(|it| name.starts_with(it.name)).ok_or(ENODEV)?;
-    let hosts = Ipv4Addr::from(u32::MAX >> named.prefix);
     let value = match command {
         SIOCGIFINDEX => named.index.to_le_bytes().into(),
         SIOCGIFFLAGS => (named.flags as u16).to_le_bytes().into(),
         SIOCGIFMTU => named.mtu.to_le_bytes().into(),
         SIOCGIFADDR | SIOCGIFDSTADDR => socket_address(named.ip),
-        SIOCGIFNETMASK => socket_address(!hosts),
-        SIOCGIFBRDADDR if named.ip.is_loopback() => socket_address(Ipv4Addr::UNSPECIFIED),
-        SIOCGIFBRDADDR => socket_address(named.ip | hosts),
+        SIOCGIFNETMASK => socket_address(named.netmask()),
+        SIOCGIFBRDADDR => socket_address(named.broadcast().unwrap_or(Ipv4Addr::UNSPECIFIED)),
         SIOCGIFHWADDR => [&named.hardware.to_le_bytes()[..], &named.hardware_address].concat(),
         _ => return Err(refused(ENOTTY, &format!("ioctl {command:#x}"))),
     };
