@@ -2,8 +2,7 @@ package wavetank
 
 import "wavetank/internal/preempt"
 
-// The types in this file are the lines of docs/protocol.md. For speed, read.go and write.go
-// handle the common ones without the tags, and line_test.go checks that both ways agree.
+// The types in this file are the lines of docs/protocol.md.
 
 // An input has a server and one other field.
 type input struct {

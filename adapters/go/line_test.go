@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"testing"
 
+	"wavetank/internal/fastjson"
 	"wavetank/internal/preempt"
 )
 
@@ -16,16 +17,12 @@ var sampleEnvelopes = []envelope{
 	{Message{"All", 1, 2, 3, map[string]any{`"},\`: []any{"]", struct{}{}}}, []byte("data")}, 4, 5},
 }
 
-var sampleEntries = []Entry{{1, "aa", &Change{Steps: []Step{{Remove, 2}}}}, {Term: 2}}
-
-func TestWriterAgreesWithJSON(t *testing.T) {
+func TestAnswersAreWrittenAsByJSON(t *testing.T) {
+	entries := []Entry{{1, "aa", &Change{Steps: []Step{{Remove, 2}}}}, {Term: 2}}
 	full := answer{
 		Role: PreCandidate, Term: 1, Vote: 2, Leader: 3, Commit: 4, Ticks: 5,
-		Log: &newEntries{After: 1, Entries: sampleEntries},
-		Store: map[string][]byte{
-			"a/1": {1}, "b": nil, "c": {},
-			"<": {2}, ">": {3}, "&": {4}, `\`: {5}, `"`: {6}, "\t": {7}, "\u2028": {8},
-		},
+		Log:      &newEntries{After: 1, Entries: entries},
+		Store:    map[string][]byte{"a/1": {1}, "b": nil, "c": {}, "<": {2}},
 		Reads:    []read{{Read: 1}},
 		Refuse:   "<\"no\">\n…",
 		Pending:  true,
@@ -38,59 +35,25 @@ func TestWriterAgreesWithJSON(t *testing.T) {
 	for i, e := range sampleEnvelopes {
 		full.Send = append(full.Send, send{To: ID(i), Early: i == 1, Message: e})
 	}
-	// A field that is added later must get into the samples, and so into the writer.
-	message := full.Send[3].Message
-	for _, sample := range []any{full, *full.Log, sampleEntries[0], full.Send[1], message, message.Message} {
-		v := reflect.ValueOf(sample)
-		for i := range v.NumField() {
-			if v.Field(i).IsZero() {
-				t.Errorf("the sample of %s lacks %s", v.Type(), v.Type().Field(i).Name)
-			}
-		}
-	}
-	for _, a := range []answer{{Role: Leader}, {Log: &newEntries{Entries: []Entry{}}}, full} {
-		var w writer
-		w.answer(&a)
-		if want, _ := json.Marshal(a); string(w.line) != string(want) || w.err != nil {
-			t.Errorf("got %s and error %v, want %s", w.line, w.err, want)
+	var codec fastjson.Codec
+	for _, line := range []any{&answer{Role: Leader}, &full, new(Program).declare(&full, &start{})} {
+		got, err := codec.Append(nil, line)
+		if want, _ := json.Marshal(line); string(got) != string(want) || err != nil {
+			t.Errorf("got %s and error %v, want %s", got, err, want)
 		}
 	}
 }
 
-func TestReaderAgreesWithJSON(t *testing.T) {
-	const message = `{"server":7,"receive":{"from":2,"message":%s}}`
-	isCommon := map[string]bool{
-		`{"server":7,"ticks":12}`:                       true,
-		`{"server":7,"durable":0}`:                      true,
-		`{"server":7,"propose":"9f"}`:                   true,
-		`{"server":7,"propose":"\""}`:                   false,
-		`{"server":7,"stop":true}`:                      false,
-		`{"ticks":12, "server":7}`:                      false,
-		fmt.Sprintf(message, `{"term":1,"type":"A"}`):   false,
-		fmt.Sprintf(message, `{"type":"\t","term":1}`):  false,
-		fmt.Sprintf(message, `{"type":"A","other":{}}`): false,
-	}
-	for _, e := range sampleEnvelopes {
-		data, _ := json.Marshal(e)
-		isCommon[fmt.Sprintf(message, data)] = true
-	}
-	// One input takes all lines, and must keep nothing of the line before.
-	var got input
-	for line, common := range isCommon {
-		var want input
-		if err := json.Unmarshal([]byte(line), &want); err != nil {
-			t.Fatal(err)
-		}
-		if err := got.read([]byte(line)); err != nil || !reflect.DeepEqual(got, want) {
-			t.Errorf("%s: got %+v and error %v", line, got, err)
-		}
-		if ok := new(input).readCommon([]byte(line)); ok != common {
-			t.Errorf("%s: read without encoding/json: %v", line, ok)
-		}
-		for length := range len(line) {
-			if err := new(input).read([]byte(line[:length])); err == nil {
-				t.Errorf("%s was read", line[:length])
-			}
+func TestAMessageArrivesWithoutItsNote(t *testing.T) {
+	var codec fastjson.Codec
+	for _, want := range sampleEnvelopes {
+		message, _ := json.Marshal(want)
+		line := fmt.Appendf(nil, `{"server":7,"receive":{"from":2,"message":%s}}`, message)
+		var in input
+		err := codec.Unmarshal(line, &in)
+		want.Note = nil
+		if err != nil || !reflect.DeepEqual(in.Receive.Message.envelope, want) {
+			t.Errorf("%s: got %+v and error %v", line, in.Receive, err)
 		}
 	}
 }

@@ -1,6 +1,6 @@
 // Package wavetank runs a Raft implementation that uses goroutines, timers and blocking calls in
 // wavetank's simulator. It implements the JSON line protocol described in docs/protocol.md. See
-// docs/go.md for a guide.
+// docs/go.md for a guide. A library without goroutines only needs package [wavetank/lines].
 //
 // An adapter calls [Main] with a function that starts the library on a [Server]. The Server provides
 // the library's disk and network.
@@ -17,7 +17,6 @@
 package wavetank
 
 import (
-	"bufio"
 	"cmp"
 	"errors"
 	"fmt"
@@ -26,6 +25,7 @@ import (
 	"time"
 
 	"wavetank/internal/bubble"
+	"wavetank/internal/pipe"
 )
 
 // A Raft is a running instance of the library. Every method except Status is called in its own
@@ -197,79 +197,51 @@ const (
 	collectBytes = 16 << 20
 	// serversPerProcess limits the memory that stopped servers hold.
 	serversPerProcess = 70
-	// maxLineBytes is wavetank's own limit.
-	maxLineBytes = 64 << 20
-	// bufferBytes is what a pipe usually holds.
-	bufferBytes = 64 << 10
 )
 
 // Main handles requests from wavetank until the input ends, and then exits the process.
 func Main(p Program) {
-	// The overlay turns os.Stdout into standard error, so that a library may print.
-	answers := os.NewFile(1, "answers")
-	if err := p.serve(os.Stdin, answers); err != nil {
+	if err := p.serve(pipe.Standard()); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(2)
 	}
 	os.Exit(0)
 }
 
-func (p *Program) serve(questions io.Reader, answers io.Writer) error {
+func (p *Program) serve(conn *pipe.Conn) error {
 	if err := bubble.Prepare(); err != nil {
 		return err
 	}
+	defer conn.Flush()
 	servers := map[uint64]*Server{}
 	var in input
-	var w writer
-	unsent := bufio.NewWriterSize(answers, bufferBytes)
-	defer unsent.Flush()
-	lines := bufio.NewScanner(flushingReader{questions, unsent})
-	lines.Buffer(make([]byte, bufferBytes), maxLineBytes)
-	for lines.Scan() {
-		if err := in.read(lines.Bytes()); err != nil {
-			return fmt.Errorf("this program is meant to be started by wavetank: try `wavetank exam %s` (%w)", os.Args[0], err)
+	for {
+		if err := conn.Read(&in); err == io.EOF {
+			return nil
+		} else if err != nil {
+			return err
 		}
 		if in.Stop {
 			delete(servers, in.Server)
 			continue
 		}
 		if in.Start != nil {
-			servers[in.Server] = newServer(p, in.Start, unsent)
+			servers[in.Server] = newServer(p, in.Start, conn)
 		}
 		server, ok := servers[in.Server]
 		if !ok {
 			return errors.New("the input names a server that has not started")
 		}
-		w.line = unsent.AvailableBuffer()
-		if a := server.answer(&in); in.Start != nil {
-			w.value("", p.declare(a, in.Start))
-		} else {
-			w.answer(a)
+		a := server.answer(&in)
+		var line any = a
+		if in.Start != nil {
+			line = p.declare(a, in.Start)
 		}
-		if w.err != nil {
-			return fmt.Errorf("cannot encode a message's Note as JSON: %w", w.err)
-		}
-		w.raw("\n")
-		if _, err := unsent.Write(w.line); err != nil {
-			return fmt.Errorf("writing an answer: %w", err)
+		if err := conn.Write(line); err != nil {
+			return err
 		}
 		bubble.Collect(collectBytes)
 	}
-	return lines.Err()
-}
-
-// A flushingReader sends the answers so far before it waits for more input. Ticks often come
-// together with another line. One write for both answers saves both processes a turn.
-type flushingReader struct {
-	questions io.Reader
-	unsent    *bufio.Writer
-}
-
-func (r flushingReader) Read(buffer []byte) (int, error) {
-	if err := r.unsent.Flush(); err != nil {
-		return 0, fmt.Errorf("writing an answer: %w", err)
-	}
-	return r.questions.Read(buffer)
 }
 
 func (p *Program) tick() time.Duration {

@@ -1,7 +1,6 @@
 package wavetank
 
 import (
-	"bufio"
 	"cmp"
 	"fmt"
 	"math/rand/v2"
@@ -11,6 +10,7 @@ import (
 	"time"
 
 	"wavetank/internal/bubble"
+	"wavetank/internal/pipe"
 	"wavetank/internal/preempt"
 )
 
@@ -30,7 +30,7 @@ type Server struct {
 	disk
 	watch
 	program *Program
-	unsent  *bufio.Writer // the answers of all servers
+	conn    *pipe.Conn // shared by all servers
 	raft    Raft
 	started chan struct{} // closed when raft is set
 
@@ -71,7 +71,7 @@ const callsPerIncarnation = 10_000_000
 // maxClockOffset bounds the difference between the clocks of two servers.
 const maxClockOffset = 10 * 24 * time.Hour
 
-func newServer(p *Program, from *start, unsent *bufio.Writer) *Server {
+func newServer(p *Program, from *start, conn *pipe.Conn) *Server {
 	s := &Server{
 		ID:                from.ID,
 		Voters:            from.Voters,
@@ -82,7 +82,7 @@ func newServer(p *Program, from *start, unsent *bufio.Writer) *Server {
 		disk:              newDisk(from),
 		watch:             watch{freshTerm: from.Term},
 		program:           p,
-		unsent:            unsent,
+		conn:              conn,
 		lastCall:          from.Incarnation * callsPerIncarnation,
 		inputs:            make(chan *input, 1),
 		answers:           make(chan *answer, 1),
@@ -284,12 +284,9 @@ type Check struct {
 
 // Failf fails the run, reporting a violation of the given check. It does not return.
 func (s *Server) Failf(check Check, format string, args ...any) {
-	var w writer
-	w.value(`{"fail":`, failure{check, fmt.Sprintf(format, args...)})
-	w.raw("}\n")
 	// If wavetank has gone, the error cannot be reported.
-	_, _ = s.unsent.Write(w.line)
-	_ = s.unsent.Flush()
+	_ = s.conn.Write(map[string]failure{"fail": {check, fmt.Sprintf(format, args...)}})
+	_ = s.conn.Flush()
 	os.Exit(1)
 }
 

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"wavetank/internal/pipe"
 )
 
 // A puppet does what its commands say.
@@ -53,7 +55,7 @@ func answersOf(t *testing.T, p Program, start string, inputs []string) []string 
 	for _, in := range append([]string{start}, inputs...) {
 		questions.WriteString(`{"server":4,` + in + "}\n")
 	}
-	if err := p.serve(strings.NewReader(questions.String()), &answers); err != nil {
+	if err := p.serve(pipe.New(strings.NewReader(questions.String()), &answers)); err != nil {
 		t.Fatal(err)
 	}
 	return strings.Split(strings.TrimSpace(answers.String()), "\n")
@@ -129,7 +131,7 @@ func TestLinesThatComeTogetherAreAnsweredTogether(t *testing.T) {
 		`{"server":1,"stop":true}`,
 	}}
 	p := Program{Start: func(s *Server) (Raft, error) { return puppet{s}, nil }}
-	if err := p.serve(d, d); err != nil {
+	if err := p.serve(pipe.New(d, d)); err != nil {
 		t.Fatal(err)
 	}
 	if want := []int{0, 1, 0, 2, 0, 0}; !slices.Equal(d.noted, want) {

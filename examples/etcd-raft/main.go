@@ -1,6 +1,6 @@
 // Etcd-raft connects etcd's unmodified Raft library to wavetank. See README.md.
 //
-// This file implements the JSON line protocol of docs/protocol.md. server.go passes each input to
+// This file has the lines of the JSON protocol in docs/protocol.md. server.go passes each input to
 // the library, ready.go and apply.go carry out what the library returns, and contract.go checks it.
 // Only library.go imports the library, so that quality/found/etcd-raft/adapter can swap in version 3.4.
 package main
@@ -8,7 +8,8 @@ package main
 import (
 	"encoding/json"
 	"flag"
-	"os"
+
+	"wavetank/lines"
 )
 
 var (
@@ -23,7 +24,7 @@ type input struct {
 	Server       int
 	Start        *start
 	Ticks        int
-	Receive      *struct{ Message envelope }
+	Receive      *struct{ Message struct{ Data []byte } }
 	Propose      *string
 	Durable      *uint64
 	Applied      uint64
@@ -166,12 +167,10 @@ func declare() *declaration {
 func main() {
 	flag.Parse()
 	servers := map[int]*server{}
-	inputs := json.NewDecoder(os.Stdin)
-	answers := json.NewEncoder(os.Stdout)
-	for in := (input{}); inputs.Decode(&in) == nil; in = (input{}) {
+	must(lines.Serve(func(in *input) *answer {
 		if in.Stop {
 			delete(servers, in.Server)
-			continue
+			return nil
 		}
 		if in.Start != nil {
 			servers[in.Server] = newServer(*in.Start)
@@ -180,6 +179,6 @@ func main() {
 		if in.Start != nil {
 			out.declaration = declare()
 		}
-		must(answers.Encode(out))
-	}
+		return out
+	}))
 }

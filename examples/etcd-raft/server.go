@@ -69,9 +69,10 @@ func newServer(from start) *server {
 	return s
 }
 
-func (s *server) answer(in input) answer {
+// answer handles an input. The next input overwrites the answer.
+func (s *server) answer(in *input) *answer {
 	drawTimeoutsFrom(s.random)
-	s.out = answer{}
+	s.out = answer{Send: s.out.Send[:0]}
 	if refusal := s.handle(in); refusal != nil {
 		s.out.Refuse = refusal.Error()
 	}
@@ -95,11 +96,11 @@ func (s *server) answer(in input) answer {
 		s.out.Members = &s.members
 	}
 	s.previous = s.out
-	return s.out
+	return &s.out
 }
 
 // handle passes an input to the library. An error is a refusal.
-func (s *server) handle(in input) error {
+func (s *server) handle(in *input) error {
 	switch {
 	case in.Ticks != 0:
 		// Like a time.Ticker, this drops the ticks that a paused process has missed.
