@@ -116,6 +116,7 @@ func (s *Server) receive(from ID, e *envelope) {
 }
 
 func (s *Server) serve(from ID, request *envelope) {
+	growStack(0)
 	<-s.started
 	if reply := s.raft.Serve(from, &request.Message); reply != nil {
 		s.send(from, envelope{Message: *reply, Answers: request.Call})

@@ -175,6 +175,7 @@ func (s *Server) start() {
 // request carries out what a client or an operator asks for. It may outlast its input, whose
 // number tells whether the answer to it is still open.
 func (s *Server) request(in input, number int) {
+	growStack(0)
 	<-s.started
 	if s.role != Leader && (in.Transfer != 0 || in.Change != nil) {
 		s.openRequests++
@@ -190,6 +191,16 @@ func (s *Server) request(in input, number int) {
 	case in.Read != nil:
 		s.out.Reads = append(s.out.Reads, read{Read: *in.Read})
 	}
+}
+
+// growStack enlarges the stack of a new goroutine in one step, while it has few frames to copy.
+// Otherwise it would grow several times within the library, for each message. The index only keeps
+// the compiler from removing the frame.
+//
+//go:noinline
+func growStack(index int) byte {
+	var frame [5 << 10]byte
+	return frame[index]
 }
 
 // address matches a pointer in the text of an error. Pointers differ between processes.
