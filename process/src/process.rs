@@ -369,6 +369,9 @@ pub struct CrashInfo {
     /// How earlier releases described this crash, if that may differ.
     #[doc(hidden)] // Internal.
     pub former: Option<Box<Self>>,
+    /// The same for the entries of version 3, if the output was read.
+    #[doc(hidden)] // Internal.
+    pub of_version_3: Option<Box<Self>>,
 }
 
 /// What has caused a [crash](CrashInfo).

@@ -15,9 +15,12 @@ use wavetank_engine::checking::{
     names,
 };
 use wavetank_pipe::crash::legacy::{self, ANY, Fields};
-use wavetank_process::log_line::{first_words, template_of};
+use wavetank_process::log_line::{Rules, TIMEOUT, first_words};
 
 const HUNG: &str = "hung";
+
+/// The version of the file of known failures that has introduced [`Rules::Present`].
+const VERSION: u64 = 4;
 
 /// Only the first words of a message count. Later ones are often a dump of the state.
 const MESSAGE_WORDS: usize = 12;
@@ -36,7 +39,8 @@ impl Signature {
     /// Returns the signature of a violation.
     pub fn of(violation: &Violation) -> Self {
         // A shorter run may reach the same bug in other circumstances, or from another caller.
-        let stable = StableSignature { context: None, ..StableSignature::present(violation).broadened() };
+        let stable = StableSignature::by(Rules::Present, violation).broadened();
+        let stable = StableSignature { context: None, version: None, ..stable };
         // Within one build, the line identifies a crash better than its message does.
         let base = match &violation.about.panic {
             // The place of a hang comes from samples, so it may differ in a repetition of the same run.
@@ -94,7 +98,13 @@ pub struct StableSignature {
     /// stands for any further items. An entry without this field is matched by the rules of earlier releases.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub context: Option<Vec<String>>,
-    /// The signatures that earlier releases gave the same violation, the latest first.
+    /// The rules that have produced the texts. An entry with a context and no version is matched by those of version 3.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub version: Option<u64>,
+    /// The signature that those rules give the same violation.
+    #[serde(skip)]
+    of_version_3: Option<Box<Self>>,
+    /// The signatures that still earlier releases gave it, the latest first.
     #[serde(skip)]
     earlier: Vec<Fields>,
 }
@@ -133,7 +143,8 @@ fn verbatim(violation: &Violation, about: &About) -> Fields {
 fn earlier_signatures(violation: &Violation) -> Vec<Fields> {
     let about = &violation.about;
     // A description without a context has not changed, or was saved by an earlier release.
-    let latest = about.former.as_deref().filter(|_| about.context.is_some()).unwrap_or(about);
+    let latest = about.former.as_deref().filter(|_| about.context.is_some());
+    let latest = latest.or(about.of_version_3.as_deref()).unwrap_or(about);
     let descriptions = iter::successors(Some(latest), |about| about.former.as_deref());
     legacy::signatures(&Vec::from_iter(descriptions.map(|about| verbatim(violation, about))))
 }
@@ -141,11 +152,13 @@ fn earlier_signatures(violation: &Violation) -> Vec<Fields> {
 impl StableSignature {
     /// Returns the stable signature of a violation.
     pub fn of(violation: &Violation) -> Self {
-        Self { earlier: earlier_signatures(violation), ..Self::present(violation) }
+        let of_version_3 = Some(Box::new(Self::by(Rules::Version3, violation)));
+        Self { of_version_3, earlier: earlier_signatures(violation), ..Self::by(Rules::Present, violation) }
     }
 
-    fn present(violation: &Violation) -> Self {
-        let about = &violation.about;
+    fn by(rules: Rules, violation: &Violation) -> Self {
+        let earlier = violation.about.of_version_3.as_deref().filter(|_| rules == Rules::Version3);
+        let about = earlier.unwrap_or(&violation.about);
         let (words, error) = own_words(violation, about);
         if error.is_none() && about.context.is_none() {
             // There is no text to reduce, so the signature is the same as in earlier releases.
@@ -155,17 +168,46 @@ impl StableSignature {
         let words = if words.is_some_and(|words| words.ends_with('…')) { error } else { words };
         let error_words = if about.context.is_some() { usize::MAX } else { ERROR_WORDS };
         let position = about.panic.as_ref().and_then(|panic| position_in_rust(&panic.place));
+        let panic = about.panic.as_ref().filter(|panic| !panic.is_program && rules == Rules::Present);
+        let further_lines = panic.and_then(|panic| further_lines(&panic.message));
+        let context = about.context.iter().flatten().cloned().chain(position).chain(further_lines);
+        let template = |text, words| first_words(&rules.template_of(text), words);
         Self {
-            message: words.map(|it| first_words(&template_of(it), MESSAGE_WORDS)).filter(|it| !it.is_empty()),
+            message: words.map(|it| template(it, MESSAGE_WORDS)).filter(|it| !it.is_empty()),
             // Without a value, an entry would cover any error.
-            error: Some(first_words(&template_of(error.unwrap_or_default()), error_words)),
-            context: Some(about.context.iter().flatten().cloned().chain(position).collect()),
+            error: Some(template(error.unwrap_or_default(), error_words)),
+            context: Some(context.collect()),
+            version: (rules == Rules::Present).then_some(VERSION),
             ..Self::from_fields(verbatim(violation, about))
         }
     }
 
     fn from_fields(Fields { check, rule, kind, at, message, caller, symptom, error }: Fields) -> Self {
-        Self { check, rule, kind, at, message, caller, symptom, error, context: None, earlier: Vec::new() }
+        let (context, version, of_version_3, earlier) = Default::default();
+        Self {
+            check,
+            rule,
+            kind,
+            at,
+            message,
+            caller,
+            symptom,
+            error,
+            context,
+            version,
+            of_version_3,
+            earlier,
+        }
+    }
+
+    /// Returns the signature of the same violation that has the rules of this entry.
+    fn counterpart<'s>(&self, seen: &'s Self) -> &'s Self {
+        seen.of_version_3.as_deref().filter(|_| self.version.is_none()).unwrap_or(seen)
+    }
+
+    fn words(&self) -> BTreeSet<String> {
+        let context = self.context.as_deref().unwrap_or_default();
+        self.fields().words(context).into_iter().map(str::to_owned).collect()
     }
 
     fn fields(&self) -> Fields {
@@ -180,6 +222,7 @@ impl StableSignature {
     /// Returns `true` if an entry with this signature applies to a violation with the signature `seen`.
     pub fn covers(&self, seen: &Self) -> bool {
         let Some(context) = &self.context else { return legacy::covers(&self.fields(), &seen.as_seen()) };
+        let seen = self.counterpart(seen);
         let mut wanted = BTreeSet::from_iter(context.iter().map(String::as_str));
         let found = BTreeSet::from_iter(seen.context.iter().flatten().map(String::as_str));
         let has_context = if wanted.remove(ANY) { wanted.is_subset(&found) } else { wanted == found };
@@ -197,22 +240,24 @@ impl StableSignature {
     #[doc(hidden)] // Internal.
     #[must_use]
     pub fn as_entry(&self) -> Self {
-        Self { earlier: Vec::new(), ..self.clone() }
+        Self { of_version_3: None, earlier: Vec::new(), ..self.clone() }
     }
 
     /// Returns `true` if this signature lacks something that would narrow it to `seen`. Entries of earlier
     /// releases often do. A `"*"` is deliberate, and does not count.
     pub fn omits_fields_of(&self, seen: &Self) -> bool {
-        match self.context {
-            Some(_) => self.fields().lacks_field_of(&seen.fields()),
-            None => legacy::is_broader(&self.fields(), &seen.as_seen()),
-        }
+        let Some(context) = &self.context else { return legacy::is_broader(&self.fields(), &seen.as_seen()) };
+        let counterpart = self.counterpart(seen);
+        let is_deliberate = self.error.iter().chain(context).any(|text| text == ANY);
+        let lacks_words =
+            seen.words().iter().any(|word| word != TIMEOUT && !counterpart.words().contains(word));
+        self.fields().lacks_field_of(&counterpart.fields()) || lacks_words && !is_deliberate
     }
 }
 
 impl std::fmt::Display for StableSignature {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let Self { check, rule, kind, at, message, caller, symptom, error, context, earlier: _ } = self;
+        let Self { check, rule, kind, at, message, caller, symptom, error, context, .. } = self;
         f.write_str(check)?;
         rule.iter()
             .chain(kind)
@@ -228,6 +273,14 @@ impl std::fmt::Display for StableSignature {
         longer.or(message.as_ref()).iter().try_for_each(|words| write!(f, " \"{words}\""))?;
         context.iter().filter(|it| !it.is_empty()).try_for_each(|items| write!(f, " [{}]", items.join("; ")))
     }
+}
+
+/// Returns the template of the lines after the first in a panic's message, such as the causes of an error.
+fn further_lines(message: &str) -> Option<String> {
+    let is_value = |line: &str| ["left:", "right:"].iter().any(|side| line.trim_start().starts_with(side));
+    let lines = message.lines().skip(1).take_while(|line| !is_value(line) && !line.ends_with("backtrace:"));
+    let template = Rules::Present.mask(&Vec::from_iter(lines).join(" "));
+    (!template.is_empty()).then(|| first_words(&template, ERROR_WORDS))
 }
 
 /// Rust names no function, so only their positions tell apart the panics of one file. Edits elsewhere in the file
@@ -374,6 +427,29 @@ mod tests {
         let earlier = of_version_2(&seen);
         assert!(earlier.covers(&seen) && earlier.omits_fields_of(&seen));
         assert!(earlier.covers(&of(&[])) && !earlier.omits_fields_of(&of(&[])));
+    }
+
+    #[test]
+    fn an_entry_is_matched_by_the_rules_that_have_produced_it() {
+        let of = |reason| StableSignature::of(&violation(names::HALT, "", json!({"reason": reason})));
+        let [bare, term, commit] = ["violated", "violated term=3", "violated commit=9"].map(of);
+        assert!(term.covers(&term) && !term.covers(&commit) && !bare.covers(&term));
+
+        let entry = json!({"check": names::HALT, "message": "violated", "error": "violated", "context": []});
+        let of_version_3: StableSignature = serde_json::from_value(entry).unwrap();
+        assert!([&bare, &term, &commit].iter().all(|seen| of_version_3.covers(seen)));
+        assert!(of_version_3.omits_fields_of(&term) && !of_version_3.omits_fields_of(&bare));
+    }
+
+    #[test]
+    fn all_lines_of_a_panic_count_except_compared_values() {
+        let of = |message: &str| {
+            let mut violation = crash("cannot open", "a.rs:3:5");
+            violation.about.panic.as_mut().unwrap().message = format!("cannot open\n{message}");
+            StableSignature::of(&violation).as_entry()
+        };
+        assert_ne!(of("Caused by:\n  disk full"), of("Caused by:\n  bad checksum"));
+        assert_eq!(of("  left: Leader\n right: None"), of("  left: Candidate\n right: None"));
     }
 
     #[test]

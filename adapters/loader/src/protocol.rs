@@ -85,6 +85,10 @@ pub struct Launch {
     pub max_memory: u64,
     /// The milliseconds of processor time that one input may take.
     pub max_computation: u64,
+    /// The stacks with which this executable has hung in other runs, by the names of their functions.
+    pub earlier_hangs: Vec<Vec<String>>,
+    /// After this many milliseconds with such a stack, it has hung again.
+    pub max_repeated_hang: u64,
 }
 
 /// What happens when a guest starts a child process.

@@ -1,40 +1,31 @@
 //! Finds the first cause and the place of a crash, for programs on the pipe, Go services and binaries.
 //!
-//! The result becomes a signature, and accepting one failure must not accept another. So the less is recognised,
-//! the more lines count. A bug may then have several signatures, which is the lesser harm.
-//!
-//! | what is recognised | the error | its context |
-//! |---|---|---|
-//! | an uncaught exception or a panic | the first of its chain | the rest of the report, and an error just before it |
-//! | a line with the level of an error | the last such line | earlier errors, and the lines around it |
-//! | nothing | the last line | the last several lines, and all unusual ones of the last moment |
+//! The result becomes a signature, and accepting one failure must not accept another. Where the function that has
+//! failed is known, that and its error suffice. The less is recognised, the more lines count. A bug may then have
+//! several signatures, which is the lesser harm.
 
 mod go_stack;
 mod site;
+mod stack;
 mod messages;
+mod selection;
 pub mod legacy;
 
-use std::{collections::BTreeSet, time::Duration};
+use std::collections::BTreeSet;
 
 use wavetank_process::{
     CrashInfo,
-    log_line::{names_assertion, template_of},
+    log_line::{Rules, names_assertion},
 };
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::text::shortened;
 pub(crate) use go_stack::running_functions;
+use messages::Messages;
 pub use messages::{LAST_MOMENT, PrintedLine, has_uncaught, thread_panic};
-use messages::{Message, Messages};
+use selection::{Ender, SHUTDOWN_TIME, Selection};
 use site::Site;
-
-/// A program may take this long to shut down after an error.
-const SHUTDOWN_TIME: Duration = Duration::from_secs(10);
-
-/// How many distinct errors, lines before an error, and lines in an unknown format count.
-const LAST_ERRORS: usize = 4;
-const LINES_BEFORE_ERROR: usize = 3;
-const LAST_LINES: usize = 5;
+pub use stack::Stack;
 
 /// Further lines of a context are replaced by their hash.
 const MAX_CONTEXT: usize = 12;
@@ -64,34 +55,67 @@ pub struct Cause {
     pub is_uncaught: bool,
     /// The place that the program has printed.
     site: Option<Site>,
+    /// The place on the stack that wavetank has unwound.
+    native: Option<Site>,
+    /// Whether that is the function that has failed.
+    is_native_known: bool,
     context: Vec<String>,
+    rules: Rules,
+    of_version_3: Option<Box<Self>>,
 }
 
 impl Cause {
     /// Reads what a program has printed last.
-    pub fn read(lines: &[PrintedLine<'_>]) -> Self {
-        let Messages { all, exit, is_fatal } = Messages::read(lines);
-        let (chain, root) = messages::last_chain(&all).unzip();
-        let is_uncaught =
-            exit.is_none() && chain.is_some_and(|start| all[start..].iter().any(|it| it.is_uncaught));
-        let last_error = all.iter().rposition(|it| it.is_error() && it.age < SHUTDOWN_TIME);
-        let position = root.filter(|_| !is_fatal).or(last_error).or(all.len().checked_sub(1));
-        let Some(position) = position else { return Self { site: exit, ..Self::default() } };
-        let main = &all[position];
+    pub fn read(lines: &[PrintedLine<'_>], stack: &Stack) -> Self {
+        let of_version_3 = Some(Box::new(Self::read_by(Rules::Version3, lines, stack)));
+        Self { of_version_3, ..Self::read_by(Rules::Present, lines, stack) }
+    }
 
-        let mut context = match chain {
-            Some(start) if is_uncaught => context_of_report(&all, start),
-            _ if is_fatal => context_of_report(&all, position),
-            _ => context_of_exit(&all, position),
+    fn read_by(rules: Rules, lines: &[PrintedLine<'_>], stack: &Stack) -> Self {
+        let Messages { all, exit, is_fatal } = Messages::read(lines, rules);
+        let functions = match rules {
+            Rules::Version3 => stack.functions.clone(),
+            Rules::Present => stack.after_helpers(),
+        };
+        let native = Site::of_functions(&functions, false);
+        let is_native_known = rules == Rules::Present
+            && stack.names_own_code()
+            && native
+                .as_ref()
+                .is_some_and(|site| site.native_names().is_some() && !stack::is_main(&site.place));
+
+        let reports_end = |(start, _): (usize, usize)| all[start..].iter().any(|it| it.is_uncaught);
+        let is_uncaught = exit.is_none() && messages::last_chain(&all).is_some_and(reports_end);
+        let is_fatal = is_fatal || rules == Rules::Present && stack.has_fatal_logger;
+        let is_exit_known =
+            exit.as_ref().is_some_and(|it| !it.function.as_deref().is_some_and(stack::is_main));
+        // Without that, all lines would seem to be directly before the end.
+        let has_times = lines.iter().any(|line| line.begins_write);
+        let ender = match (is_native_known || is_exit_known) && has_times && !is_uncaught {
+            _ if is_fatal && !is_uncaught => Ender::FatalLogger,
+            true => Ender::Function,
+            false => Ender::Unknown,
+        };
+        let Selection { main, mut context } = match rules {
+            _ if all.is_empty() => Selection { main: None, context: Vec::new() },
+            Rules::Version3 => selection::of_version_3(&all, is_uncaught, is_fatal),
+            Rules::Present => selection::select(&all, ender),
+        };
+        let Some(main) = main.map(|position| &all[position]) else {
+            return Self { site: exit, native, is_native_known, rules, ..Self::default() };
         };
         context.retain(|template| *template != main.summary());
         context.extend(main.source.clone());
         Self {
             line: Some(shortened(&main.line, WHOLE_ERROR)),
-            is_error: main.is_error() && main.age < SHUTDOWN_TIME,
+            is_error: (main.is_error() || ender == Ender::FatalLogger) && main.age < SHUTDOWN_TIME,
             is_uncaught,
             site: exit.or_else(|| main.site.clone()),
+            native: Site::of_functions(&functions, names_assertion(&shortened(&main.line, WHOLE_ERROR))),
+            is_native_known: is_native_known || rules == Rules::Present && stack.has_fatal_logger,
             context,
+            rules,
+            of_version_3: None,
         }
     }
 
@@ -106,22 +130,31 @@ impl Cause {
         error.chain(self.site.iter().map(Site::describe)).collect()
     }
 
-    /// Sets the fields that make a signature. `functions` are the program's own ones on its stack, innermost first.
-    pub fn identify(mut self, death: &Death, functions: &[String], crash: &mut CrashInfo) {
-        let native = Site::of_functions(functions, self.line.as_deref().is_some_and(names_assertion));
+    /// Sets the fields that make a signature.
+    pub fn identify(mut self, death: &Death, crash: &mut CrashInfo) {
+        if let Some(cause) = self.of_version_3 {
+            let mut of_version_3 = CrashInfo { former: None, ..crash.clone() };
+            cause.identify(death, &mut of_version_3);
+            crash.of_version_3 = Some(Box::new(of_version_3));
+        }
+        let native = self.native;
         let mut line = self.line.unwrap_or_default();
         crash.error = shortened(&line, SHORT_ERROR);
         match death {
             Death::Limit => {
                 self.site = native;
                 crash.error.clear();
-                self.context.push(template_of(&line));
+                self.context.push(self.rules.template_of(&line));
+                // The function that loops says more than the lines before it.
+                if self.is_native_known {
+                    self.context.clear();
+                }
             }
             _ if self.is_uncaught => (),
             Death::Signal(name) => {
                 // A program prints its reason before it aborts, but a bad access comes unannounced.
                 if native.is_some()
-                    && !self.is_error
+                    && (self.is_native_known || !self.is_error)
                     && ["SIGSEGV", "SIGBUS", "SIGFPE"].contains(&name.as_str())
                 {
                     line.clear();
@@ -135,7 +168,10 @@ impl Cause {
                 if *code != 1 {
                     self.context.push(format!("exit code {code}"));
                 }
-                self.context.extend(native.filter(|_| !self.is_error).and_then(|site| site.names()));
+                self.context.extend(native.and_then(|site| match self.is_native_known {
+                    true => site.native_names(),
+                    false => site.names().filter(|_| !self.is_error),
+                }));
             }
         }
         crash.whole_error = if *death == Death::Limit { String::new() } else { line };
@@ -144,36 +180,6 @@ impl Cause {
         (crash.function, crash.caller) =
             self.site.map(|site| (site.function, site.caller)).unwrap_or_default();
     }
-}
-
-/// The context of a report that begins at `start`, and that is known to have ended the program.
-fn context_of_report(all: &[Message], start: usize) -> Vec<String> {
-    let (before, report) = all.split_at(start);
-    // A logger prints its message before it panics.
-    let previous = before.iter().rfind(|it| it.template != report[0].template);
-    let previous = previous.filter(|it| it.is_error() && it.is_recent());
-    let report = report.iter().filter(|it| it.site.is_some() || it.is_recent() && !it.is_routine());
-    previous.into_iter().chain(report).map(Message::summary).collect()
-}
-
-/// No single line tells all exits apart: an error may be harmless, and the last one may follow every cause.
-fn context_of_exit(all: &[Message], main: usize) -> Vec<String> {
-    let is_unusual = |message: &&Message| message.is_recent() && !message.is_routine();
-    let mut context =
-        last_distinct(all.iter().filter(|it| it.is_error() && it.age < SHUTDOWN_TIME), LAST_ERRORS);
-    if all[main].is_error() && all[main].is_recent() {
-        context.extend(last_distinct(all[..main].iter().filter(is_unusual), LINES_BEFORE_ERROR));
-        context.extend(all[main..].iter().filter(is_unusual).chain(all.last()).map(Message::summary));
-    } else {
-        context.extend(last_distinct(all.iter(), LAST_LINES));
-        context.extend(all.iter().filter(is_unusual).map(Message::summary));
-    }
-    context
-}
-
-fn last_distinct<'m>(messages: impl DoubleEndedIterator<Item = &'m Message>, count: usize) -> Vec<String> {
-    let mut seen = BTreeSet::new();
-    messages.rev().map(Message::summary).filter(|it| seen.insert(it.clone())).take(count).collect()
 }
 
 /// Sorts a context, since threads log in any order, and keeps it short enough to read.

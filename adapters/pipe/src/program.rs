@@ -9,6 +9,7 @@ mod blame;
 mod errors;
 mod logs;
 mod pipes;
+pub mod earlier_hangs;
 mod subprocess;
 
 use std::{cell::RefCell, mem, num::NonZeroU64, panic::panic_any, rc::Rc, time::Duration};

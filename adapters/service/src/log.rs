@@ -8,7 +8,7 @@ use std::{
 
 use wavetank_linux::Lines;
 use wavetank_pipe::crash::{
-    Cause, Death, LAST_MOMENT, PrintedLine, has_uncaught, legacy::ServiceEnd, thread_panic,
+    Cause, Death, LAST_MOMENT, PrintedLine, Stack, has_uncaught, legacy::ServiceEnd, thread_panic,
 };
 use wavetank_process::{
     CrashCause, Service,
@@ -200,6 +200,11 @@ impl Log {
         self.later_messages == 0
     }
 
+    /// The process has ended as it should, so it has survived a panic in its last moment too.
+    pub(crate) fn survive(&mut self) {
+        self.uptime += LAST_MOMENT;
+    }
+
     /// `rest` is the time for which the process will now do nothing by itself.
     pub(crate) fn take_notices(&mut self, rest: Duration) -> Vec<Notice> {
         let mut notices = Vec::new();
@@ -275,17 +280,17 @@ impl Log {
     fn identify(&self, death: &Death, log: &[PrintedLine<'_>], end: &mut End) {
         if let Some(last_errors) = end.last_errors.as_deref().map(without_colours) {
             // Unlike that of an interpreter, the stack of a Go service shows where it hangs.
-            let lines = if end.functions.is_empty() {
+            let lines = if end.stack.functions.is_empty() {
                 [log, &PrintedLine::all_in(&last_errors)].concat()
             } else {
                 Vec::new()
             };
-            return Cause::read(&lines).identify(death, &end.functions, &mut end.crash);
+            return Cause::read(&lines, &end.stack).identify(death, &mut end.crash);
         }
         // After a signal or a hang, the stack says more than what the program has survived.
-        let has_stack = end.exit.is_none() && !end.functions.is_empty();
+        let has_stack = end.exit.is_none() && !end.stack.functions.is_empty();
         let survived = log.iter().take_while(|line| has_stack && LAST_MOMENT <= line.age).count();
-        let cause = Cause::read(&log[survived..]);
+        let cause = Cause::read(&log[survived..], &end.stack);
         if cause.has_place() && *death != Death::Limit {
             end.crash.report += &cause.describe();
         } else if let Some(error) = cause.line.as_ref().filter(|_| cause.is_error && end.exit.is_some()) {
@@ -299,7 +304,8 @@ impl Log {
             Death::Exit(1) => has_uncaught(shutdown),
             // An exception in another thread, such as a shutdown hook, does not change the code.
             _ => {
-                shutdown.iter().any(|it| thread_panic(it.text).is_some()) && Cause::read(shutdown).is_uncaught
+                shutdown.iter().any(|it| thread_panic(it.text).is_some())
+                    && Cause::read(shutdown, &Stack::default()).is_uncaught
             }
         };
         if fails_in_shutdown || end.may_be_panic && cause.is_uncaught {
@@ -313,6 +319,6 @@ impl Log {
             end.crash.report +=
                 "\n  a shared library is missing: mount its folder, and set LD_LIBRARY_PATH in `env`";
         }
-        cause.identify(death, &end.functions, &mut end.crash);
+        cause.identify(death, &mut end.crash);
     }
 }

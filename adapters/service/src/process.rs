@@ -379,7 +379,8 @@ impl<S: System> Supervisor<S> {
         if matches!(source, Source::Server | Source::Println) {
             text.lines().for_each(|line| self.inspect_line(line, context));
         } else if matters && !has_exited {
-            self.last_error = quoted(&text).map(LastError::Call);
+            let error = String::from_iter(text.trim().chars().take(QUOTED_CHARACTERS));
+            self.last_error = (!error.is_empty()).then_some(LastError::Call(error));
         }
     }
 
@@ -417,6 +418,7 @@ impl<S: System> Supervisor<S> {
         match exit {
             Some(Exit { code, .. }) if self.is_terminating => {
                 self.count_shutdown(service_branches::SHUT_DOWN, context);
+                self.log.survive();
                 self.timer = None;
                 context.emit(Output::Halt { reason: format!("it exits with the code {code} after SIGTERM") });
             }

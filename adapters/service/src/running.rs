@@ -1,6 +1,6 @@
 //! One start of a service, as [its supervisor](crate::process) sees it: a Go service, or a binary with its client.
 
-use wavetank_pipe::{Subprocess, crash::Death};
+use wavetank_pipe::{Subprocess, crash::{Death, Stack}};
 use wavetank_process::{Context, CrashCause, CrashInfo, service::Thread};
 
 use crate::{
@@ -20,8 +20,7 @@ pub(crate) struct End {
     pub(crate) exit: Option<Exit>,
     /// `None` if the log has nothing to add to `crash`.
     pub(crate) death: Option<Death>,
-    /// The program's own functions on its stack, innermost first.
-    pub(crate) functions: Vec<String>,
+    pub(crate) stack: Stack,
     /// What a Go service has last written to its real standard error. The report quotes that already.
     pub(crate) last_errors: Option<String>,
     /// Whether a runtime may have printed a panic before it ended the process in this way.

@@ -1,7 +1,7 @@
 //! Masks what varies between runs in a text: numbers, times, addresses, generated names and the lengths of lists.
 //!
-//! Files of known failures store templates. Before you change a rule, keep the old one for their entries, as
-//! `adapters/pipe/src/crash/legacy.rs` does.
+//! Files of known failures store templates. Before you change a rule, add a variant to [`Rules`], so that their
+//! entries keep matching.
 
 use super::{METADATA_FIELDS, is_listed};
 
@@ -24,31 +24,104 @@ const MAX_CODE_DIGITS: usize = 5;
 /// The keys of wavetank's clients begin with these words or with a single letter. A bug may strike any key.
 const KEY_STEMS: &str = "once probe";
 
-pub(super) fn of(text: &str) -> String {
-    // An empty list is a value like any other. A quoted value stays with its name.
-    let text = text.replace("[]", "[0]").replace("{}", "{0}").replace("=\"", "=");
-    let tokens = text.split(|it: char| it.is_whitespace() || SEPARATORS.contains(it));
-    let mut words = Vec::<String>::new();
-    for token in tokens.filter(|token| !["", ":", "-", "."].contains(token)) {
-        let token = token.strip_prefix("msg=").unwrap_or(token);
-        let word = match is_error_number(token, words.last().map_or("", String::as_str)) {
-            true => token.to_owned(),
-            false => masked(without_folders(token)),
-        };
-        // Loggers add such fields, and a prefix of values, to every line.
-        let is_metadata = match word.split_once('=') {
-            Some((name, value)) => value == MASK || is_listed(METADATA_FIELDS, name),
-            None => word == MASK && words.is_empty(),
-        };
-        if !is_metadata {
-            words.push(word);
-            drop_repetition(&mut words);
+/// Loggers add these fields to every line, or only with some settings.
+const ORIGIN_FIELDS: &str = "pid tid goroutine line lineno";
+
+/// The folders of such a file are those of the build.
+const SOURCE_EXTENSIONS: &str = "c cc cpp cxx h hpp go rs py js mjs cjs ts java kt scala erl ex cs rb zig";
+
+/// What replaces each wording of a timeout.
+pub const TIMEOUT: &str = "timeout";
+
+/// A client may notice one timeout in several places, and each has its own words. The longer wordings are first.
+const TIMEOUT_WORDINGS: [&str; 13] = [
+    "context deadline exceeded",
+    "deadline has elapsed",
+    "deadline exceeded",
+    "deadline_exceeded",
+    "deadlineexceeded",
+    "connection timed out",
+    "operation timed out",
+    "sockettimeoutexception",
+    "timeoutexception",
+    "timeouterror",
+    "i/o timeout",
+    "etimedout",
+    "timed out",
+];
+
+/// The rules by which a failure is reduced to a signature.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Rules {
+    /// Frozen, for the entries that version 3 of the file of known failures has introduced.
+    Version3,
+    #[default]
+    Present,
+}
+
+impl Rules {
+    /// Returns the template of a text that has no level.
+    pub fn mask(self, text: &str) -> String {
+        // An empty list is a value like any other. A quoted value stays with its name.
+        let mut text = text.replace("[]", "[0]").replace("{}", "{0}").replace("=\"", "=");
+        if self == Self::Present {
+            unify_timeouts(&mut text);
         }
-        if words.len() == MAX_WORDS {
-            break;
+        let tokens = text.split(|it: char| it.is_whitespace() || SEPARATORS.contains(it));
+        let mut words = Vec::<String>::new();
+        for token in tokens.filter(|token| !["", ":", "-", "."].contains(token)) {
+            let token = token.strip_prefix("msg=").unwrap_or(token);
+            let word = match is_error_number(token, words.last().map_or("", String::as_str)) {
+                true => token.to_owned(),
+                false => masked(&self.without_folders(token)),
+            };
+            // Loggers add such fields, and a prefix of values, to every line.
+            let is_metadata = match word.split_once('=') {
+                Some((name, value)) => self.is_metadata(name, value),
+                None => word == MASK && words.is_empty(),
+            };
+            if !is_metadata {
+                words.push(word);
+                drop_repetition(&mut words);
+            }
+            if words.len() == MAX_WORDS {
+                break;
+            }
+        }
+        words.join(" ")
+    }
+
+    fn is_metadata(self, name: &str, value: &str) -> bool {
+        let is_dropped = match self {
+            Self::Version3 => value == MASK,
+            Self::Present => value == MASK && (name == MASK || is_listed(ORIGIN_FIELDS, name)),
+        };
+        is_dropped || is_listed(METADATA_FIELDS, name)
+    }
+
+    fn without_folders(self, token: &str) -> String {
+        if self == Self::Version3 {
+            return without_first_folders(token).to_owned();
+        }
+        let (name, path) = token.split_at(token.find('=').map_or(0, |sign| sign + 1));
+        let path = path.strip_prefix("file://").unwrap_or(path);
+        let file = path.rsplit('/').next().unwrap_or(path);
+        let extension = file.split(':').next().and_then(|name| name.rsplit_once('.'));
+        let is_source = extension.is_some_and(|(_, extension)| is_listed(SOURCE_EXTENSIONS, extension));
+        format!("{name}{}", if is_source { file } else { without_first_folders(path) })
+    }
+}
+
+fn unify_timeouts(text: &mut String) {
+    // This keeps the positions of all bytes.
+    let mut lower = text.to_ascii_lowercase();
+    for wording in TIMEOUT_WORDINGS {
+        let starts = Vec::from_iter(lower.rmatch_indices(wording).map(|(start, _)| start));
+        for start in starts {
+            text.replace_range(start..start + wording.len(), TIMEOUT);
+            lower.replace_range(start..start + wording.len(), TIMEOUT);
         }
     }
-    words.join(" ")
 }
 
 /// Shortens a template.
@@ -85,7 +158,7 @@ fn is_short_number(text: &str) -> bool {
 }
 
 /// The first folders of an absolute path differ between machines. The last one may say what a numbered file is.
-fn without_folders(token: &str) -> &str {
+fn without_first_folders(token: &str) -> &str {
     let Some((folders, file)) = token.rsplit_once('/').filter(|_| token.starts_with('/')) else {
         return token;
     };

@@ -35,6 +35,15 @@ fn values_do_not_change_a_template() {
         ("member 1b4e28ba-2fa1-11d2-883f-0016d3cca427", "member 6fa459ea-eefa-3ca4-894e-db77e160355e"),
         ("Thu Jan 1 00:00:01 lost k1", "Fri Feb 2 10:00:01 lost once12"),
         ("at /my/checkout/log.c:12: torn", "at /other/log.c:40: torn"),
+        ("source=/my/checkout/main.go:4 torn", "source=/other/main.go:9 torn"),
+        (
+            r#"{"msg":"torn","source":{"file":"/a/main.go"}}"#,
+            r#"{"msg":"torn","source":{"file":"/b/c/main.go"}}"#,
+        ),
+        ("torn in file:///my/log.mjs:4:9", "torn in ../../build/log.mjs:4:9"),
+        ("torn path=/my/a/wal/7.log", "torn path=/srv/wal/8.log"),
+        ("join: i/o timeout", "join: context deadline exceeded"),
+        ("join: Connection timed out", "join: DEADLINE_EXCEEDED"),
     ] {
         assert_eq!(template_of(one), template_of(other));
     }
@@ -52,6 +61,8 @@ fn names_and_error_codes_change_a_template() {
         ("open /data/wal/0007.log", "open /data/snap/0007.log"),
         ("assert a < b", "assert a > b"),
         ("replay: FATAL", "compaction: FATAL"),
+        ("violated term=3", "violated commit=3"),
+        (r#"{"msg":"violated","term":3}"#, r#"{"msg":"violated","commit":3}"#),
     ] {
         assert_ne!(template_of(one), template_of(other));
     }
@@ -60,4 +71,25 @@ fn names_and_error_codes_change_a_template() {
 #[test]
 fn colours_are_removed() {
     assert_eq!(without_colours("\x1b[1;31mERROR\x1b[0m\x1b[K torn"), "ERROR torn");
+}
+
+#[test]
+fn the_root_cause_of_an_error_has_all_its_lines_and_one_word_for_timeouts() {
+    for (error, root, of_version_3) in [
+        ("put k1: dial: connection refused", "connection refused", "connection refused"),
+        ("put: KeyError: 'k1'", "KeyError: 'k1'", "'k1'"),
+        ("put: ended with:\n\tdetails = corrupt", "ended with:\n\tdetails = corrupt", "ended with:"),
+        ("put: ended with:\n\tstatus = StatusCode.DEADLINE_EXCEEDED", TIMEOUT, "ended with:"),
+        ("put: read tcp: i/o timeout", TIMEOUT, "i/o timeout"),
+        ("TimeoutError: timed out", TIMEOUT, "timed out"),
+        ("get: Read timed out. (read timeout=0.5)", TIMEOUT, "Read timed out. (read timeout=0.5)"),
+        (
+            "context deadline exceeded (while awaiting headers)",
+            TIMEOUT,
+            "context deadline exceeded (while awaiting headers)",
+        ),
+        ("put: the timeout must be positive", "the timeout must be positive", "the timeout must be positive"),
+    ] {
+        assert_eq!([Rules::Present, Rules::Version3].map(|it| root_cause(error, it)), [root, of_version_3]);
+    }
 }

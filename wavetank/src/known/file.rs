@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! KnownFailures(
-//!     version: 3,
+//!     version: 4,
 //!     exam: "5be1a9c07d3f4e21",
 //!     failures: [
 //!         (
@@ -39,8 +39,9 @@ use crate::files::{
     mistake::{self, Mistake, Place},
 };
 
-/// Version 1 has no rates, needs or narrowing fields, and version 2 no contexts. All are read in the same way.
-const VERSION: u64 = 3;
+/// Version 1 has no rates, needs or narrowing fields, version 2 no contexts, and the signatures of version 3
+/// name no version. All are read in the same way.
+const VERSION: u64 = 4;
 
 /// A file for a Raft that fails every question has a hundredth of this size.
 const MAX_BYTES: u64 = 1 << 22;
@@ -192,6 +193,12 @@ impl KnownFile {
         {
             return Some((rule, "there is no such rule: correct it, or remove the entry".to_owned()));
         }
+        if entry.signature.version.is_some_and(|version| version != VERSION) {
+            return Some((
+                "version",
+                format!("a signature has `version: {VERSION}`, or none: accept its failure again"),
+            ));
+        }
         if !entry.rates.iter().all(Rate::is_valid) {
             return Some(("rates", "a rate needs at least one run, and no more hits than runs".to_owned()));
         }
@@ -267,8 +274,9 @@ impl Entry {
     }
 
     fn to_text(&self) -> String {
-        let StableSignature { check, rule, kind, at, message, caller, symptom, error, context, .. } =
-            &self.signature;
+        let StableSignature {
+            check, rule, kind, at, message, caller, symptom, error, context, version, ..
+        } = &self.signature;
         let optional = [
             ("rule", rule),
             ("kind", kind),
@@ -281,6 +289,7 @@ impl Entry {
         let optional =
             optional.iter().filter_map(|(name, value)| Some(format!(", {name}: {:?}", value.as_ref()?)));
         let optional = optional.chain(context.iter().map(|items| format!(", context: {items:?}")));
+        let optional = optional.chain(version.map(|version| format!(", version: {version}")));
         let mut fields = vec![
             format!("signature: (check: {check:?}{}),", optional.collect::<String>()),
             format!("reason: {:?},", self.reason),

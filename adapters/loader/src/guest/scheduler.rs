@@ -328,10 +328,11 @@ impl Guest {
     fn count_tick(&mut self) {
         self.enforce_memory_limit();
         self.turn.ticks += 1;
+        let repeats_hang = self.repeats_hang();
         if self.launch.max_computation < (self.turn.ticks + STACK_SAMPLES) * TICK_MILLISECONDS {
             self.sample_stack();
         }
-        if self.launch.max_computation < self.turn.ticks * TICK_MILLISECONDS {
+        if repeats_hang || self.launch.max_computation < self.turn.ticks * TICK_MILLISECONDS {
             let could_run = |it: &&Thread| {
                 it.deadline.is_some() || matches!(it.wait, None | Some(Wait::Held | Wait::Sync))
             };
@@ -340,6 +341,25 @@ impl Guest {
         }
         self.link.send(&Report::Computing);
         self.link.flush();
+    }
+
+    /// Samples the stack early in a long computation. Returns whether that has just matched an earlier hang.
+    fn repeats_hang(&mut self) -> bool {
+        let last_tick = self.launch.max_repeated_hang / TICK_MILLISECONDS;
+        let is_sampled = (last_tick.saturating_sub(STACK_SAMPLES)..=last_tick).contains(&self.turn.ticks);
+        if self.launch.earlier_hangs.is_empty() || !is_sampled {
+            return false;
+        }
+        self.sample_stack();
+        if self.turn.ticks < last_tick {
+            return false;
+        }
+        let lasting = self.turn.lasting_stack.iter().flatten().map(|function| &function.name);
+        let repeats = self.launch.earlier_hangs.iter().any(|hang| hang.iter().eq(lasting.clone()));
+        if !repeats {
+            self.turn.lasting_stack = None;
+        }
+        repeats
     }
 
     /// A tick may come in any function that an endless loop calls. Only the loop's own is on the stack each time.

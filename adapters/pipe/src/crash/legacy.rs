@@ -195,7 +195,7 @@ impl Fields {
         [&self.caller, &self.symptom, &self.error].into_iter().map(Option::as_deref)
     }
 
-    fn words<'f>(&'f self, context: &'f [String]) -> BTreeSet<&'f str> {
+    pub fn words<'f>(&'f self, context: &'f [String]) -> BTreeSet<&'f str> {
         let texts = [&self.at, &self.message, &self.caller, &self.symptom, &self.error].into_iter().flatten();
         texts
             .chain(context)

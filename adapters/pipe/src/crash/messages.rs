@@ -6,7 +6,7 @@
 use std::{mem, time::Duration};
 
 use wavetank_process::{
-    log_line::{LogLine, names_assertion, names_exception, template_of},
+    log_line::{LogLine, Rules, names_assertion, names_exception},
     logging::Level,
 };
 
@@ -28,6 +28,12 @@ const AFTER_CAUSE: [&str; 2] =
 /// The beginnings of lines that a runtime adds to any report, or only with some settings.
 const BOILERPLATE: [&str; 4] =
     ["note: run with `RUST_BACKTRACE", "note: Some details", "[signal SIG", "[Previous line"];
+
+/// Node.js prints this last, and only after an uncaught exception.
+const NODE_VERSION: &str = "Node.js v";
+
+const TRACEBACK: &str = "Traceback (most recent call last)";
+const GROUP: &str = "Exception Group ";
 
 /// The most lines between the type of an exception and its stack.
 const MAX_MESSAGE_LINES: usize = 30;
@@ -59,7 +65,12 @@ pub fn thread_panic(line: &str) -> Option<&str> {
 
 /// Whether a runtime reports a panic or an uncaught exception in these lines, however much follows it.
 pub fn has_uncaught(lines: &[PrintedLine<'_>]) -> bool {
-    Messages::read(lines).all.iter().any(|message| message.is_uncaught && message.site.is_some())
+    // A program may itself begin a line as Go's runtime does. Other runtimes omit the stack of some exceptions.
+    let is_reported = |message: &Message| message.site.is_some() || !go_stack::names_panic(&message.line);
+    Messages::read(lines, Rules::Present)
+        .all
+        .iter()
+        .any(|message| message.is_uncaught && is_reported(message))
 }
 
 /// How an exception is related to the previous one.
@@ -76,7 +87,8 @@ pub(super) struct Message {
     pub(super) line: String,
     pub(super) template: String,
     pub(super) age: Duration,
-    level: Option<Level>,
+    pub(super) level: Option<Level>,
+    pub(super) begins_write: bool,
     pub(super) site: Option<Site>,
     /// The template of the source code at that site, if the runtime quotes it.
     pub(super) source: Option<String>,
@@ -106,12 +118,11 @@ impl Message {
     }
 }
 
-/// If the last exception is recent, returns where its chain begins, and the position of its first cause.
-pub(super) fn last_chain(all: &[Message]) -> Option<(usize, usize)> {
-    let mut exceptions = (0..all.len()).rev().filter(|position| all[*position].site.is_some());
-    let mut start = exceptions.next().filter(|last| all[*last].is_recent())?;
+/// Returns where the chain of the exception at `last` begins, and the position of its first cause.
+pub(super) fn chain_of(all: &[Message], last: usize) -> (usize, usize) {
+    let mut start = last;
     let mut root = start;
-    for previous in exceptions {
+    for previous in (0..last).rev().filter(|position| all[*position].site.is_some()) {
         match all[start].link {
             Link::None => break,
             Link::Cause => (),
@@ -119,7 +130,39 @@ pub(super) fn last_chain(all: &[Message]) -> Option<(usize, usize)> {
         }
         start = previous;
     }
-    Some((start, root))
+    (start, root)
+}
+
+/// Returns the [chain](chain_of) of the last exception, if that is recent.
+pub(super) fn last_chain(all: &[Message]) -> Option<(usize, usize)> {
+    let last = all.iter().rposition(|message| message.site.is_some())?;
+    all[last].is_recent().then(|| chain_of(all, last))
+}
+
+/// Removes the margin that Python draws to the left of a group of exceptions.
+fn remove_margins(lines: &mut [&str]) {
+    let mut is_in_group = false;
+    for line in lines {
+        let text = line.trim_start();
+        let inner = text.strip_prefix("| ").or(text.strip_prefix("+ ")).or((text == "|").then_some(""));
+        let heading =
+            inner.and_then(|inner| inner.strip_prefix(GROUP)).filter(|it| it.starts_with(TRACEBACK));
+        is_in_group = heading.is_some() || is_in_group && text.starts_with(['|', '+']);
+        if is_in_group {
+            *line = heading.or(inner).unwrap_or(text);
+        }
+    }
+}
+
+/// Reads a line such as `+---- 2 ----`, which begins a member of a group or ends the last one.
+fn link_of_member(line: &str) -> Option<Link> {
+    let is_rule = line.starts_with("+-") && line.ends_with("----------------");
+    is_rule.then(|| match line.trim_matches(['+', '-', ' ']) {
+        "" => Link::None,
+        "1" => Link::Cause,
+        // The first failure of a task usually causes the others.
+        _ => Link::Consequence,
+    })
 }
 
 #[derive(Default)]
@@ -132,15 +175,18 @@ pub(super) struct Messages {
 }
 
 impl Messages {
-    pub(super) fn read(lines: &[PrintedLine<'_>]) -> Self {
-        let texts = Vec::from_iter(lines.iter().map(|line| line.text));
-        let mut reader = Reader::default();
+    pub(super) fn read(lines: &[PrintedLine<'_>], rules: Rules) -> Self {
+        let mut texts = Vec::from_iter(lines.iter().map(|line| line.text));
+        if rules == Rules::Present {
+            remove_margins(&mut texts);
+        }
+        let mut reader = Reader { rules, ..Reader::default() };
         let exit = go_stack::start_of_exit(&texts);
         let (before_exit, exit) = texts.split_at(exit.unwrap_or(texts.len()));
         let mut position = 0;
         while position < before_exit.len() {
             reader.next.age = lines[position].age;
-            reader.begins_write = lines[position].begins_write;
+            reader.next.begins_write = lines[position].begins_write;
             position += reader.take(&before_exit[position..]);
         }
         let is_fatal = go_stack::has_fatal_logger(exit);
@@ -156,8 +202,7 @@ struct Reader {
     all: Vec<Message>,
     /// What earlier lines have said about the next message.
     next: Message,
-    /// [`PrintedLine::begins_write`] of the line that is being read.
-    begins_write: bool,
+    rules: Rules,
 }
 
 fn is_indented(line: &str) -> bool {
@@ -187,7 +232,7 @@ impl Reader {
             self.attach(Site::of_go(stack));
             return stack.len();
         }
-        if lines[0].starts_with("Traceback (most recent call last)") || lines[0].starts_with("  File \"") {
+        if lines[0].starts_with(TRACEBACK) || lines[0].starts_with("  File \"") {
             // Some loggers mark the frame that has caught the exception.
             let traceback = block(lines, |line| is_indented(line) || line.starts_with("> File "));
             self.expect_python_error(traceback);
@@ -202,13 +247,31 @@ impl Reader {
         {
             // Node.js begins the report of an uncaught exception in this way.
             self.next.is_uncaught = true;
-            self.next.source = Some(template_of(source));
+            self.next.source = Some(self.rules.template_of(source));
             return [place, source, carets].len();
+        }
+        if self.rules == Rules::Present && self.take_decoration(line) {
+            return 1;
         }
         // A later panic of a goroutine is indented.
         self.next.is_uncaught |= go_stack::names_panic(lines[0]);
         self.take_line(line);
         1
+    }
+
+    /// Returns `true` if the line is no message, but only says something about those around it.
+    fn take_decoration(&mut self, line: &str) -> bool {
+        if let Some(link) = link_of_member(line) {
+            self.next.link = link;
+        } else if line.starts_with(NODE_VERSION) && !self.all.iter().any(|it| it.is_uncaught) {
+            // Without the source code, nothing marks the beginning of the report.
+            let error = self.all.iter().rposition(|it| it.site.is_some() && it.age == self.next.age);
+            let distance = error.map_or(0, |position| self.all.len() - 1 - position);
+            self.all.iter_mut().nth_back(distance).into_iter().for_each(|it| it.is_uncaught = true);
+        } else {
+            return line.is_empty();
+        }
+        true
     }
 
     fn take_line(&mut self, line: &str) {
@@ -232,7 +295,8 @@ impl Reader {
             self.push(error);
         } else if AFTER_CAUSE.iter().any(|words| line.starts_with(words)) {
             self.next.link = Link::Consequence;
-        } else if !line.starts_with("Node.js v") && !BOILERPLATE.iter().any(|words| line.starts_with(words)) {
+        } else if !line.starts_with(NODE_VERSION) && !BOILERPLATE.iter().any(|words| line.starts_with(words))
+        {
             self.push(line);
         }
     }
@@ -240,9 +304,8 @@ impl Reader {
     fn push(&mut self, line: &str) {
         let read = LogLine::read(line);
         let level = read.level.or(names_assertion(line).then_some(Level::Error));
-        let message =
-            Message { line: line.to_owned(), template: read.template(), level, ..mem::take(&mut self.next) };
-        self.all.push(message);
+        let template = self.rules.mask(&read.text);
+        self.all.push(Message { line: line.to_owned(), template, level, ..mem::take(&mut self.next) });
     }
 
     /// Gives a stack to the line that names its error. The text of that error may have further lines.
@@ -266,11 +329,11 @@ impl Reader {
             |frame: &&str| frame.ends_with(" in <module>") || frame.ends_with(" in _run_module_as_main");
         let previous = self.all.iter().rfind(|it| it.site.is_none());
         let is_logged =
-            !self.begins_write && previous.is_some_and(|it| it.age == self.next.age && it.is_error());
+            !self.next.begins_write && previous.is_some_and(|it| it.age == self.next.age && it.is_error());
         self.next.is_uncaught |= frames.last().is_some_and(is_top_level) && !is_logged;
         self.next.site = Site::of_frames(&frames);
         let is_site = |line: &str| self.next.site.as_ref().is_some_and(|site| site.place == line.trim());
         let quoted = traceback.windows(2).rfind(|pair| is_site(pair[0]) && !frames.contains(&pair[1]));
-        self.next.source = quoted.map(|pair| template_of(pair[1]));
+        self.next.source = quoted.map(|pair| self.rules.template_of(pair[1]));
     }
 }

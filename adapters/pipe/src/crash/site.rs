@@ -82,6 +82,12 @@ impl Site {
         Some(Self { function: addresses, caller, ..Self::at(place) })
     }
 
+    /// Names the function of an unwound stack and its caller, unless the executable has no symbols.
+    pub(super) fn native_names(&self) -> Option<String> {
+        let caller = self.caller.as_ref().map(|caller| format!(" from {caller}")).unwrap_or_default();
+        (!is_address(&self.place)).then(|| format!("in {}{caller}", self.place))
+    }
+
     /// Names the function and its caller, unless the executable has no symbols.
     pub(super) fn names(&self) -> Option<String> {
         let file = || self.place.rsplit('/').next()?.split('.').next();

@@ -1,6 +1,8 @@
 //! Crashes are read from real output, and from edge cases.
 
-use wavetank_process::log_line::without_colours;
+use std::time::Duration;
+
+use wavetank_process::log_line::{template_of, without_colours};
 
 use super::*;
 
@@ -8,10 +10,25 @@ use super::*;
 const RECORDED: &str = include_str!("../../../../quality/logs/printed.txt");
 
 fn crash_after(lines: &[PrintedLine<'_>]) -> CrashInfo {
-    let cause = Cause::read(lines);
+    exit_in(&[], lines)
+}
+
+/// Functions that begin with `log.` or `os.` are not the program's own.
+fn exit_in(functions: &[&str], lines: &[PrintedLine<'_>]) -> CrashInfo {
+    let is_own = |name: &str| !name.starts_with("log.") && !name.starts_with("os.");
+    let cause = Cause::read(lines, &Stack::new(functions.iter().map(|name| (*name, is_own(name)))));
     let mut crash = CrashInfo { report: cause.describe(), ..CrashInfo::default() };
-    cause.identify(&Death::Exit(1), &[], &mut crash);
+    cause.identify(&Death::Exit(1), &mut crash);
     crash
+}
+
+/// Each text is one write, with the milliseconds between it and the end.
+fn writes<'t>(texts: &[(u64, &'t str)]) -> Vec<PrintedLine<'t>> {
+    let lines = |(age, text): &(u64, &'t str)| {
+        let age = Duration::from_millis(*age);
+        text.lines().enumerate().map(move |(line, text)| PrintedLine { text, age, begins_write: line == 0 })
+    };
+    texts.iter().flat_map(lines).collect()
 }
 
 fn crash(printed: &str) -> CrashInfo {
@@ -36,7 +53,11 @@ fn real_output_gives_the_first_cause_and_a_stable_identity() {
             panic!("{sample}")
         };
         let kind = heading.split(':').next().unwrap();
-        assert_eq!(Cause::read(&PrintedLine::all_in(first)).is_uncaught, kind == "uncaught", "{heading}");
+        assert_eq!(
+            Cause::read(&PrintedLine::all_in(first), &Stack::default()).is_uncaught,
+            kind == "uncaught",
+            "{heading}"
+        );
         let [first, again, other] = [first, again, other].map(crash);
         assert_eq!(identity(&first), identity(&again), "{heading}");
         assert_ne!(identity(&first), identity(&other), "{heading}");
@@ -72,6 +93,122 @@ fn an_error_counts_after_a_slow_shutdown_but_not_long_before() {
     };
     assert_ne!(after("ERROR no port", 3), after("ERROR bad log", 3));
     assert_eq!(after("ERROR no port", 60), after("ERROR bad log", 60));
+}
+
+const NOISE: [&[(u64, &str)]; 4] = [
+    &[],
+    &[(3_000, "[ERROR] failed to heartbeat"), (40, "[WARN] failed to contact"), (0, "[INFO] election won")],
+    &[(900, "a line without a level"), (20, "[ERROR] failed to decode")],
+    &[(0, "[ERROR] failed to append"), (0, "[WARN] stepping down")],
+];
+
+#[test]
+fn where_the_function_is_known_only_it_and_its_error_count() {
+    let traceback = "Traceback (most recent call last):\n  File \"s.py\", line 2, in <module>\nKeyError: 3";
+    for (stack, last_writes) in [
+        (
+            &["os.Exit", "log.Fatalf", "main.(*fsm).Apply", "main.run"][..],
+            &[(0, "bad entry\n\tcause: {}")][..],
+        ),
+        (&["os.Exit", "log.Fatal", "main.main"], &[(0, "{}")]),
+        (&["apply", "main"], &[(0, "ERROR {}"), (0, "INFO closing")]),
+        (&["ovs_fatal", "apply", "main"], &[(0, "{}"), (0, "FATAL exiting")]),
+        (&["Py_Exit"], &[(0, traceback), (0, "  note: {}")]),
+        (&["Py_Exit"], &[(2_000, traceback), (2_000, "{}"), (0, "INFO the last thread has ended")]),
+    ] {
+        let identify = |noise: &[(u64, &str)], cause| {
+            let texts =
+                Vec::from_iter(last_writes.iter().map(|(age, text)| (*age, text.replace("{}", cause))));
+            let noise = noise.iter().map(|(age, text)| (age + last_writes[0].0, *text));
+            let all = Vec::from_iter(noise.chain(texts.iter().map(|(age, text)| (*age, &**text))));
+            identity(&exit_in(stack, &writes(&all)))
+        };
+        for noise in NOISE {
+            assert_eq!(identify(noise, "bad log"), identify(&[], "bad log"), "{stack:?}");
+            assert_ne!(identify(noise, "bad log"), identify(noise, "no port"), "{stack:?}");
+        }
+    }
+}
+
+#[test]
+fn an_exit_is_placed_in_the_first_function_that_does_more_than_exit() {
+    for (stack, place) in [
+        (
+            &["os.Exit", "log.Fatal", "a.b/db.(*Log).read.func2", "main.main"][..],
+            "in db.Log.read from main.main",
+        ),
+        (
+            &["go.uber.org/zap/zapcore.(*Entry).Write", "go.uber.org/zap.(*Logger).Fatal", "main.load"],
+            "in main.load",
+        ),
+        (&["vlog_fatal_valist", "die", "apply.isra.0", "run.cold"], "in apply from run"),
+        (&["db::load::{{closure}}", "db::main"], "in db::load from db::main"),
+    ] {
+        assert_eq!(exit_in(stack, &writes(&[(0, "EOF")])).context.unwrap(), [place]);
+    }
+}
+
+#[test]
+fn an_earlier_error_counts_if_the_exit_may_only_complete_a_shutdown() {
+    for (stack, last_write) in [
+        (&["main"][..], (0, "ERROR the server has failed")),
+        (&["os__exit", "_PyEval_EvalFrameDefault"], (0, "ERROR the server has failed")),
+        (&["stop", "main"], (0, "ERROR terminated with code 1")),
+        (&["stop", "main"], (1_000, "INFO closing")),
+    ] {
+        let after =
+            |earlier: &[(u64, &str)]| identity(&exit_in(stack, &writes(&[earlier, &[last_write]].concat())));
+        let cause = (3_000, "ERROR bad log");
+        assert_ne!(after(&[cause]), after(&[(3_000, "ERROR no port")]), "{stack:?}");
+        // The program has survived this error once.
+        let survived = [(5_000, "ERROR no peer"), cause, (2_000, "ERROR no peer")];
+        assert_eq!(after(&[cause]), after(&survived), "{stack:?}");
+    }
+}
+
+#[test]
+fn an_uncaught_exception_is_recognised_in_any_shape() {
+    let group = "  + Exception Group Traceback (most recent call last):
+  |   File \"s.py\", line 13, in <module>
+  | ExceptionGroup: unhandled errors in a TaskGroup (2 sub-exceptions)
+  +-+---------------- 1 ----------------
+    | Traceback (most recent call last):
+    |   File \"s.py\", line 4, in close
+    | ValueError: not closed
+    +---------------- 2 ----------------
+    | Traceback (most recent call last):
+    |   File \"s.py\", line 7, in flush
+    | OSError: no file
+    +------------------------------------";
+    assert_eq!(crash(group).error, "ValueError: not closed");
+    for (printed, is_uncaught) in [
+        (group, true),
+        (&group.replace("<module>", "handle"), false),
+        ("s.js:1\nthrow 'not closed'\n^\nnot closed\nNode.js v18.19.0", true),
+        ("Error: not closed\n    at close (s.js:1:9)\nNode.js v18.19.0", true),
+        ("Error: not closed\n    at close (s.js:1:9)", false),
+        ("Exception in thread \"main\" java.lang.OutOfMemoryError", true),
+        ("fatal error: not closed", false),
+    ] {
+        assert_eq!(has_uncaught(&PrintedLine::all_in(printed)), is_uncaught, "{printed}");
+    }
+}
+
+/// The hash was recorded with the release that has introduced version 3.
+#[test]
+fn the_rules_of_version_3_are_frozen() {
+    let lines = Vec::from_iter(RECORDED.lines().take(677).filter(|line| !line.trim().is_empty()));
+    let mut described = String::new();
+    for (position, window) in lines.windows(9).enumerate() {
+        let step = [0, 30, 2_000][position % 3];
+        let timed =
+            Vec::from_iter(window.iter().zip((0..9).rev()).map(|(text, rest)| (rest / 3 * step, *text)));
+        let stack = [&[][..], &["load", "main"]][position % 2];
+        let crash = exit_in(stack, &writes(&timed)).of_version_3.unwrap();
+        let error = Rules::Version3.template_of(&crash.whole_error);
+        described += &format!("{:?}", (crash.place, crash.function, crash.caller, error, crash.context));
+    }
+    assert_eq!(xxh3_64(described.as_bytes()), 0x4725_2cd1_ca8c_2341);
 }
 
 #[test]

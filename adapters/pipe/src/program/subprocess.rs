@@ -15,11 +15,12 @@ use wavetank_process::{CrashCause, CrashInfo, log_line::without_colours};
 
 use super::{
     blame::{cause_of, host_problem, is_killed_from_outside},
+    earlier_hangs::{self, Loop},
     group::ProcessGroup,
     logs::Printed,
     pipes::{Broken, Pipes, Wait},
 };
-use crate::crash::{Cause, Death, PrintedLine, legacy, running_functions};
+use crate::crash::{Cause, Death, PrintedLine, Stack, legacy, running_functions};
 
 /// How many seconds a program may compute or sleep before it answers.
 pub static ANSWER_SECONDS: LazyLock<u64> = LazyLock::new(|| {
@@ -103,10 +104,10 @@ pub(super) fn crash_of(group: &mut ProcessGroup, pipes: &mut Pipes, what: &str) 
         None => Death::Exit(own_status.and_then(|status| status.code()).unwrap_or_default().into()),
     };
     let printed = pipes.errors.kept();
-    let cause = Cause::read(&PrintedLine::all_in(&without_colours(&printed)));
+    let cause = Cause::read(&PrintedLine::all_in(&without_colours(&printed)), &Stack::default());
     let mut crash =
         CrashInfo { report: format!("{what}{status}{}", cause.describe()), ..CrashInfo::default() };
-    cause.identify(&death, &[], &mut crash);
+    cause.identify(&death, &mut crash);
     crash.cause = cause_of(&crash.whole_error);
     if crash.cause == CrashCause::Implementation {
         crash.former = Some(Box::new(legacy::of_standard_error(&printed, &status)));
@@ -118,33 +119,49 @@ pub(super) fn crash_of(group: &mut ProcessGroup, pipes: &mut Pipes, what: &str) 
 pub(super) fn hang_of(group: &ProcessGroup, pipes: &mut Pipes) -> CrashInfo {
     let mut crash = CrashInfo { has_hung: true, ..CrashInfo::default() };
     crash.former = Some(Box::new(crash.clone()));
-    let functions = Vec::from_iter(looping_go_functions(group, pipes).into_iter().map(|(name, _)| name));
+    let functions = sample_go_stack(group, pipes).names();
     let printed = if functions.is_empty() { without_colours(&pipes.errors.kept()) } else { String::new() };
-    Cause::read(&PrintedLine::all_in(&printed)).identify(&Death::Limit, &functions, &mut crash);
+    let stack = Stack { functions, ..Stack::default() };
+    Cause::read(&PrintedLine::all_in(&printed), &stack).identify(&Death::Limit, &mut crash);
     crash
 }
 
-/// Returns the functions that stay on the stack of a Go program, each with its place. The first one has the loop,
-/// whereas a single sample may begin in any function that the loop calls. Other programs end at the first sample.
-fn looping_go_functions(group: &ProcessGroup, pipes: &mut Pipes) -> Vec<(String, String)> {
+/// What samples of a stack have shown.
+#[derive(Debug)]
+struct Samples {
+    /// The functions that stay on it, each with its place. The first one has the loop, whereas a single sample may
+    /// begin in any function that the loop calls.
+    lasting: Vec<(String, String)>,
+    /// Only programs with wavetank's Go runtime survive a sample.
+    has_survived: bool,
+}
+
+impl Samples {
+    fn names(&self) -> Loop {
+        self.lasting.iter().map(|(name, _)| name.clone()).collect()
+    }
+}
+
+fn sample_go_stack(group: &ProcessGroup, pipes: &mut Pipes) -> Samples {
+    let mut has_survived = true;
     let earlier = (mem::take(&mut pipes.errors), pipes.printed.take());
     let mut lasting = None::<Vec<(String, String)>>;
     for _ in 0..STACK_SAMPLES {
         pipes.errors.begin_anew();
         group.request_go_stack();
-        let continues = pipes.read_errors_until(END_OF_SAMPLE, &mut Wait::at_most(TIME_FOR_STACKS));
+        has_survived = pipes.read_errors_until(END_OF_SAMPLE, &mut Wait::at_most(TIME_FOR_STACKS));
         // The runtime may be between two goroutines.
         if let sample @ [_, ..] = &*running_functions(&pipes.errors.kept()) {
             let lasting = lasting.get_or_insert_with(|| sample.to_vec());
             lasting.retain(|(name, _)| sample.iter().any(|(other, _)| name == other));
         }
-        if !continues {
+        if !has_survived {
             break;
         }
         thread::sleep(SAMPLE_PAUSE);
     }
     (pipes.errors, pipes.printed) = earlier;
-    lasting.unwrap_or_default()
+    Samples { lasting: lasting.unwrap_or_default(), has_survived }
 }
 
 /// A subprocess that exchanges bytes with the simulator. It is killed when this is dropped.
@@ -154,6 +171,12 @@ pub struct Subprocess {
     pipes: Pipes,
     /// The time that is left for the present input.
     wait: Wait,
+    command_line: String,
+    earlier_hangs: Vec<Loop>,
+    /// The time that follows `wait`, unless the program turns out to be in one of those loops.
+    further_time: Duration,
+    /// The samples that have shown such a loop.
+    repeated_hang: Option<Samples>,
 }
 
 impl Subprocess {
@@ -162,12 +185,25 @@ impl Subprocess {
         let mut group = ProcessGroup::start(line, Some(environment))?;
         let mut pipes = Pipes::of(&mut group.program)?;
         pipes.printed = Some(Printed::default());
-        Ok(Self { group, pipes, wait: wait_for_run() })
+        Ok(Self {
+            group,
+            pipes,
+            wait: wait_for_run(),
+            command_line: line.to_owned(),
+            earlier_hangs: earlier_hangs::of(line),
+            further_time: Duration::ZERO,
+            repeated_hang: None,
+        })
     }
 
     /// Begins the time limit for an input.
     pub fn begin_input(&mut self) {
         self.wait = wait_for_run();
+        if !self.earlier_hangs.is_empty() {
+            let whole = self.wait.left;
+            self.wait.left = earlier_hangs::limit(whole);
+            self.further_time = whole - self.wait.left;
+        }
     }
 
     /// Waits for the answer to the present input even if the run is cancelled.
@@ -177,14 +213,37 @@ impl Subprocess {
 
     /// Sends bytes. An error describes how the subprocess has ended.
     pub fn write(&mut self, bytes: &[u8]) -> Result<(), Box<CrashInfo>> {
-        self.pipes.write(bytes, &mut self.wait).map_err(|broken| self.end(&broken))
+        // A part of the bytes may have been sent when the wait ends, so it cannot be resumed.
+        self.wait.left += self.further_time;
+        let written = self.pipes.write(bytes, &mut self.wait);
+        self.further_time = self.further_time.min(self.wait.left);
+        self.wait.left -= self.further_time;
+        written.map_err(|broken| self.end(&broken))
     }
 
     /// Waits for more output, and adds it to `unread`.
     pub fn read(&mut self, unread: &mut Vec<u8>) -> Result<(), Box<CrashInfo>> {
-        self.pipes.read_more(&mut self.wait).map_err(|broken| self.end(&broken))?;
+        while let Err(broken) = self.pipes.read_more(&mut self.wait) {
+            if !matches!(broken, Broken::Silent) || !self.prolong_wait() {
+                return Err(self.end(&broken));
+            }
+        }
         unread.append(&mut self.pipes.unread);
         Ok(())
+    }
+
+    /// Grants the rest of the time limit, unless there is none, or the program is where it has hung before.
+    fn prolong_wait(&mut self) -> bool {
+        if self.further_time.is_zero() {
+            return false;
+        }
+        let samples = sample_go_stack(&self.group, &mut self.pipes);
+        if self.earlier_hangs.contains(&samples.names()) {
+            self.repeated_hang = Some(samples);
+            return false;
+        }
+        self.wait.left = mem::take(&mut self.further_time);
+        true
     }
 
     /// Takes what the subprocess has written to its standard error since the last call.
@@ -195,13 +254,18 @@ impl Subprocess {
 
     /// Returns the functions in which a Go program hangs, innermost first, each with its place. This may end it.
     pub fn looping_go_functions(&mut self) -> Vec<(String, String)> {
-        looping_go_functions(&self.group, &mut self.pipes)
+        let samples =
+            self.repeated_hang.take().unwrap_or_else(|| sample_go_stack(&self.group, &mut self.pipes));
+        if samples.has_survived && !samples.lasting.is_empty() && self.wait.left.is_zero() {
+            earlier_hangs::remember(&self.command_line, samples.names());
+        }
+        samples.lasting
     }
 
     fn end(&mut self, broken: &Broken) -> Box<CrashInfo> {
         if let Broken::Closed = broken {
             // A busy computer must not cut the stack short, or the same crash would have no place.
-            self.pipes.read_last_errors(self.wait.left);
+            self.pipes.read_last_errors(self.wait.left + self.further_time);
             return Box::new(crash_of(&mut self.group, &mut self.pipes, "the process ended"));
         }
         if let Broken::Other(error) = broken {
@@ -210,8 +274,14 @@ impl Subprocess {
         if let Broken::Silent = broken {
             count_hang();
         }
-        let report =
-            format!("the process was still busy with one input after {} s{RAISE_TIME}", *ANSWER_SECONDS);
+        let report = match self.repeated_hang {
+            Some(_) => {
+                format!("the process was still busy with one input, where it has hung before{RAISE_TIME}")
+            }
+            None => {
+                format!("the process was still busy with one input after {} s{RAISE_TIME}", *ANSWER_SECONDS)
+            }
+        };
         Box::new(CrashInfo { report, has_hung: true, ..CrashInfo::default() })
     }
 }

@@ -1,7 +1,7 @@
 //! Decodes how a program ends.
 
 use wavetank_loader::protocol::{Ending, Function};
-use wavetank_pipe::crash::{Death, legacy};
+use wavetank_pipe::crash::{Death, Stack, legacy};
 use wavetank_process::{CrashCause, CrashInfo};
 
 use crate::{
@@ -21,14 +21,14 @@ pub(super) const TERMINATED: Exit = Exit { code: 128 + SIGTERM as i64, manner: M
 
 /// Describes the end of a program.
 pub(super) fn describe(program: &str, ending: &Ending, stack: &[Function]) -> Ended {
-    let own = stack.iter().filter(|function| function.is_own && !function.is_in_runtime_file);
-    let functions = own.map(|function| function.name.clone()).collect();
+    let is_own = |function: &Function| function.is_own && !function.is_in_runtime_file;
+    let functions = Stack::new(stack.iter().map(|function| (&*function.name, is_own(function))));
     let mut end = match ending {
         Ending::Exited(code) => {
             let mut end = ended(CrashCause::Implementation, format!("{program} exited with the code {code}"));
             end.exit = Some(Exit { code: (*code).into(), manner: Manner::Plain });
             end.death = Some(Death::Exit((*code).into()));
-            end.functions = functions;
+            end.stack = functions;
             end.may_be_panic = PANIC_CODES.contains(code);
             return end;
         }
@@ -72,8 +72,8 @@ pub(super) fn describe(program: &str, ending: &Ending, stack: &[Function]) -> En
     match ending {
         // Any allocation may be the one that exceeds the limit.
         Ending::OutOfMemory => end.death = Some(Death::Limit),
-        Ending::Hung => (end.death, end.functions) = (Some(Death::Limit), functions),
-        _ => end.functions = functions,
+        Ending::Hung => (end.death, end.stack) = (Some(Death::Limit), functions),
+        _ => end.stack = functions,
     }
     end.notes.push("stack, innermost first:".to_owned());
     end.notes.extend(stack.iter().take(SHOWN_FRAMES).map(|function| format!("  {}", function.name)));

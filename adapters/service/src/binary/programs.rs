@@ -14,6 +14,7 @@ use wavetank_loader::{
     mounts::is_system_file,
     protocol::{self as loader, Ending, Launch},
 };
+use wavetank_pipe::earlier_hangs;
 use wavetank_process::{
     Context, CrashInfo,
     counter::{self, Gap},
@@ -164,6 +165,7 @@ impl Programs {
             (!self.is_set_up()).then(|| launch.arguments.join(OsStr::new(" ")).display().to_string());
         self.events.push_back(ServiceEvent::SetUpCommand(command));
         let mut program = Program::spawn(Launch {
+            earlier_hangs: earlier_hangs::of(&self.recipe.folder),
             process_id: kernel.process_id,
             disk_has_links: kernel.has_links(),
             ..launch
@@ -352,7 +354,15 @@ impl Programs {
                 match (side, &ending) {
                     (Side::Client, _) => return Err(describe("its client", &ending, &stack)),
                     (_, Ending::Exited(0)) if !self.is_set_up() => linux.kernel.end_process(),
-                    _ => return Err(describe(&self.name, &ending, &stack)),
+                    _ => {
+                        let end = describe(&self.name, &ending, &stack);
+                        // The functions of an interpreter are the same for any long computation.
+                        if end.crash.has_hung && end.stack.names_own_code() {
+                            let functions = stack.iter().map(|function| function.name.clone()).collect();
+                            earlier_hangs::remember(&self.recipe.folder, functions);
+                        }
+                        return Err(end);
+                    }
                 }
                 self.events.push_back(ServiceEvent::NextProgram);
                 self.start_next_command(&mut linux.kernel)?;

@@ -5,6 +5,7 @@ use std::{
     env, fs, io,
     path::{Path, PathBuf},
     sync::Mutex,
+    time::Duration,
 };
 
 use wavetank_linux::{ASSERTIONS, SHARED_MEMORY};
@@ -12,6 +13,7 @@ use wavetank_loader::{
     mounts::{Mounts, interpreter_of, normalised},
     protocol::Launch,
 };
+use wavetank_pipe::{ANSWER_SECONDS, earlier_hangs};
 use wavetank_process::{Service, service::Settings};
 
 use super::{
@@ -278,7 +280,9 @@ impl Recipe {
             seed,
             slack: self.slack(),
             max_memory: *MAX_MEMORY,
-            max_computation: wavetank_pipe::ANSWER_SECONDS.saturating_mul(1_000),
+            max_computation: ANSWER_SECONDS.saturating_mul(1_000),
+            earlier_hangs: Vec::new(),
+            max_repeated_hang: earlier_hangs::limit(Duration::from_secs(*ANSWER_SECONDS)).as_millis() as u64,
         })
     }
 

@@ -184,7 +184,7 @@ impl Pipe {
         if !frames.is_empty() {
             end.notes.push("the running goroutine, innermost first:".to_owned());
             end.notes.extend(frames.iter().map(|(function, place)| format!("  {function} at {place}")));
-            end.functions.extend(frames.into_iter().map(|(function, _)| function));
+            end.stack.functions.extend(frames.into_iter().map(|(function, _)| function));
         }
         end
     }

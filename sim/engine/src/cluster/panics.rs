@@ -105,11 +105,16 @@ impl Panic {
             }
             Self::OfHost(_) => About { kind: Some(HOST.into()), ..About::default() },
             Self::Crashed(crash) if crash.former.is_some() => {
-                let mut present = crash.clone();
-                let former = present.former.take().map(|former| Box::new(Self::Crashed(former).about()));
-                let about = Self::Crashed(present).about();
-                let kind = if crash.is_of_client { Some(names::CLIENT.into()) } else { about.kind };
-                About { former, kind, context: crash.context.clone().map(Box::from), ..about }
+                let describe = |read: &CrashInfo| {
+                    let cause = crash.cause;
+                    let about =
+                        Self::Crashed(Box::new(CrashInfo { former: None, cause, ..read.clone() })).about();
+                    let kind = if crash.is_of_client { Some(names::CLIENT.into()) } else { about.kind };
+                    About { kind, context: read.context.clone().map(Box::from), ..about }
+                };
+                let former = crash.former.clone().map(|former| Box::new(Self::Crashed(former).about()));
+                let of_version_3 = crash.of_version_3.as_deref().map(describe).map(Box::new);
+                About { former, of_version_3, ..describe(crash) }
             }
             Self::Crashed(crash) if crash.place.is_none() => About {
                 kind: Some(exceeded_limit(crash).unwrap_or("exited").into()),

@@ -111,6 +111,45 @@ fn a_broad_entry_matches_as_before_and_is_pointed_out() {
 }
 
 #[test]
+fn in_exits_with_one_message_in_two_functions() {
+    let functions = r#"void die(void) { puts("ERROR EOF"); exit(1); } void load(void) { die(); } void apply(void) { die(); }"#;
+    assert_separate(with_causes(&[], functions, ["load()", "apply()"]));
+}
+
+#[test]
+fn one_exit_needs_one_entry_whatever_was_logged_before_it() {
+    let functions = r#"void apply(void) { puts("bad entry"); exit(1); }
+        void say(char *line) { puts(line); fflush(stdout); usleep(20000); apply(); }"#;
+    let subject = with_causes(&[], functions, [r#"say("ERROR no peer")"#, r#"say("WARN slow disk")"#]);
+    subject.explore_with(1, &[KNOWN, "--accept"]);
+    subject.with(r#"env: {"SECOND": "1"}"#).explore_with(1, &[KNOWN]).exits(0);
+}
+
+#[test]
+fn an_entry_of_version_3_matches_what_it_matched() {
+    let entry =
+        r#"(check: "Panic", kind: "exited", message: "violated", error: "violated", context: ["no peer"])"#;
+    let fail =
+        r#"void fail(char *why) { puts("ERROR no peer"); fflush(stdout); sleep(1); puts(why); exit(1); }"#;
+    let subject =
+        with_causes(&[], fail, [r#"fail("ERROR violated term=3")"#, r#"fail("ERROR violated log=3")"#]);
+    subject.write("known.ron", format!("KnownFailures(version: 3, failures: [(signature: {entry})])"));
+    subject.explore_with(1, &[KNOWN, "--accept"]);
+    assert_contains(&subject.read("known.ron"), &[entry, "violated term=*"]);
+    subject.with(r#"env: {"SECOND": "1"}"#).explore_with(1, &[KNOWN]).exits(0);
+}
+
+#[test]
+fn a_repeated_hang_has_the_signature_of_the_first() {
+    let subject =
+        program("volatile long z; void compact(void) { for (;;) z++; } void run(void) { compact(); }");
+    let subject = subject.prefixed("WAVETANK_ANSWER_SECONDS=1");
+    let report = subject.explore_with(3, &[KNOWN, "--accept", "--threads=1"]);
+    let entries = report.field("known_failures").as_array().unwrap();
+    assert_eq!((entries.len(), &entries[0]["seeds"]), (1, &3.into()), "{report}");
+}
+
+#[test]
 fn in_endless_loops_that_call_the_same_functions() {
     let loops = "long z; void up(void) { for (int i = 0; i < 99; i++) z++; }
         void jump(void) { for (int i = 0; i < 99; i++) z += 2; }
@@ -159,7 +198,10 @@ fn python_shutdown(reaction: &str) -> Report {
 
 #[test]
 fn an_uncaught_exception_fails_a_shutdown_whatever_surrounds_it() {
-    for reaction in ["raise", "logging.exception('bye'); raise", "atexit.register(time.sleep, 0.2); raise"] {
+    let in_group = "raise ExceptionGroup('in tasks', [sys.exception()]) from None";
+    for reaction in
+        ["raise", in_group, "logging.exception('bye'); raise", "atexit.register(time.sleep, 0.2); raise"]
+    {
         python_shutdown(reaction).violates("Panic", &["KeyError: 3"]);
     }
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 use wavetank_process::{
     ClientId, RequestId,
+    log_line::Rules,
     raft_core::{LogIndex, NodeId, Term},
 };
 
@@ -25,6 +26,10 @@ pub struct About {
     #[doc(hidden)] // Internal.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub former: Option<Box<Self>>,
+    /// The same for the entries of version 3, if their texts differ.
+    #[doc(hidden)] // Internal.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub of_version_3: Option<Box<Self>>,
     /// What else tells this violation from similar ones, such as the templates of the lines before a crash.
     #[doc(hidden)] // Internal.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -114,6 +119,13 @@ pub struct Panicked {
 }
 
 impl About {
+    /// Describes a violation whose description has templates.
+    pub(crate) fn by_rules(describe: impl Fn(Rules) -> Self) -> Self {
+        let present = describe(Rules::Present);
+        let of_version_3 = Some(describe(Rules::Version3)).filter(|earlier| *earlier != present);
+        Self { of_version_3: of_version_3.map(Box::new), ..present }
+    }
+
     /// Describes a history that is not linearizable. Earlier releases did not name the anomaly.
     pub(crate) fn of_anomaly(anomaly: Option<&str>) -> Self {
         Self { symptom: anomaly.map(Box::from), former: Some(Box::default()), ..Self::default() }

@@ -39,7 +39,12 @@ impl Cluster {
             (names::LIVENESS, _) => {
                 let stuck =
                     BTreeSet::from_iter(self.ids().filter_map(|server| stuck_thread(&mut self, server)));
-                about.context = Some(about.context.take().into_iter().flatten().chain(stuck).collect());
+                let add_threads = |about: &mut About| {
+                    let context = about.context.take().into_iter().flatten();
+                    about.context = Some(context.chain(stuck.iter().cloned()).collect());
+                };
+                add_threads(about);
+                about.of_version_3.as_deref_mut().into_iter().for_each(add_threads);
             }
             _ => (),
         }

@@ -2,7 +2,7 @@
 
 use wavetank_process::{
     LastError, Service,
-    log_line::template_of,
+    log_line::{Rules, TIMEOUT, root_cause},
     raft_core::{LogIndex, MemberChange, NodeId},
     service::{Arguments, Call, FINAL, Function, Objection, SETUP, STARTED},
     service_branches,
@@ -22,6 +22,8 @@ use crate::{
 };
 
 const MEMBERS_DISAGREE: &str = "members-disagree";
+
+const SHOWN_ERROR_LINES: usize = 4;
 
 const INVARIANT: &str =
     "once all faults are healed, every member serves clients and has all acknowledged writes";
@@ -95,10 +97,20 @@ fn outlier(cluster: &Cluster) -> Option<Unsettled> {
 /// Reports a violation of liveness unless a service meets a demand.
 pub(super) fn check(cluster: &mut Cluster, demand: Demand, has_status: bool) {
     let Some(Unsettled { kind, servers, words }) = unsettled(cluster, demand) else { return };
-    let mut about = About { clause: Some(INVARIANT.into()), kind: Some(kind.into()), ..About::default() };
-    about.symptom = symptom(cluster, kind, has_status).map(Box::from);
-    about.error = root_error(cluster, &servers).map(Box::from);
-    about.context = own_error(cluster, kind, &servers).map(|error| [error].into());
+    let last_exit = cluster.ids().find_map(|id| match last_error(cluster, id)? {
+        LastError::Exit(line) => Some(line),
+        LastError::Call(_) => None,
+    });
+    let about = About::by_rules(|rules| About {
+        clause: Some(INVARIANT.into()),
+        kind: Some(kind.into()),
+        symptom: symptom(cluster, kind, has_status).map(Box::from),
+        error: root_error(cluster, &servers, rules).map(Box::from),
+        context: own_error(cluster, kind, &servers, rules).map(|error| [error].into()),
+        // Otherwise accepting this failure would hide every other outage.
+        reason: last_exit.as_deref().map(Box::from),
+        ..About::default()
+    });
     let mut message = format!("{words}{DESPITE_HEALING}");
     message.extend(cluster.lost_member().map(|lost| format!(", except that {lost} stays down")));
     if !cluster.as_service().roster().damaged.is_empty() {
@@ -106,13 +118,11 @@ pub(super) fn check(cluster: &mut Cluster, demand: Demand, has_status: bool) {
     }
     for id in cluster.ids() {
         match last_error(cluster, id) {
-            Some(LastError::Call(error)) => message += &format!("\n  {id} last failed with: {error}"),
-            Some(LastError::Exit(line)) => {
-                message += &format!("\n  {id} last exited with: {line}");
-                // Put the exit message into the signature, so that accepting this failure does not
-                // hide every other outage.
-                about.reason.get_or_insert(line.into());
+            Some(LastError::Call(error)) => {
+                let lines = Vec::from_iter(error.lines().map(str::trim).take(SHOWN_ERROR_LINES));
+                message += &format!("\n  {id} last failed with: {}", lines.join("\n    "));
             }
+            Some(LastError::Exit(line)) => message += &format!("\n  {id} last exited with: {line}"),
             None => (),
         }
     }
@@ -137,16 +147,19 @@ fn symptom(cluster: &Cluster, kind: &str, has_status: bool) -> Option<String> {
 }
 
 /// Returns the cause with which calls fail on the blamed servers, or on all members if none is blamed.
-fn root_error(cluster: &Cluster, blamed: &[NodeId]) -> Option<String> {
+fn root_error(cluster: &Cluster, blamed: &[NodeId], rules: Rules) -> Option<String> {
     let servers =
         if blamed.is_empty() { cluster.as_service().roster().intact_members() } else { blamed.to_vec() };
     let root = |server| match last_error(cluster, server)? {
-        // By convention, each caller wraps an error as `context: cause`, so the root cause comes last.
-        LastError::Call(error) => error.rsplit(": ").next().map(str::to_owned),
+        LastError::Call(error) => Some(root_cause(&error, rules)),
         LastError::Exit(_) => None,
     };
-    // The result must not depend on which server has which error.
-    servers.into_iter().filter_map(root).min()
+    // The result must not depend on which server has which error. A timeout says the least.
+    let rank = |root: &String| match rules {
+        Rules::Version3 => (false, root.clone()),
+        Rules::Present => (root == TIMEOUT, rules.template_of(root)),
+    };
+    servers.into_iter().filter_map(root).min_by_key(rank)
 }
 
 /// Returns the function that may be the cause of a violation of this kind.
@@ -169,7 +182,7 @@ fn advice_on_timeout(cluster: &Cluster, kind: &str) -> Option<String> {
 
 /// Returns the template of the error with which that function keeps failing. Its beginning says which of the
 /// function's steps fails, so the root cause is not enough.
-fn own_error(cluster: &Cluster, kind: &str, blamed: &[NodeId]) -> Option<String> {
+fn own_error(cluster: &Cluster, kind: &str, blamed: &[NodeId], rules: Rules) -> Option<String> {
     let name = awaited_function(cluster, kind)?;
     // A prober that is refused calls other servers.
     let is_blamed = |call: &Call| {
@@ -182,7 +195,7 @@ fn own_error(cluster: &Cluster, kind: &str, blamed: &[NodeId]) -> Option<String>
     let mut calls = cluster.world.service.history.calls.iter();
     let last = calls
         .rfind(|it| it.arguments.name == name && it.has_returned() && !it.is_refused && is_blamed(it))?;
-    Some(format!("{name}: {}", template_of(last.error.as_ref()?)))
+    Some(format!("{name}: {}", rules.template_of(last.error.as_ref()?)))
 }
 
 fn last_error(cluster: &Cluster, server: NodeId) -> Option<LastError> {

@@ -1,0 +1,210 @@
+//! Selects the message that names the error of a crash, and the others that belong to its signature.
+//!
+//! | what is recognised | the error | its context |
+//! |---|---|---|
+//! | an exception or a panic | the first of its chain | the rest of the report, and an error directly before it |
+//! | a logger that ends the program | its message | the other lines of that, and an error directly before it |
+//! | the function that has failed | the last thing that it printed | what it printed directly before |
+//! | a line with the level of an error | the last such line | earlier errors, and the lines around it |
+//! | nothing | the last line | the last several lines, and all unusual ones of the last moment |
+//!
+//! "Directly" means that no time has passed in between. The last two rows leave out the lines that a program keeps
+//! printing while it runs.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+    time::Duration,
+};
+
+use wavetank_process::logging::Level;
+
+use super::messages::{self, LAST_MOMENT, Message};
+
+/// A program may take this long to shut down after an error.
+pub(super) const SHUTDOWN_TIME: Duration = Duration::from_secs(10);
+
+/// How many distinct errors, lines before an error, and lines in an unknown format count.
+const LAST_ERRORS: usize = 4;
+const LINES_BEFORE_ERROR: usize = 3;
+const LAST_LINES: usize = 5;
+
+/// A short line with one of these stems announces the end, and leaves its cause to an earlier line.
+const FAREWELLS: [&str; 7] = ["exit", "terminat", "shutting down", "shutdown", "stopp", "abort", "bye"];
+const MAX_FAREWELL_WORDS: usize = 7;
+
+/// What the stack of a program says about its end.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Ender {
+    Unknown,
+    /// A function other than `main` has ended the program, or hangs.
+    Function,
+    /// A logger has ended it, just after printing its message.
+    FatalLogger,
+}
+
+pub(super) struct Selection {
+    /// The position of the message that names the error, unless all are unrelated.
+    pub(super) main: Option<usize>,
+    pub(super) context: Vec<String>,
+}
+
+/// `all` must not be empty.
+pub(super) fn select(all: &[Message], ender: Ender) -> Selection {
+    // Its output may go elsewhere.
+    if ender == Ender::FatalLogger && all[all.len() - 1].is_recent() {
+        return of_fatal_logger(all);
+    }
+    let burst = last_burst(all);
+    let says_more = |message: &Message| !is_farewell(message);
+    let is_explained = ender == Ender::Function && all[burst.clone()].iter().any(says_more);
+    // A runtime may wait for other threads after it has reported the exception.
+    let last_exception = all.iter().rposition(|it| it.site.is_some());
+    let chain =
+        last_exception.map(|last| (messages::chain_of(all, last), last)).filter(|((start, _), last)| {
+            let has_ended_program = all[*start..=*last].iter().any(|it| it.is_uncaught);
+            let follows_alone = || all[*last..].iter().all(|it| it.age == all[*last].age || !it.is_error());
+            match is_explained {
+                true => burst.contains(last),
+                false => {
+                    all[*last].is_recent() || has_ended_program && follows_alone() && is_final(&all[*last])
+                }
+            }
+        });
+    match chain {
+        Some(((start, root), last)) => {
+            Selection { main: Some(root), context: context_of_report(all, start..last + 1) }
+        }
+        None if is_explained => {
+            let main = burst.clone().rfind(|position| all[*position].is_error()).unwrap_or(burst.end - 1);
+            Selection { main: Some(main), context: all[burst].iter().map(Message::summary).collect() }
+        }
+        None => of_unknown_cause(all, burst, ender),
+    }
+}
+
+fn is_final(message: &Message) -> bool {
+    message.age < SHUTDOWN_TIME
+}
+
+fn is_farewell(message: &Message) -> bool {
+    let template = message.template.to_lowercase();
+    template.split(' ').count() <= MAX_FAREWELL_WORDS && FAREWELLS.iter().any(|stem| template.contains(stem))
+}
+
+/// Whether a message may be a part of an error. A program goes on after a warning.
+fn may_be_error(message: &Message) -> bool {
+    !message.is_routine() && message.level != Some(Level::Warn)
+}
+
+/// Returns the last unusual message of the last moment, and those that were printed directly before it.
+fn last_burst(all: &[Message]) -> Range<usize> {
+    let is_last_word = |it: &Message| it.age.is_zero() || it.is_recent() && it.is_error();
+    let Some(last) = all.iter().rposition(|it| !it.is_routine() && is_last_word(it)) else {
+        return all.len()..all.len();
+    };
+    // Another thread may log a warning between an error and the exit.
+    let directly_before = |end: usize| (0..end).rev().take_while(move |it| all[*it].age == all[end].age);
+    let is_warning = all[last].level == Some(Level::Warn);
+    let error = directly_before(last).find(|it| is_warning && all[*it].is_error());
+    let last = error.unwrap_or(last);
+    let first = directly_before(last).take_while(|it| may_be_error(&all[*it])).last().unwrap_or(last);
+    first..last + 1
+}
+
+/// A program often logs its reason, and then panics or exits with a general message.
+fn error_before(all: &[Message], start: usize) -> Option<&Message> {
+    // A logger prints its message before it panics.
+    let previous = all[..start].iter().rfind(|it| it.template != all[start].template);
+    previous.filter(|it| it.is_error() && it.age == all[start].age)
+}
+
+fn of_fatal_logger(all: &[Message]) -> Selection {
+    let last = all.len() - 1;
+    // It prints all lines of its message in one write.
+    let main = all.iter().rposition(|it| it.begins_write).filter(|it| all[*it].age == all[last].age);
+    let main = main.unwrap_or(last);
+    let context = error_before(all, main).into_iter().chain(&all[main..]).map(Message::summary).collect();
+    Selection { main: Some(main), context }
+}
+
+fn context_of_report(all: &[Message], chain: Range<usize>) -> Vec<String> {
+    let last = &all[chain.end - 1];
+    // These are further lines of the last exception, or of the code that has handled it.
+    let following =
+        all[chain.end..].iter().filter(|it| it.age == last.age || it.is_recent() && it.is_error());
+    let report = all[chain.clone()].iter().chain(following).filter(|it| may_be_error(it));
+    error_before(all, chain.start).into_iter().chain(report).map(Message::summary).collect()
+}
+
+fn of_unknown_cause(all: &[Message], burst: Range<usize>, ender: Ender) -> Selection {
+    let mut usual = usual_templates(all);
+    for message in &all[burst] {
+        usual.remove(&*message.template);
+    }
+    let is_telling = |message: &Message| match ender {
+        Ender::Unknown => !usual.contains(&*message.template),
+        // The function identifies the failure, unless it only completes a shutdown that an error has begun.
+        _ => !usual.contains(&*message.template) && (message.is_error() || message.age.is_zero()),
+    };
+    let last_error = all.iter().rposition(|it| it.is_error() && is_final(it) && is_telling(it));
+    let last = all.len() - 1;
+    let main = last_error.or((ender == Ender::Unknown || all[last].age.is_zero()).then_some(last));
+    Selection { main, context: context_of_exit(all, main.unwrap_or(last), is_telling) }
+}
+
+/// Returns the templates that the program has printed at different moments. It has survived them.
+fn usual_templates(all: &[Message]) -> BTreeSet<&str> {
+    let mut first_ages = BTreeMap::new();
+    let is_repeated = |message: &&Message| {
+        message.age + LAST_MOMENT <= *first_ages.entry(message.template.clone()).or_insert(message.age)
+    };
+    all.iter().filter(is_repeated).map(|message| &*message.template).collect()
+}
+
+/// No single line tells all exits apart: an error may be harmless, and the last one may follow every cause.
+///
+/// Entries of version 3 depend on this function.
+pub(super) fn context_of_exit(
+    all: &[Message],
+    main: usize,
+    counts: impl Fn(&Message) -> bool,
+) -> Vec<String> {
+    let is_unusual = |message: &&Message| message.is_recent() && !message.is_routine();
+    let mut context =
+        last_distinct(all.iter().filter(|it| it.is_error() && is_final(it) && counts(it)), LAST_ERRORS);
+    if all[main].is_error() && all[main].is_recent() {
+        context.extend(last_distinct(all[..main].iter().filter(is_unusual), LINES_BEFORE_ERROR));
+        context.extend(all[main..].iter().filter(is_unusual).chain(all.last()));
+    } else {
+        context.extend(last_distinct(all.iter(), LAST_LINES));
+        context.extend(all.iter().filter(is_unusual));
+    }
+    context.into_iter().filter(|message| counts(message)).map(Message::summary).collect()
+}
+
+fn last_distinct<'m>(
+    messages: impl DoubleEndedIterator<Item = &'m Message>,
+    count: usize,
+) -> Vec<&'m Message> {
+    let mut seen = BTreeSet::new();
+    messages.rev().filter(|message| seen.insert(message.summary())).take(count).collect()
+}
+
+/// Frozen: what the entries of version 3 have selected.
+pub(super) fn of_version_3(all: &[Message], is_uncaught: bool, is_fatal: bool) -> Selection {
+    let (chain, root) = messages::last_chain(all).unzip();
+    let last_error = all.iter().rposition(|it| it.is_error() && is_final(it));
+    let main = root.filter(|_| !is_fatal).or(last_error).unwrap_or(all.len() - 1);
+    let Some(start) = chain.filter(|_| is_uncaught).or(is_fatal.then_some(main)) else {
+        return Selection { main: Some(main), context: context_of_exit(all, main, |_| true) };
+    };
+    let (before, report) = all.split_at(start);
+    let previous = before.iter().rfind(|it| it.template != report[0].template);
+    let previous = previous.filter(|it| it.is_error() && it.is_recent());
+    let report = report.iter().filter(|it| it.site.is_some() || it.is_recent() && !it.is_routine());
+    Selection {
+        main: Some(main),
+        context: previous.into_iter().chain(report).map(Message::summary).collect(),
+    }
+}
