@@ -479,6 +479,7 @@ impl Scenario {
         let mut ended = self.play_script(&mut player, take);
         let idle = player.idle_fault().filter(|_| ended == Ok(None));
         let were_lost = idle.is_some_and(|step| player.has_rule_missed_lost_message(step));
+        let late_refusal = self.late_refusal(&player).filter(|_| ended == Ok(None));
         if ended == Ok(None) {
             ended = self.play_rest(&mut player);
         }
@@ -499,7 +500,25 @@ impl Scenario {
             };
             ended = Err(self.mistake(steps[step].place, "this step had no effect", reason));
         }
+        if let Some(mistake) = late_refusal.filter(|_| !matches!(report.verdict, Verdict::Fail(_))) {
+            ended = Err(mistake);
+        }
         (ended.map(drop), passed_over, report)
+    }
+
+    /// Returns the error for the first step that a server has refused during a later one, unless that is allowed.
+    fn late_refusal(&self, player: &Player) -> Option<Mistake> {
+        player.late_refusals.iter().find_map(|(position, refusal)| {
+            let scripted = self.script.get(*position)?;
+            let refuser = if refusal.is_of_leader { Refuser::Leader } else { Refuser::NonLeader };
+            let is_allowed = match &scripted.step {
+                Step::Change(change) => change.even_if_refused,
+                _ => self.may_refuse == Some(refuser),
+            };
+            let mut mistake = self.mistake(scripted.place, "this step had no effect", refusal.words.as_str());
+            mistake.cause = Cause::Refusal;
+            (!is_allowed).then_some(mistake)
+        })
     }
 
     /// Plays the steps of `script`. Returns the verdict, if one of them has ended the run.

@@ -45,6 +45,10 @@ pub enum Bug {
     ForgetsValues,
     /// The status never changes.
     ConstantStatus,
+    /// There is no status.
+    NoStatus,
+    /// Every read of this key is refused.
+    RefusesKey(&'static str),
     /// No snapshot is taken.
     NoSnapshots,
     /// The identity is not synced, and a server panics if a power loss has destroyed it.
@@ -86,9 +90,10 @@ impl BlackBox for Hidden {
     fn declare(&self, declaration: &mut Declaration) -> &'static Service {
         use wavetank_process::service::Function::{Append, Delete, Get, Put, Status};
         declaration.setup.cluster_sizes = [FOUNDERS].into();
+        let status = (!self.bugs.contains(&Bug::NoStatus)).then_some(Status);
         Box::leak(Box::new(Service {
             election_timeout: ELECTION_TIMEOUT.0,
-            requests: Some(vec![Get, Put, Delete, Append, Status]),
+            requests: Some([Get, Put, Delete, Append].into_iter().chain(status).collect()),
             runs_on_linux: self.bugs.contains(&Bug::PanicsAtShutdown)
                 || self.bugs.contains(&Bug::GetsSignals),
             lost_disks: self.bugs.contains(&Bug::ClaimsLostDisks),
@@ -165,6 +170,7 @@ impl HiddenProcess {
             Bug::RefusesAll => true,
             Bug::RefusesWrites => !matches!(command, Command::Get { .. }),
             Bug::RefusesDeletes => matches!(command, Command::Delete { .. }),
+            Bug::RefusesKey(refused) => matches!(command, Command::Get { key } if key == refused),
             Bug::RefusesAfterRestart => 0 < self.boot.incarnation,
             Bug::StartsSlowly(timeouts) => now < self.started.after(timeouts * ELECTION_TIMEOUT.0),
             _ => false,

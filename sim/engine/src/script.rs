@@ -18,15 +18,18 @@
 //! require a scenario or test that uses the step, and a row in `docs/reference.md`, which
 //! `UPDATE_GOLDEN=1 cargo test --test tidy` generates.
 //!
-//! To add a condition, add a variant to [`Condition`] and evaluate it in `script/evaluation.rs`.
+//! To add a condition, add a variant to [`Condition`], evaluate it in `script/evaluation.rs`, and
+//! state what it must see in `script/sight.rs`.
 
 mod scene;
 mod messages;
-mod black_box;
 mod evaluation;
+mod sight;
 mod settings;
 mod player;
 
+#[doc(hidden)] // Internal.
+pub use player::LateRefusal;
 pub use player::{Failure, Played, Player};
 pub use scene::Instead;
 #[doc(hidden)] // Internal.

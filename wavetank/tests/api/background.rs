@@ -12,7 +12,7 @@ use wavetank::{
 
 /// Plays steps on two servers.
 fn outcome(variant: GroupCommit, steps: &str) -> scenario::Outcome {
-    let script = format!(r#"run_for("10ms"), {steps}, expect(no_leader)"#);
+    let script = format!(r#"run_for("10ms"), {steps}, expect(not(halted(n1)))"#);
     let source = format!(r#"Scenario(story: "s", cluster: (voters: 2, clients: 3), script: [{script}])"#);
     let scenario = scenario::parse("background.ron", &source).unwrap_or_else(|error| panic!("{error}"));
     scenario::play(&scenario, Subject::new(&[variant.implementation()]))

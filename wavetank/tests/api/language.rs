@@ -2,6 +2,8 @@
 
 use wavetank::{Harness, harness::Failure, implementation};
 
+use crate::conditions::{Shows, assert_sight};
+
 fn harness() -> Harness {
     Harness::implementation(implementation::built_in().remove(0))
 }
@@ -196,4 +198,39 @@ fn a_failure_with_a_seed_names_the_file() {
     assert!(failure.to_string().contains("seeded.ron:1:"), "{failure}");
     let Failure::Scenario(broken) = failure else { panic!("{failure}") };
     assert!(std::fs::read_to_string(&broken.path).unwrap().contains("seed: 1"));
+}
+
+#[test]
+fn a_library_shows_all_that_conditions_need() {
+    assert_sight(&harness(), Shows::Raft);
+}
+
+#[test]
+fn a_log_cannot_be_expected_without_an_auditor() {
+    let harness = Harness::implementation(planted::without_auditor());
+    let failure = harness.try_play(after_election("expect(not(log(n1, [7])))")).unwrap_err().to_string();
+    assert!(failure.contains("does not report the entries on its disk"), "{failure}");
+}
+
+#[test]
+fn a_step_does_not_wait_for_what_time_can_only_make_false() {
+    for condition in [
+        r#"outage_at_most("50ms")"#,
+        "sent(kind: RequestVote, at_most: 0)",
+        "not(sent(kind: TimeoutNow))",
+        "not(campaigned(n2))",
+        "not(applied_at_least(n2, 9))",
+    ] {
+        for step in [
+            format!(r#"run_until(condition: {condition}, within: "1s")"#),
+            format!("run_among(until: {condition})"),
+        ] {
+            let steps = after_election(&format!(r#"reset_counts, start_load(), run_for("10ms"), {step}"#));
+            let failure = harness().try_play(steps).unwrap_err().to_string();
+            assert!(failure.contains("time cannot make this condition true"), "{step}: {failure}");
+        }
+    }
+    let bounded =
+        r#"reset_counts, run_until(condition: sent(to: n2, at_least: 2, at_most: 3), within: "1s")"#;
+    harness().play(after_election(bounded));
 }

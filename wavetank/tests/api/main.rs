@@ -4,9 +4,12 @@
 mod background;
 #[path = "../common/child.rs"]
 mod child;
+#[path = "../common/conditions.rs"]
+mod conditions;
 mod harness;
 mod input_files;
 mod language;
+mod late_refusals;
 #[cfg(feature = "slog")]
 mod logs;
 mod mistakes;

@@ -82,6 +82,19 @@ fn verdict(program: &str, seed: u64) -> String {
 
 #[test]
 #[ignore = "needs python3"]
+fn a_program_shows_what_conditions_need_unless_it_omits_its_leader() {
+    let harness =
+        |name, edits| Harness::implementation(implementation::piped(&python(name, &examples::python(edits))));
+    crate::conditions::assert_sight(&harness("sight.py", &[]), crate::conditions::Shows::Raft);
+
+    let steps = "elect(n1), settle, expect(not(follows(n2, n1)))";
+    let failure =
+        harness("no_leader.py", &[("leader=self.leader,", "")]).try_play(steps).unwrap_err().to_string();
+    assert!(failure.contains("does not report whom a server follows"), "{failure}");
+}
+
+#[test]
+#[ignore = "needs python3"]
 fn a_raft_in_python_passes() {
     let harness = Harness::implementation(implementation::piped(&python("raft.py", &examples::python(&[]))));
     // It has neither, and a dozen runs do not show everything.

@@ -1,5 +1,7 @@
 //! Rafts in other languages behind the pipe: Python, JavaScript and Go.
 
+#[path = "../common/conditions.rs"]
+mod conditions;
 #[path = "../common/found.rs"]
 mod found;
 #[path = "../common/needs.rs"]

@@ -2,6 +2,8 @@
 
 #[path = "../common/child.rs"]
 mod child;
+#[path = "../common/conditions.rs"]
+mod conditions;
 mod anomalies;
 mod search;
 mod verdicts;

@@ -81,7 +81,7 @@ pub enum Condition {
     /// evaluated, for example if it asks for the role of a server that is down.
     Not(Box<Condition>),
     /// The server has been a pre-candidate, candidate or leader since it last started, even if it
-    /// is a follower again: `campaigned(n2)`. A service only reports whether a server is the leader.
+    /// is a follower again: `campaigned(n2)`.
     Campaigned(Server),
     /// The server began to campaign during the previous step, even if it is now a follower:
     /// `began_campaign(n2)`. Expectations do not count as steps.

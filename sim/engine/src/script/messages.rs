@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, ops::RangeInclusive};
 use wavetank_process::{ClientId, MessageKind};
 
 use super::{
-    ClientName, EndpointName, Messages,
+    ClientName, EndpointName, Kind, Messages,
     scene::{Evaluation, Instead, Scene},
 };
 use crate::{
@@ -41,23 +41,27 @@ impl Scene<'_> {
     }
 
     /// The absence of a message proves nothing if the implementation has another name for it.
-    fn require_recognizable(&self, messages: &Messages) -> Evaluation {
-        let (Some(kind), Some(interceptor)) = (&messages.kind, &self.cluster.network().interceptor) else {
-            return Ok(());
-        };
-        let seen = interceptor.peer_kinds();
-        if is_recognizable(&kind.0, &seen) {
-            return Ok(());
+    pub(super) fn unrecognizable(&self, kind: &Kind, are_readable: bool) -> Option<String> {
+        let is_of_simulator =
+            [MessageKind::Request, MessageKind::Reply, MessageKind::Tcp].map(MessageKind::name);
+        if !are_readable && !is_of_simulator.contains(&&*kind.0) {
+            return Some(format!(
+                "wavetank cannot read the messages of this implementation, so it never sees a {:?}: leave out `kind`, \
+                 or use `leader` to see whether the leader has changed",
+                kind.0
+            ));
         }
-        Err(Instead::Unjudged(format!(
-            "no message has had the kind {:?}, so it may have another name; the kinds so far are {:?}",
-            kind.0,
-            Vec::from_iter(seen)
-        )))
+        let seen = self.cluster.network().interceptor.as_ref()?.peer_kinds();
+        (!is_recognizable(&kind.0, &seen)).then(|| {
+            format!(
+                "no message has had the kind {:?}, so it may have another name; the kinds so far are {:?}",
+                kind.0,
+                Vec::from_iter(seen)
+            )
+        })
     }
 
     pub(super) fn is_queued(&self, messages: &Messages) -> Evaluation {
-        self.require_recognizable(messages)?;
         if self.matching(messages, self.cluster.network().in_flight())?.is_empty() {
             return Err(Instead::Otherwise("no such message is queued".to_owned()));
         }
@@ -68,7 +72,6 @@ impl Scene<'_> {
         if expected.is_empty() {
             return Err(Instead::Unjudged("`at_least` is greater than `at_most`".to_owned()));
         }
-        self.require_recognizable(messages)?;
         let filter = self.filter(messages)?;
         let interceptor = self.cluster.network().interceptor.as_ref();
         Err(Instead::Otherwise(match interceptor.map_or(0, |interceptor| interceptor.sent(&filter)) {

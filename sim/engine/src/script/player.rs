@@ -7,7 +7,7 @@ mod reached;
 
 use std::{collections::BTreeMap, mem, num::NonZeroUsize};
 
-use wavetank_process::{ClientId, Role, disk::FileName, raft_core::NodeId};
+use wavetank_process::{ClientId, Control, Role, disk::FileName, raft_core::NodeId};
 
 use super::{
     Condition, EndpointName, Instead, Messages, ScenarioCluster, Scene, Server, Step,
@@ -70,6 +70,14 @@ const MAX_TIMERS: u64 = 100;
 /// For how many election timeouts `run_among` waits for its condition.
 const TIMEOUTS_AMONG: u64 = 5;
 
+/// See [`Player::late_refusals`].
+#[derive(Debug)]
+#[doc(hidden)] // Internal.
+pub struct LateRefusal {
+    pub words: String,
+    pub is_of_leader: bool,
+}
+
 /// A fault that waits for its moment.
 #[derive(Debug)]
 struct Injected {
@@ -101,6 +109,11 @@ pub struct Player {
     past: PastSteps,
     /// Whether a server has refused what the last step asked for.
     was_refused: bool,
+    /// The number of the last step with a transfer or a change that was not refused immediately, and its server.
+    awaited_request: Option<(usize, NodeId)>,
+    /// Those steps whose request a busy server has refused later, each with the refusal.
+    #[doc(hidden)] // Internal.
+    pub late_refusals: Vec<(usize, LateRefusal)>,
     /// Why the candidate did not win, if the last step was such an `elect`.
     defeat: Option<Defeat>,
     /// The faults that have to take effect before the script ends.
@@ -178,6 +191,8 @@ impl Player {
             number: 0,
             past: PastSteps::default(),
             was_refused: false,
+            awaited_request: None,
+            late_refusals: Vec::new(),
             defeat: None,
             injected: Vec::new(),
             preemptions: Vec::new(),
@@ -247,6 +262,7 @@ impl Player {
         }
         let played = self.step(step);
         self.settle_moment();
+        self.note_late_refusal();
         // Choices are for one step.
         if !matches!(step, Step::Choose(_)) && !self.choices.is_empty() {
             self.choices.clear();
@@ -261,13 +277,36 @@ impl Player {
         played
     }
 
+    fn note_late_refusal(&mut self) {
+        let Some((step, server)) = self.awaited_request else { return };
+        let Some(reason) = self.cluster.server(server).last_refusal() else { return };
+        self.past.refusal = Some((position(server), reason.to_owned()));
+        let words = format!("{server} was busy, and has refused later: {reason}");
+        self.late_refusals
+            .push((step, LateRefusal { words, is_of_leader: self.cluster.believes_to_lead(server) }));
+        self.awaited_request = None;
+    }
+
     /// Evaluates a condition without taking a step.
     ///
     /// # Errors
     /// Returns an error that describes the actual state if the condition does not hold.
     #[doc(hidden)] // Internal.
     pub fn evaluate(&self, condition: &Condition) -> Result<(), Instead> {
-        condition.evaluate(&self.scene())
+        let scene = self.scene();
+        condition
+            .blind_spot(&scene)
+            .map_or_else(|| condition.evaluate(&scene), |why| Err(Instead::Unjudged(why)))
+    }
+
+    /// It is an error in the script if the implementation does not show what the condition needs.
+    fn expect(&self, condition: &Condition) -> Played {
+        self.require_sight(condition)?;
+        condition.explain(&self.scene()).map_err(Failure::Expectation)
+    }
+
+    fn require_sight(&self, condition: &Condition) -> Played {
+        condition.blind_spot(&self.scene()).map_or(Ok(()), |why| Err(Failure::Step(why)))
     }
 
     /// Creates the violation for a failed expectation. The violation names the servers and the
@@ -421,12 +460,7 @@ impl Player {
                 self.past.traffic.push(Traffic { messages, within: *span });
                 Ok(())
             }
-            Step::RunUntil { condition, within } => {
-                self.pass(self.cluster.now() + *within, |scene| condition.evaluate(scene).is_ok())?;
-                let late =
-                    |instead: Instead| Instead::Otherwise(format!("after {within} {}", instead.into_words()));
-                condition.explain(&self.scene()).map_err(late).map_err(Failure::Expectation)
-            }
+            Step::RunUntil { condition, within } => self.run_until(condition, *within),
             Step::RunUntilDisk { server, begins, nth, within } => {
                 self.run_until_disk(*server, begins, nth.map_or(1, NonZeroUsize::get), *within)
             }
@@ -439,21 +473,29 @@ impl Player {
                 self.recovery = Some(self.choices.first().copied().unwrap_or(self.timer_seed));
                 Ok(())
             }
-            Step::Expect(condition) => condition.explain(&self.scene()).map_err(Failure::Expectation),
+            Step::Expect(condition) => self.expect(condition),
             Step::ExpectRule(rule, condition) => self.expect_rule(rule, condition),
             step => self.single_action(step),
         }
     }
 
+    fn run_until(&mut self, condition: &Condition, within: Span) -> Played {
+        condition.futile_wait().map_or(Ok(()), |why| possible(false, why))?;
+        self.pass(self.cluster.now() + within, |scene| condition.holds(scene))?;
+        self.require_sight(condition)?;
+        let late = |instead: Instead| Instead::Otherwise(format!("after {within} {}", instead.into_words()));
+        condition.explain(&self.scene()).map_err(late).map_err(Failure::Expectation)
+    }
+
     fn expect_rule(&mut self, rule: &str, condition: &Condition) -> Played {
         rules::find(rule).map_err(Failure::Step)?;
-        let Err(instead) = condition.evaluate(&self.scene()) else { return Ok(()) };
+        let Err(instead) = self.evaluate(condition) else { return Ok(()) };
         // A condition that cannot be decided says nothing about the rule.
         if let Instead::Unjudged(why) = instead {
             return Err(Failure::Step(why));
         }
         if self.cluster.breaks(rule) {
-            return condition.explain(&self.scene()).map_err(Failure::Expectation);
+            return self.expect(condition);
         }
         let words = format!("This breaks the rule {rule}: {}.", instead.into_words());
         self.heading(What::Remark { words });
@@ -477,16 +519,17 @@ impl Player {
     }
 
     fn run_among(&mut self, servers: &[Server], until: Option<&Condition>) -> Played {
+        until.and_then(Condition::futile_wait).map_or(Ok(()), |why| possible(false, why))?;
         let servers = &self.scene().named_or_all(servers)?;
         let timeout = self.cluster.election_timeout();
         let within = if until.is_some() { timeout * TIMEOUTS_AMONG } else { timeout * 3 / 4 };
         let holds = |cluster: &Cluster| {
             let scene = Scene { cluster, past: &self.past };
-            until.is_some_and(|condition| condition.evaluate(&scene).is_ok())
+            until.is_some_and(|condition| condition.holds(&scene))
         };
         let ran = Steering::of(&mut self.cluster).run_among(Among { servers, after: None, within }, holds);
         ran.map_err(|endless| self.scene().cannot(&endless))?;
-        until.map_or(Ok(()), |condition| condition.explain(&self.scene())).map_err(Failure::Expectation)
+        until.map_or(Ok(()), |condition| self.expect(condition))
     }
 
     /// Takes a step that is one action.
@@ -545,7 +588,12 @@ impl Player {
     fn act(&mut self, action: Action) -> Played {
         let ordered = if let Action::Order { server, .. } = action { Some(server) } else { None };
         match action {
-            Action::Order { .. } => self.past.refusal = None,
+            Action::Order { server, ref control } => {
+                self.past.refusal = None;
+                if matches!(control, Control::Transfer(_) | Control::Change(_)) {
+                    self.awaited_request = Some((self.number, server));
+                }
+            }
             Action::BreakDisk { server, fault } => {
                 self.injected.push(Injected {
                     server: position(server),
@@ -568,6 +616,7 @@ impl Player {
         if let (Some(server), Effect::Refused(reason)) = (ordered, effect) {
             self.past.refusal = Some((position(server), reason.clone()));
             self.was_refused = true;
+            self.awaited_request.take_if(|(step, _)| *step == self.number);
             return Err(Failure::Step(format!("{server} refuses: {reason}")));
         }
         Ok(())

@@ -146,7 +146,6 @@ impl Scene<'_> {
     }
 
     pub(super) fn follows(&self, server: Server, leader: Server) -> Evaluation {
-        self.require_reported_leaders()?;
         self.plays(server, RoleName::Follower)?;
         let (id, shown) = self.observation(server)?;
         equal(shown.leader, Some(self.server(leader)?.id), |leader| match leader {

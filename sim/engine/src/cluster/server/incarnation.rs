@@ -60,6 +60,8 @@ pub(super) struct Incarnation {
     pub(super) has_just_deleted: bool,
     /// Why it has just refused an operator's request, if it has.
     pub(super) refusal: Option<String>,
+    /// The same for the last transfer or membership change that it has handled, however long that had to wait.
+    pub(super) last_refusal: Option<String>,
     /// An empty buffer, reused from input to input.
     pub(super) outputs: Vec<Output>,
     /// The clock's reading at the last input, and the number of inputs at that reading.
@@ -96,6 +98,7 @@ impl Incarnation {
             is_terminating: false,
             has_just_deleted: false,
             refusal: None,
+            last_refusal: None,
             outputs: Vec::new(),
             inputs_at_clock: (LocalTime(0), 0),
         }

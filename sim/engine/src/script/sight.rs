@@ -1,0 +1,169 @@
+//! What each condition must be able to see, and how time can change it.
+//!
+//! A condition that cannot look would seem to be false, so its negation, or an upper bound, would pass for any run.
+//! A new condition does not compile without a row here.
+
+use super::{Condition, Kind, RoleName, scene::Scene};
+use crate::cluster::implementation::Capability;
+
+/// Something that not every implementation shows.
+#[derive(Clone, Copy)]
+enum Sight<'c> {
+    /// The simulator itself knows about clients, crashes and the network.
+    Nothing,
+    /// Which server leads, and how much each has applied.
+    Status,
+    /// Whether a server is a candidate.
+    Campaigns,
+    Terms,
+    Members,
+    CommitIndex,
+    LastEntry,
+    /// The entries on a server's disk.
+    Disk,
+    /// Which leader a server follows.
+    NamedLeader,
+    Messages(&'c Kind),
+}
+
+/// What the passing of time alone can do to a condition.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Trend {
+    Either,
+    BecomesTrue,
+    BecomesFalse,
+    Stays,
+}
+
+/// Whether a condition needs its [`Sight`] in order to be true, or only in order to be false.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Needed {
+    Always,
+    /// What any implementation shows can prove it. For example, a leader has campaigned.
+    IfFalse,
+}
+
+impl Condition {
+    fn row(&self) -> (Sight<'_>, Needed, Trend) {
+        use Needed::{Always, IfFalse};
+        use Trend::{BecomesFalse, BecomesTrue, Either, Stays};
+        match self {
+            Self::Leader(_)
+            | Self::NoLeader
+            | Self::Role(_, RoleName::Leader | RoleName::Follower)
+            | Self::Applied(..)
+            | Self::Converged => (Sight::Status, Always, Either),
+            Self::AppliedAtLeast(..) => (Sight::Status, Always, BecomesTrue),
+            Self::Role(..) => (Sight::Campaigns, Always, Either),
+            Self::Campaigned(_) | Self::BeganCampaign(_) => (Sight::Campaigns, IfFalse, BecomesTrue),
+            Self::LostElection(_) => (Sight::Campaigns, Always, BecomesTrue),
+            Self::Term(..) | Self::LaterTerm(..) | Self::Vote(..) | Self::NoVote(_) => {
+                (Sight::Terms, Always, Either)
+            }
+            Self::Voters(..)
+            | Self::Outgoing(..)
+            | Self::Learners(..)
+            | Self::ToLearn(..)
+            | Self::Joint(_)
+            | Self::AutoLeave(_) => (Sight::Members, Always, Either),
+            Self::Commit(..) => (Sight::CommitIndex, Always, Either),
+            Self::CommitAtLeast(..) => (Sight::CommitIndex, IfFalse, BecomesTrue),
+            Self::HoldsLogOf(..) | Self::CommitsLogOf(..) => (Sight::LastEntry, Always, Either),
+            Self::Log(..) | Self::DurableLog(..) => (Sight::Disk, Always, Either),
+            Self::Follows(..) => (Sight::NamedLeader, Always, Either),
+            Self::Queued(messages) => {
+                (messages.kind.as_ref().map_or(Sight::Nothing, Sight::Messages), Always, Either)
+            }
+            Self::Sent { kind, at_least, at_most, .. } => {
+                let trend = match (at_least, at_most) {
+                    (_, None) => BecomesTrue,
+                    (None | Some(0), Some(_)) => BecomesFalse,
+                    (Some(_), Some(_)) => Either,
+                };
+                (kind.as_ref().map_or(Sight::Nothing, Sight::Messages), Always, trend)
+            }
+            Self::Answer(..) | Self::Waiting(_) | Self::Unknown(_) | Self::Refused(_) | Self::Down(_) => {
+                (Sight::Nothing, Always, Either)
+            }
+            Self::Halted(_) => (Sight::Nothing, Always, BecomesTrue),
+            Self::OutageAtMost(_) => (Sight::Nothing, Always, BecomesFalse),
+            Self::Refuses(..) | Self::UsualTraffic => (Sight::Nothing, Always, Stays),
+            Self::Not(inner) => {
+                let (sight, _, trend) = inner.row();
+                let opposite = match trend {
+                    BecomesTrue => BecomesFalse,
+                    BecomesFalse => BecomesTrue,
+                    Either | Stays => trend,
+                };
+                (sight, Always, opposite)
+            }
+        }
+    }
+
+    /// Says what the implementation does not show, if this condition needs that, and what to write instead.
+    pub(super) fn blind_spot(&self, scene: &Scene<'_>) -> Option<String> {
+        if let Self::Not(inner) = self {
+            return inner.blind_spot(scene);
+        }
+        let (sight, needed, _) = self.row();
+        scene.lack_of(sight).filter(|_| needed == Needed::Always || self.evaluate(scene).is_err())
+    }
+
+    /// Whether this condition is seen to be true.
+    pub(super) fn holds(&self, scene: &Scene<'_>) -> bool {
+        self.evaluate(scene).is_ok() && self.blind_spot(scene).is_none()
+    }
+
+    /// Says why a step cannot wait for this condition.
+    pub(super) fn futile_wait(&self) -> Option<&'static str> {
+        let (.., trend) = self.row();
+        matches!(trend, Trend::BecomesFalse | Trend::Stays).then_some(
+            "time cannot make this condition true, so the step would end immediately or never. Let time pass with \
+             `run_for`, and then use `expect`",
+        )
+    }
+}
+
+impl Scene<'_> {
+    fn lack_of(&self, sight: Sight<'_>) -> Option<String> {
+        let offers = |capability| {
+            self.cluster.ids().all(|id| self.cluster.server(id).software.program().offers(capability))
+        };
+        let (hidden, advice) = match sight {
+            Sight::Nothing => return None,
+            // A server that does not run does not lead either.
+            Sight::Status if offers(Capability::VisibleLeader) || self.is_all_off() => return None,
+            Sight::Status => {
+                ("which server leads, or what it has applied", "add a status to it, or use `answer`")
+            }
+            Sight::Messages(kind) => return self.unrecognizable(kind, offers(Capability::VisibleMessages)),
+            Sight::Disk if self.cluster.servers().iter().all(|server| server.written().is_some()) => {
+                return None;
+            }
+            Sight::Disk => ("the entries on its disk", "use `applied` or `converged`"),
+            Sight::NamedLeader if offers(Capability::VisibleState) && !self.omits_leaders() => return None,
+            Sight::NamedLeader => ("whom a server follows", "use `leader` or `role`"),
+            _ if offers(Capability::VisibleState) => return None,
+            Sight::Campaigns => ("its campaigns", "use `leader` to see whether the leader has changed"),
+            Sight::Terms => ("its terms and votes", "use `leader` to see whether the leader has changed"),
+            Sight::Members => ("its members", "use `converged`, which waits for all members"),
+            Sight::CommitIndex => ("its commit index", "use `applied` or `applied_at_least`"),
+            Sight::LastEntry => ("its log", "use `applied_at_least` or `converged`"),
+        };
+        Some(format!("this implementation does not report {hidden}: {advice}"))
+    }
+
+    fn is_all_off(&self) -> bool {
+        self.cluster.servers().iter().all(|server| !server.hears)
+    }
+
+    /// Whether no server names a leader, although a follower has an entry from the present one.
+    fn omits_leaders(&self) -> bool {
+        let Some(leader) = self.cluster.leading_server().and_then(|leader| leader.observation) else {
+            return false;
+        };
+        let mut shown = self.cluster.servers().iter().filter_map(|server| server.observation);
+        shown.clone().all(|server| server.leader.is_none())
+            && shown.any(|server| server.role != leader.role && server.last.term == leader.term)
+    }
+}
