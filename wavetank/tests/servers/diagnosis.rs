@@ -60,6 +60,26 @@ fn a_wrong_port_of_the_client_is_shown_with_the_listeners() {
 }
 
 #[test]
+fn failed_reads_are_not_called_refusals() {
+    let subject = store("").without("client").with(r#"client: ["python3", "-S", "leader.py", "{id}"]"#);
+    subject.write("wavetank_client.py", include_str!("../../embedded/service/wavetank_client.py"));
+    let client = [
+        "import sys, wavetank_client as w",
+        "leads, values = sys.argv[1] == '1', {}",
+        "def get(request):",
+        "    if not leads: raise OSError('not the leader')",
+        "    return values.get(request.key)",
+        "def put(request):",
+        "    if not leads: raise w.Refused",
+        "    values[request.key] = request.value",
+        "w.serve(get=get, put=put)",
+    ];
+    subject.write("leader.py", client.join("\n"));
+    let screen = subject.diagnoses(&["replay", "0", "--without=all"], &["report it as a refusal"]);
+    assert!(!screen.contains("every answer is a refusal") && !screen.contains("_factor"));
+}
+
+#[test]
 fn wrong_addresses_of_peers_are_shown() {
     for (address, finding) in [
         ("n1:7001", "n2, n3: dials 10.0.0.1:7001 (n1), where nothing listens"),

@@ -109,6 +109,8 @@ pub struct Clues {
     /// The files in `/proc` and `/sys` that it has not found, in their order.
     pub missing_files: Vec<String>,
     pub has_refused: bool,
+    /// Whether a call has failed after the first refusal. Earlier ones may have found the server still starting.
+    pub has_failed_since_refusal: bool,
     pub has_served: bool,
     /// Whether the server has served a request since it last started.
     pub serves: bool,
@@ -132,8 +134,10 @@ impl Clues {
             Notice::Clue(Clue::Dials(dial)) => _ = self.dials.insert(*dial),
             Notice::Clue(Clue::SetUpCommand(command)) => self.set_up_command.clone_from(command),
             Notice::Clue(Clue::MissingFile(path)) => push_new(&mut self.missing_files, path),
-            Notice::Finished(_, Ending::Unknown(error)) | Notice::Clue(Clue::StatusError(error)) => {
+            Notice::Clue(Clue::StatusError(error)) => push_new(&mut self.errors, error),
+            Notice::Finished(_, Ending::Unknown(error)) => {
                 push_new(&mut self.errors, error);
+                self.has_failed_since_refusal |= self.has_refused;
             }
             Notice::Began(number, call) => {
                 self.started = (call.name == STARTED && call.is_of_operator()).then_some(*number);

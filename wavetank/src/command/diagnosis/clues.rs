@@ -26,6 +26,9 @@ const SEPARATE: &str = "the servers never contact each other, so they form no cl
 const LEADERLESS: &str = "the servers reach each other, but none was seen to lead. If one has to create the cluster, n1 needs its own \
     settings (`first` in a service file)";
 
+const MIXED_ANSWERS: &str = "refuses some requests, and fails others. If such an error only means that the server does \
+    not lead, report it as a refusal: `Refused` in Python, `ErrRefused` in Go, or the result \"refused\"";
+
 /// These keep a diagnosis on one screen.
 const MAX_LINES_OF_A_KIND: usize = 6;
 const MAX_ERRORS: usize = 12;
@@ -74,8 +77,9 @@ pub(super) fn lines(trial: &Report, violation: &Violation) -> Vec<String> {
         let works = |clues: &Clues| clues.has_served && trial.tally.has_served;
         lines.extend(errors(servers.iter().filter(|(_, clues)| !works(clues))));
         lines.extend(grouped(servers, |clues| {
-            let only_refuses = clues.has_refused && !clues.has_served;
-            only_refuses.then(|| "every answer is a refusal".to_owned())
+            let finding =
+                if clues.has_failed_since_refusal { MIXED_ANSWERS } else { "every answer is a refusal" };
+            (clues.has_refused && !clues.has_served).then(|| finding.to_owned())
         }));
         let counters = Vec::from_iter(trial.branches.keys().copied().filter_map(Counter::from_key));
         lines.extend(counter::lines_about_gaps(counters.iter().filter_map(Counter::gap)));
@@ -84,7 +88,9 @@ pub(super) fn lines(trial: &Report, violation: &Violation) -> Vec<String> {
             lines.extend(last_log_lines(&trial.trace, server));
         }
         // This comes last, because a service is rarely just slow.
-        lines.extend(backdrop.time_limit.clone().filter(|_| !has_failed_dials));
+        let has_mixed_answers =
+            servers.values().any(|clues| clues.has_failed_since_refusal && !clues.has_served);
+        lines.extend(backdrop.time_limit.clone().filter(|_| !has_failed_dials && !has_mixed_answers));
     }
     lines
 }
