@@ -10,7 +10,7 @@ env:
   # The command for your Raft in Rust: see "Use the command on your Raft" in your-raft.md.
   # For another language, write `wavetank`. Add steps to all jobs that install it and build your
   # program, and add `./my-raft` after `exam` and `explore`.
-  # For a service, do the same, and replace `exam ./my-raft` with `explore ./my-service --seeds 100`.
+  # For a service, do the same, and replace `exam ./my-raft` with `explore ./my-service --until 3m`.
   # For Go, install an exact version, such as `go-version: "1.26.8"`: the run of a seed depends on it.
   COMMAND: cargo run --release --example cluster --
 jobs:
