@@ -36,6 +36,8 @@ pub(crate) struct Mirror {
     pub(crate) members: Option<Configuration>,
     /// The members that the program has reported in its last answer.
     pub(crate) reported_members: Option<Configuration>,
+    /// Their JSON, or an empty string if that is not known.
+    members_text: String,
     /// The indexes for its followers that it has reported there.
     pub(crate) progress: Vec<FollowerProgress>,
     pub(crate) snapshots: ServerSnapshots,
@@ -94,6 +96,7 @@ impl Mirror {
             ticks: 1,
             members: (declaration.takes_snapshots() || declaration.common.members_change).then_some(members),
             reported_members: None,
+            members_text: String::new(),
             progress: Vec::new(),
             snapshots: ServerSnapshots::new(snapshot),
             writes: PendingWrites::none(log.last_index(), commit),
@@ -120,7 +123,8 @@ impl Mirror {
         input: &ProgramInput<'_>,
         line: &str,
     ) -> Result<Option<String>, WrongAnswer> {
-        let mut answer = ProgramAnswer::read(line).map_err(|error| format!("invalid answer: {error}"))?;
+        let answer = ProgramAnswer::read_after(line, &self.members_text);
+        let mut answer = answer.map_err(|error| format!("invalid answer: {error}"))?;
         if let Some(failed) = answer.fail {
             return Err(WrongAnswer::of_check(failed));
         }
@@ -132,8 +136,7 @@ impl Mirror {
             self.applied.own_digest = xxh3_128(format!("{index} {state}").as_bytes());
         }
         self.ticks = answer.ticks.unwrap_or(1).max(1);
-        let members = answer.members.take().map(Configuration::try_from).transpose();
-        self.reported_members = members.map_err(|error| format!("invalid `members` in answer: {error}"))?;
+        self.note_members(&mut answer)?;
         self.watch_operator(input, &answer);
         self.write(&mut answer)?;
         for message in answer.send {
@@ -153,6 +156,17 @@ impl Mirror {
         self.threads = answer.threads;
         self.progress = answer.progress;
         Ok(answer.refuse)
+    }
+
+    /// Takes the members out of an answer, unless they are the same as in the last one.
+    fn note_members(&mut self, answer: &mut ProgramAnswer<'_>) -> Result<(), String> {
+        if answer.members_text == Some(self.members_text.as_str()) {
+            return Ok(());
+        }
+        let members = answer.members.take().map(Configuration::try_from).transpose();
+        self.reported_members = members.map_err(|error| format!("invalid `members` in answer: {error}"))?;
+        answer.members_text.unwrap_or_default().clone_into(&mut self.members_text);
+        Ok(())
     }
 
     /// Counts for how long a server that is not the leader keeps an operator waiting. The time of a
