@@ -92,6 +92,7 @@ part_ignored() {
     need_go
     start_interpreters_quickly
     step "vet of the adapter for etcd's raft" "$GO" -C examples/etcd-raft vet .
+    step "vet of the benchmark of etcd's raft" "$GO" -C benches/etcd-loop vet .
     # The parts `libraries` and `designs` run the first two.
     # The others are ignored only if their data is missing.
     step "what cargo test ignores" cargo test --locked --no-fail-fast --test '*' -- --ignored \
