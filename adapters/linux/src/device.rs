@@ -13,6 +13,8 @@ use crate::{
 pub(crate) const LINK_TO_EXECUTABLE: &[u8] = b"/proc/self/exe";
 pub(crate) const EXECUTABLE: &[u8] = b"/wavetank-service";
 
+pub(crate) const BOOT_ID: &[u8] = b"/proc/sys/kernel/random/boot_id";
+
 /// The path of the device to which a process reports its assertions.
 pub const ASSERTIONS: &str = "/dev/assertions";
 /// The same for the facts of its Raft.
@@ -74,6 +76,18 @@ impl Device {
             _ => return None,
         };
         Some(Self::Text { content, offset: 0 })
+    }
+
+    /// Returns the file at [`BOOT_ID`], which has a random UUID.
+    pub(crate) fn boot_id(seed: u64) -> Self {
+        let mut random = Random::new(seed);
+        let digit = |place| match place {
+            'x' => format!("{:x}", random.below(16)),
+            'y' => format!("{:x}", 8 + random.below(4)),
+            fixed => fixed.to_string(),
+        };
+        let content = "xxxxxxxx-xxxx-4xxx-yxxx-xxxxxxxxxxxx\n".chars().map(digit).collect();
+        Self::Text { content, offset: 0 }
     }
 
     pub(crate) fn status(&self) -> Status {

@@ -21,7 +21,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::{
     call::{Outcome, Stop, ensure, unsupported},
-    status::{DISK, Status},
+    status::{DISK, Status, created_at},
 };
 pub(crate) use file::File;
 pub(crate) use locks::{Lock, Locks, Owner};
@@ -47,6 +47,9 @@ pub(crate) struct Disk {
     pub(crate) now: i64,
     /// Determines the order of directory listings.
     seed: u64,
+    /// These are copies from the attributes of the root, which outlive this kernel.
+    inode_seed: u64,
+    pub(crate) boot_seed: u64,
     pub(crate) umask: u32,
     working_folder: u64,
     /// For each node that is in use, the number of its open files and maps.
@@ -104,13 +107,18 @@ fn stop(error: io::Error) -> Stop {
 impl Disk {
     pub(crate) fn new(files: Rc<RefCell<Files>>, now: i64, seed: u64) -> Self {
         files.borrow_mut().allow_large_files();
-        let top =
-            Attributes { mode: S_IFDIR | S_IRWXU, accessed: now, modified: now, changed: now, target: None };
-        files.borrow_mut().attributes.entry(TOP).or_insert(top);
+        let new_top = Attributes { inode_seed: seed, ..created_at(now, S_IFDIR | S_IRWXU) };
+        let mut borrowed = files.borrow_mut();
+        let top = borrowed.attributes.entry(TOP).or_insert(new_top);
+        let inode_seed = top.inode_seed;
+        let boot_seed = *top.boot_seed.get_or_insert(seed);
+        drop(borrowed);
         Self {
             files,
             now,
             seed,
+            inode_seed,
+            boot_seed,
             umask: USUAL_UMASK,
             working_folder: TOP,
             uses: BTreeMap::from([(TOP, 1)]),
@@ -171,6 +179,17 @@ impl Disk {
         node == TOP || 0 < self.files.borrow().names().links(node)
     }
 
+    /// As on ext4, the numbers differ between disks, and do not show which file is older.
+    fn inode(&self, node: u64) -> u64 {
+        const OF_ROOT: u64 = 2;
+        const RESERVED: u64 = 11;
+        const COUNT: u64 = 1 << 27;
+        // An odd factor gives each node its own remainder.
+        let factor = self.inode_seed >> u32::BITS | 1;
+        let scattered = node.wrapping_mul(factor).wrapping_add(self.inode_seed) % COUNT;
+        if node == TOP { OF_ROOT } else { RESERVED + scattered }
+    }
+
     pub(crate) fn status(&self, node: u64) -> Status {
         let attributes = self.attributes(node);
         let size = match &attributes.target {
@@ -179,7 +198,7 @@ impl Disk {
             None => self.size(node),
         };
         let links = if node == TOP { 1 } else { self.files.borrow().names().links(node) as u64 };
-        Status { device: DISK, inode: node, links, size, attributes }
+        Status { device: DISK, inode: self.inode(node), links, size, attributes }
     }
 
     /// Adds a reference to a node, which keeps it alive even after it is unlinked.

@@ -14,7 +14,7 @@ mod calls;
 mod news;
 mod programs;
 
-use std::{cell::RefCell, rc::Rc};
+use std::{cell::RefCell, ops::Range, rc::Rc};
 
 use linux_raw_sys::general::{O_RDONLY, O_WRONLY};
 use litemap::LiteMap;
@@ -45,8 +45,8 @@ pub const UPTIME: u64 = 1_000_000 * SECOND;
 /// The version of Linux that a server sees.
 pub const RELEASE: &str = "6.1.0";
 
-const FIRST_PROCESS_ID: u32 = 100;
-const IDS_PER_BOOT: u32 = 1_000;
+/// The ids of a kernel's first process. They leave room for its threads below Linux's limit of 2²².
+const FIRST_PROCESS_IDS: Range<u32> = 300..4_000_000;
 
 /// What a kernel is told when it boots.
 #[derive(Clone, Copy, Debug, Default)]
@@ -55,7 +55,7 @@ pub struct Settings {
     pub server: u64,
     /// How often the server has booted before.
     pub boots: u64,
-    /// Decides the sizes of buffers, the order of listings and random bytes.
+    /// Decides the sizes of buffers, the order of listings, ids, free ports and random bytes.
     pub seed: u64,
     /// The memory that the server claims to have, in bytes.
     pub memory: u64,
@@ -106,7 +106,8 @@ impl Kernel {
             channels: Default::default(),
             news: Vec::new(),
             remarks: Vec::new(),
-            process_id: FIRST_PROCESS_ID + settings.boots as u32 * IDS_PER_BOOT,
+            process_id: FIRST_PROCESS_IDS.start
+                + Random::new(!settings.seed).below(FIRST_PROCESS_IDS.len()) as u32,
             domain: None,
             changed: Vec::new(),
             has_blocked: false,

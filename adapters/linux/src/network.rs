@@ -64,7 +64,7 @@ impl Network {
             tcp_buffer_bytes: TCP_BUFFER_BYTES[seed as usize % TCP_BUFFER_BYTES.len()],
             last_id: boots << u32::BITS,
             last_id_of_client: boots << u32::BITS | 1 << (u32::BITS - 1),
-            last_port: *ports::EPHEMERAL_PORTS.start(),
+            last_port: ports::chosen_by(seed >> u32::BITS),
             ..Self::default()
         }
     }

@@ -20,6 +20,11 @@ pub(crate) fn timespec(time: i64) -> [u64; 2] {
     [time.div_euclid(second).cast_unsigned(), time.rem_euclid(second).cast_unsigned()]
 }
 
+/// Returns the attributes of a new file.
+pub(crate) fn created_at(time: i64, mode: u32) -> Attributes {
+    Attributes { mode, accessed: time, modified: time, changed: time, ..Attributes::default() }
+}
+
 /// The devices of the disk and of mounted files. Everything else has the device 0.
 pub(crate) const DISK: u64 = 1;
 const MOUNTS: u64 = 2;
@@ -43,8 +48,7 @@ impl Status {
     /// The status of a file that the loader serves.
     pub fn mounted(inode: u64, mode: u32, size: u64, seconds_since_1970: u64) -> Self {
         let time = seconds_since_1970.wrapping_mul(SECOND).cast_signed();
-        let attributes = Attributes { mode, accessed: time, modified: time, changed: time, target: None };
-        Self { device: MOUNTS, inode, links: 1, size, attributes }
+        Self { device: MOUNTS, inode, links: 1, size, attributes: created_at(time, mode) }
     }
 
     /// Returns the fields of `struct stat`.

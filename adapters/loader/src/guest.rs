@@ -50,6 +50,8 @@ struct Guest {
     traps: traps::Traps,
     /// In nanoseconds since the start of the run. It is a little ahead of the simulator's clock.
     now: u64,
+    /// The value of `now` when the process began.
+    started: u64,
     /// For `rdrand`, and the seed that a program finds on its stack.
     entropy: Random,
     threads: threads::Threads,
@@ -84,6 +86,7 @@ pub(super) fn run() -> ! {
         link,
         traps,
         now: 0,
+        started: 0,
         entropy: Random::new(launch.seed),
         launch: *launch,
         threads: threads::Threads::default(),
@@ -104,6 +107,7 @@ pub(super) fn run() -> ! {
     guest.threads.next_id = guest.launch.process_id;
     host::raise_descriptor_limit();
     guest.await_input();
+    guest.started = guest.now;
     if let Err(problem) = guest.start(start::STACK_LIMITS) {
         guest.end(Ending::NotRun(problem));
     }

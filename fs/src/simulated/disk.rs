@@ -49,6 +49,10 @@ pub struct Attributes {
     pub changed: i64,
     /// The target, if this is a symbolic link.
     pub target: Option<Vec<u8>>,
+    /// In the root folder, this decides the inode numbers of the whole disk.
+    pub inode_seed: u64,
+    /// In the root folder, this decides the server's boot id. As an exception, a power loss clears it.
+    pub boot_seed: Option<u64>,
 }
 
 /// The pending and past disk failures. A failure is decided when the process makes the call,

@@ -5,6 +5,7 @@ package main
 import (
 	"bytes"
 	"crypto/rand"
+	"fmt"
 	"io"
 	random "math/rand/v2"
 	"net"
@@ -43,7 +44,8 @@ func transfer(writer io.WriteCloser, reader io.Reader) {
 func streams() {
 	for _, place := range [][2]string{{"tcp", "localhost:7000"}, {"unix", "socket"}} {
 		listener := value(net.Listen(place[0], place[1]))
-		transfer(value(net.Dial(place[0], place[1])), value(listener.Accept()))
+		copied := value(net.FileListener(value(listener.(interface{ File() (*os.File, error) }).File())))
+		transfer(value(net.Dial(place[0], place[1])), value(copied.Accept()))
 
 		unread := value(net.Dial(place[0], place[1]))
 		must(unread.SetWriteDeadline(time.Now().Add(time.Second)))
@@ -89,6 +91,18 @@ func datagrams() {
 			equal(sender, own)
 		})
 	}
+}
+
+func interfaces() {
+	equal(fmt.Sprint(value(net.InterfaceAddrs())), "[127.0.0.1/8 10.0.0.1/24]")
+	equal(value(net.InterfaceByName("eth0")).MTU, 1500)
+
+	// Libraries for netlink wait in Go's poller.
+	route := value(syscall.Socket(syscall.AF_NETLINK, syscall.SOCK_RAW|syscall.SOCK_NONBLOCK, syscall.NETLINK_ROUTE))
+	file := os.NewFile(uintptr(route), "netlink")
+	must(file.SetReadDeadline(time.Now().Add(time.Millisecond)))
+	_, err := file.Read(make([]byte, 4096))
+	equal(os.IsTimeout(err), true)
 }
 
 // blockingCalls wait in the kernel, and not in Go's poller.

@@ -6,6 +6,7 @@ const (
 	systemCalls = "syscall/syscall_linux.go"
 	signals     = "os/signal/signal_unix.go"
 	poller      = "internal/poll/fd_poll_runtime.go"
+	fileControl = "internal/syscall/unix/fcntl_unix.go"
 
 	isService = "wavetankruntime.WavetankIsService()"
 	hasKernel = "wavetankruntime.WavetankKernel != nil"
@@ -42,6 +43,12 @@ var servicePatches = []patch{
 	{"syscall/zsyscall_linux_amd64.go", 8, "rawSyscallNoError(", "wavetankNoError("},
 	virtualClock("syscall/asm_linux_amd64.s", "TEXT ·gettimeofday(SB),NOSPLIT,$0-16",
 		divideBy(1e3)+divideBy(1e6)+"MOVQ tv+0(FP), DI; MOVQ AX, 0(DI); MOVQ DX, 8(DI); XORL AX, AX; MOVQ AX, err+8(FP)"),
+	// This calls the runtime, so os.NewFile and net.FileConn would act on a real descriptor.
+	{fileControl, 1, "package unix", importRuntime},
+	{fileControl, 1, "func Fcntl(fd int, cmd int, arg int) (int, error) {",
+		"$0 if " + hasKernel + " { result, errno :=" +
+			" wavetankruntime.WavetankSyscall(syscall.SYS_FCNTL, uintptr(fd), uintptr(cmd), uintptr(arg), 0, 0, 0);" +
+			" if errno != 0 { return -1, syscall.Errno(errno) }; return int(result), nil };"},
 	// This makes its system calls in assembly.
 	{"syscall/exec_unix.go", 1, "func forkExec(argv0 string, argv []string, attr *ProcAttr) (pid int, err error) {",
 		"$0 if runtime.WavetankIsService() { runtime.WavetankSyscall(SYS_EXECVE, 0, 0, 0, 0, 0, 0) };"},

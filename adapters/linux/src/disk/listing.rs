@@ -21,7 +21,7 @@ impl Disk {
         ordered
             .iter()
             .zip(1..)
-            .map(|(((_, name), node), next)| directory_entry(name, *node, self.kind(*node), next))
+            .map(|(((_, name), node), next)| directory_entry(name, self.inode(*node), self.kind(*node), next))
             .collect()
     }
 }

@@ -4,17 +4,17 @@
 use std::iter;
 
 use linux_raw_sys::{errno::*, general::*};
-use wavetank_fs::{
-    disk::{Naming, Rename},
-    simulated::disk::Attributes,
-};
+use wavetank_fs::disk::{Naming, Rename};
 
 use super::{
     Disk,
     paths::{Follow, Path, Place},
     stop,
 };
-use crate::call::{Outcome, ensure};
+use crate::{
+    call::{Outcome, ensure},
+    status::created_at,
+};
 
 impl Disk {
     fn apply(&mut self, naming: Naming) -> Outcome {
@@ -41,9 +41,7 @@ impl Disk {
         let node = self.apply(Naming::Create(place.entry(), mode & S_IFMT == S_IFDIR))?;
         let mode = mode & !self.umask;
         let now = self.now;
-        self.change(node, |new| {
-            *new = Attributes { mode, accessed: now, modified: now, changed: now, target: None }
-        });
+        self.change(node, |new| *new = created_at(now, mode));
         self.mark_modified(place.folder);
         Ok(node)
     }

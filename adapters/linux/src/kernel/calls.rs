@@ -65,6 +65,9 @@ macro_rules! calls {
 
         pub(super) fn dispatch($kernel: &mut Kernel, number: u64, $call: &mut Call<'_>) -> Outcome {
             let number = u32::try_from(number).or(Err(Stop::Unknown))?;
+            if $kernel.concerns_netlink(number, $call) {
+                return $kernel.netlink(number, $call);
+            }
             let applies = |scope| scope == All || scope == Binaries && $kernel.programs.are_running();
             match number {
                 $(#[cfg(target_arch = "x86_64")] $(general::$name)|+ if applies($scope) => { $(return $answer)? })+
@@ -150,7 +153,7 @@ calls! { |kernel, call|
     All __NR_pipe2: Full => kernel.pipe(call, call.flags(1)),
     All __NR_fcntl: Partial("Unsupported") => kernel.fcntl(call),
     All __NR_flock: Partial("Locks") => kernel.flock(call.int(0), call.flags(1)),
-    All __NR_ioctl: Partial("Fallbacks") => kernel.descriptors.usable(call.int(0)).and(Err(ENOTTY.into())),
+    All __NR_ioctl: Partial("Fallbacks") => kernel.describe_interfaces(call),
 
     All __NR_openat: Partial("Fallbacks") => kernel.openat(call),
     All __NR_mkdirat: Full => kernel.mkdirat(call),

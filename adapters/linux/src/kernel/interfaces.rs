@@ -1,6 +1,6 @@
 //! A server's network interfaces, `lo` and `eth0`, and the commands of netdevice(7) that describe them.
 
-use std::net::Ipv4Addr;
+use std::{net::Ipv4Addr, ops::RangeInclusive};
 
 use linux_raw_sys::{
     errno::*,
@@ -8,10 +8,13 @@ use linux_raw_sys::{
     net::{AF_INET, IFNAMSIZ, net_device_flags::*},
 };
 
+use super::Kernel;
 use crate::{
-    call::{Call, Outcome, refused},
+    call::{Call, Outcome, ensure, refused},
     network::ip_of,
 };
+
+pub(super) const COMMANDS: RangeInclusive<u32> = SIOCGIFNAME..=SIOCGIFINDEX;
 
 /// The sizes of a `struct ifreq`, of the name at its start, and of a `struct sockaddr`.
 const REQUEST_BYTES: usize = 40;
@@ -92,7 +95,7 @@ fn list(all: &[Interface], call: &mut Call<'_>) -> Outcome {
     call.write(call.args[2], &(bytes.len() as u32).to_le_bytes())
 }
 
-pub(super) fn ioctl(server: u64, call: &mut Call<'_>) -> Outcome {
+fn ioctl(server: u64, call: &mut Call<'_>) -> Outcome {
     let all = of(server);
     let command = call.flags(1);
     if command == SIOCGIFCONF {
@@ -116,4 +119,13 @@ pub(super) fn ioctl(server: u64, call: &mut Call<'_>) -> Outcome {
         _ => return Err(refused(ENOTTY, &format!("ioctl {command:#x}"))),
     };
     call.write(value_at, &value)
+}
+
+impl Kernel {
+    /// Answers an `ioctl`, which fails unless it is one of the [`COMMANDS`].
+    pub(super) fn describe_interfaces(&mut self, call: &mut Call<'_>) -> Outcome {
+        self.descriptors.usable(call.int(0))?;
+        ensure(COMMANDS.contains(&call.flags(1)), ENOTTY)?;
+        ioctl(self.settings.server, call)
+    }
 }

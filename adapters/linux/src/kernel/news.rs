@@ -15,6 +15,7 @@ use crate::{
     descriptors::{Object, Open},
     device::Device,
     disk::MapChange,
+    events::Event,
 };
 
 /// The maximum number of unread bytes that a forecast includes.
@@ -82,6 +83,7 @@ impl Kernel {
     /// Whether an open file is readable, and whether it is writable.
     fn readiness(&self, open: &Open) -> [bool; 2] {
         match &open.object {
+            Object::Event(Event::Netlink(unread)) => [!unread.is_empty(), true],
             Object::File(_) | Object::Device(_) | Object::Event(_) => [false; 2],
             Object::Pipe(end) => {
                 [open.may_read() && end.is_readable(), open.may_write() && end.is_writable()]
@@ -95,7 +97,8 @@ impl Kernel {
     fn forecast(&self, open: &Open) -> Forecast {
         let [is_readable, is_writable] = self.readiness(open);
         let mut forecast = Forecast { is_readable, is_writable, ..Forecast::default() };
-        forecast.is_pollable = matches!(open.object, Object::Pipe(_) | Object::Socket);
+        forecast.is_pollable =
+            matches!(open.object, Object::Pipe(_) | Object::Socket | Object::Event(Event::Netlink(_)));
         forecast.is_log = matches!(open.object, Object::Device(Device::Log));
         match &open.object {
             _ if !open.may_write() => (),

@@ -8,7 +8,7 @@ use crate::{
     Channel,
     call::{Call, Outcome, Stop, ensure, refused},
     descriptors::Object,
-    device::{Device, EXECUTABLE, LINK_TO_EXECUTABLE},
+    device::{BOOT_ID, Device, EXECUTABLE, LINK_TO_EXECUTABLE},
     disk::{File, Follow, MAX_FILE_BYTES, PERMISSIONS, Path},
     pipe::PipeEnd,
     status::{SECOND, Status},
@@ -98,10 +98,16 @@ impl Kernel {
     /// A service file may put its own version of a file such as `/etc/hosts` on the disk. That comes first, and the
     /// built-in lines follow, so that the servers still find each other.
     fn device_at(&self, path: &[u8]) -> Option<Device> {
-        let mut device = Device::at(path, self.domain.as_deref())?;
         let disk = self.servers_disk();
+        let find_own = || disk.find(&Path { start: TOP, text: path.into() }, Follow::Always);
+        // This has a single line, so a version on the disk replaces it.
+        if path == BOOT_ID && find_own().is_err() {
+            // A server may have been given a copy of another one's disk.
+            return Some(Device::boot_id(disk.boot_seed ^ self.settings.server));
+        }
+        let mut device = Device::at(path, self.domain.as_deref())?;
         if let Device::Text { content, .. } = &mut device
-            && let Ok(own) = disk.find(&Path { start: TOP, text: path.into() }, Follow::Always)
+            && let Ok(own) = find_own()
         {
             let lines = disk.read(own, 0, disk.size(own) as usize);
             *content = format!("{}\n{content}", String::from_utf8_lossy(&lines).trim_end());

@@ -31,8 +31,8 @@ fn kind_of_socket(call: &Call<'_>) -> Outcome<(bool, bool)> {
     let protocol = call.flags(2);
     ensure(kind <= MAX_TYPE, EINVAL)?;
     let usual_protocol = match (family, kind) {
-        // These fail without ending the run, because Go probes for IPv6 and libraries query netlink
-        // for the local addresses.
+        // These fail without ending the run, because Go probes for IPv6 and libraries try other
+        // protocols of netlink.
         (AF_INET6, _) => return Err(refused(EAFNOSUPPORT, "IPv6")),
         (AF_NETLINK, _) => return Err(refused(EAFNOSUPPORT, "netlink beyond interfaces")),
         (AF_UNIX, SOCK_STREAM | SOCK_DGRAM | SOCK_SEQPACKET) => AF_UNIX,

@@ -16,7 +16,13 @@ use super::{
 use crate::call::{Id, Outcome, ensure};
 
 /// The ports that Linux hands out by default.
-pub(super) const EPHEMERAL_PORTS: RangeInclusive<u16> = 32_768..=60_999;
+const EPHEMERAL_PORTS: RangeInclusive<u16> = 32_768..=60_999;
+
+/// Returns the port after which a kernel begins to hand them out. A constant would hide the bug of a server
+/// that stores its free port, and expects the same one after a restart.
+pub(super) fn chosen_by(seed: u64) -> u16 {
+    EPHEMERAL_PORTS.start() + (seed as usize % EPHEMERAL_PORTS.len()) as u16
+}
 
 /// Whether two sockets may have the same address.
 fn may_share(new: &Socket, old: &Socket) -> bool {

@@ -133,7 +133,7 @@ impl Guest {
             "statm" => format!("{stack_pages} {stack_pages} 0 0 0 {stack_pages} 0\n"),
             "stat" => {
                 let [faults_and_times, rest] = [9, 24].map(|count| " 0".repeat(count));
-                let start = UPTIME / SECOND * TICKS_PER_SECOND;
+                let start = (UPTIME + self.started) / (SECOND / TICKS_PER_SECOND);
                 let memory =
                     format!("{} {stack_pages} {} 0 0 {}", stack_pages * PAGE, u64::MAX, stack.end - PAGE);
                 format!(

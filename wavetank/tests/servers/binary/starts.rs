@@ -5,7 +5,7 @@ use std::{fs, os::unix::fs::symlink};
 use super::{program, single_store, unattended};
 use crate::{
     report::text,
-    subject::{GET, PUT, Subject, WAIT},
+    subject::{GET, KILL, POWER_LOSS, PUT, Subject, WAIT},
 };
 
 fn with_command(subject: Subject, mounts: &str, executable: &str) -> Subject {
@@ -47,6 +47,29 @@ fn exec_keeps_only_what_linux_keeps() {
         abort();
     }"#;
     program(source).start().passes().shows(&["done"]);
+}
+
+#[test]
+fn a_restart_keeps_only_what_linux_keeps() {
+    let source = r#"void run(void) {
+        struct sockaddr_in address;
+        int listener = socket(AF_INET, SOCK_STREAM, 0);
+        listen(listener, 1);
+        getsockname(listener, (void *)&address, &(socklen_t){sizeof address});
+        struct stat status;
+        fstat(open_file(0), &status);
+        sync();
+        char boot[37];
+        fgets(boot, sizeof boot, fopen("/proc/sys/kernel/random/boot_id", "r"));
+        printf("values %d %d %lu %s\n", getpid(), address.sin_port, status.st_ino, boot);
+    }"#;
+    let report = program(source).play(&[WAIT, KILL, POWER_LOSS]);
+    let lines = report.passes().events("logged", "message");
+    let starts = lines.iter().filter_map(|line| line.strip_prefix("values "));
+    let starts = Vec::from_iter(starts.map(|values| Vec::from_iter(values.split(' '))));
+    let kept = |start: usize| [0, 1, 2, 3].map(|nth| starts[start - 1][nth] == starts[start][nth]);
+    assert_eq!(kept(1), [false, false, true, true], "after a kill: {starts:?}");
+    assert_eq!(kept(2), [false, false, true, false], "after a power loss: {starts:?}");
 }
 
 #[test]

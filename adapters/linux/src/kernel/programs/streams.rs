@@ -50,11 +50,7 @@ impl Kernel {
         if is_read && 0 < attempt.transferred && socket.is_some_and(|it| it.is_tcp() && it.has_only_error()) {
             return Ok(attempt.transferred as u64);
         }
-        let outcome = if self.concerns_netlink(number, call) {
-            self.netlink(number, call)
-        } else {
-            dispatch(self, number.into(), call)
-        };
+        let outcome = dispatch(self, number.into(), call);
         if !(is_read || is_write || number == __NR_connect) {
             return outcome;
         }
@@ -135,7 +131,7 @@ impl Kernel {
             }
             // The C library flushes each line to a terminal. Otherwise, a kill would lose failed assertions.
             TCGETS | TIOCGWINSZ if matches!(open.object, Object::Device(Device::Channel(_))) => (),
-            SIOCGIFNAME..=SIOCGIFINDEX => return interfaces::ioctl(self.settings.server, call),
+            command if interfaces::COMMANDS.contains(&command) => return self.describe_interfaces(call),
             command if TERMINAL.contains(&command) => return Err(ENOTTY.into()),
             command => return Err(refused(ENOTTY, &format!("ioctl {command:#x}"))),
         }

@@ -1,6 +1,6 @@
 //! What the seed decides, and the files and flags that the comparison cannot use in its folder.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, mem::offset_of};
 
 use linux_raw_sys::{errno::*, general::*, net::*};
 
@@ -39,11 +39,33 @@ fn seeds_vary_listings() {
             open(process, name, O_CREAT);
         }
         let folder = open(process, ".", O_RDONLY);
-        let mut listing = call!(process, __NR_getdents64, folder, room(PAGE), PAGE).data().unwrap();
-        listing.retain(u8::is_ascii_lowercase);
-        listing
+        let listing = call!(process, __NR_getdents64, folder, room(PAGE), PAGE).data().unwrap();
+        // Each entry has three words, and its name is in the last.
+        let initials =
+            listing.chunks(3 * size_of::<u64>()).map(|entry| entry[offset_of!(linux_dirent64, d_name)]);
+        Vec::from_iter(initials.filter(u8::is_ascii_lowercase))
     });
     assert_eq!(orders.len(), 6);
+}
+
+#[test]
+fn seeds_vary_what_a_server_may_store() {
+    let ids = variety(|process| call!(process, __NR_getpid).value());
+    let ports = variety(|process| {
+        let socket = process.socket(SOCK_STREAM);
+        call!(process, __NR_listen, socket, 1).value();
+        call!(process, __NR_getsockname, socket, room(16), ints(&[16])).buffers.remove(0)
+    });
+    let inodes = variety(|process| {
+        let file = open(process, "file", O_CREAT);
+        let status = call!(process, __NR_fstat, file, room(size_of::<stat>())).buffers.remove(0);
+        int_at(&status, offset_of!(stat, st_ino))
+    });
+    let boots = variety(|process| {
+        let file = open(process, "/proc/sys/kernel/random/boot_id", O_RDONLY);
+        process.read(file, 99).unwrap()
+    });
+    assert_eq!([ids.len(), ports.len(), inodes.len(), boots.len()], [40; 4]);
 }
 
 #[test]

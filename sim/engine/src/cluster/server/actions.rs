@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, iter, mem};
 
-use wavetank_process::{Input, Output, branches, disk::FileName, service::Instruction};
+use wavetank_process::{Input, Output, branches, disk::FileName, fs::disk::TOP, service::Instruction};
 
 use super::{Incarnation, SimulatedServer, Status, disk_requests::BLOCKING, incarnation::BlockedInput};
 use crate::{
@@ -193,6 +193,9 @@ impl SimulatedServer {
         // the disk.
         _ = ended.sandbox.end_process();
         self.disk.attributes = mem::take(&mut ended.sandbox.files.borrow_mut().attributes);
+        if has_lost_power && let Some(root) = self.disk.attributes.get_mut(&TOP) {
+            root.boot_seed = None;
+        }
         world.answers.forget_given(self.id);
         for InFlight { id, from, payload, .. } in world.network.end_connections(self.id) {
             world.note_lost(
