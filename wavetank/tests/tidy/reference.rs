@@ -4,7 +4,7 @@
 //! formatted, and so the indentation shows what belongs to a type. A source that is not understood
 //! causes a panic, and never a shorter table.
 
-use std::{env, fs, path::Path};
+use std::{collections::BTreeSet, env, fs, path::Path};
 
 use crate::tree::File;
 
@@ -260,18 +260,39 @@ fn without_links_to_items(text: &str) -> String {
     plain + &without_brackets(rest)
 }
 
-/// The item for `clients[17] = Within(2..=8);`, or for `crashes[22] = Within(1..=4), Crash "crash",`.
+/// The item for `crashes[22] = Within(1..=4), Crash "crash",`. It begins with the name in reports.
 fn amount(member: &Member<'_>, _source: &str) -> String {
-    let value = member.code.split_once(" = ").and_then(|(_, value)| value.strip_suffix([';', ',']));
-    let value = value.unwrap_or_else(|| panic!("`{}` is no whole line of the fault model", member.code));
-    let details = match value.rsplit_once("), ") {
-        Some((default, kind)) => {
-            let reported = kind.split('"').nth(1).expect("a fault has a name in quotes");
-            format!("`{reported}` in reports, default `{default})`")
-        }
-        None => format!("default `{value}`"),
+    let parts = member.code.split_once(" = ").and_then(|(_, value)| value.split_once("), "));
+    let (default, kind) =
+        parts.unwrap_or_else(|| panic!("`{}` is no whole line of the fault model", member.code));
+    let reported = kind.split('"').nth(1).expect("a fault has a name in quotes");
+    member.item(0, &format!("**`{reported}`** (`{}`; {})", member.name(), in_words(default)))
+}
+
+/// Describes an `Amount`, given without its closing parenthesis. A value that can only be 1 is left out.
+fn in_words(amount: &str) -> String {
+    let (variant, values) = amount.split_once('(').expect("an amount has values");
+    let range = || values.replace("..=", " to ").replace('_', ",");
+    let (values, percent) = match variant {
+        "Within" => return range(),
+        "Sometimes" => (range(), 50),
+        "OneOf" => nonzero_values(values),
+        _ => panic!("`{variant}` is no kind of amount"),
     };
-    member.item(0, &format!("**`{}`** ({details})", member.name()))
+    let share = format!("in {percent}% of runs");
+    if values == "1" || values == "1 to 1" { share } else { format!("{values}, {share}") }
+}
+
+/// The values other than 0 in `vec![8, 0, 4]`, and their share of the list in percent.
+fn nonzero_values(list: &str) -> (String, usize) {
+    let all = list.trim_start_matches("vec![").trim_end_matches(']').split(", ");
+    let all = all.map(|value| value.parse::<u64>().expect("a value is a plain number")).collect::<Vec<_>>();
+    let nonzero = all.iter().filter(|value| **value != 0);
+    let percent = (100 * nonzero.clone().count() + all.len() / 2) / all.len();
+    let distinct = nonzero.collect::<BTreeSet<_>>().into_iter().map(u64::to_string).collect::<Vec<_>>();
+    let (last, others) = distinct.split_last().expect("a fault occurs in some runs");
+    let values = if others.is_empty() { last.clone() } else { format!("{} or {last}", others.join(", ")) };
+    (values, percent)
 }
 
 /// The item for a variant, with its named fields.
@@ -304,7 +325,12 @@ fn setting(member: &Member<'_>, group: &str) -> String {
 /// variant follows.
 fn field_with_values(member: &Member<'_>, source: &str) -> String {
     let (_, rust_type) = member.code.trim_end_matches(',').split_once(": ").expect("a field has a type");
-    let mut items = member.item(0, &format!("**`{}`** (`{rust_type}`)", member.name()));
+    let kind = match rust_type.split_once('<') {
+        Some(("BTreeMap", _)) => "a map".to_owned(),
+        Some(("BTreeSet", _)) => "a set".to_owned(),
+        _ => format!("`{rust_type}`"),
+    };
+    let mut items = member.item(0, &format!("**`{}`** ({kind})", member.name()));
     let element = rust_type.trim_start_matches("BTreeSet<").trim_end_matches('>');
     for value in block(source, &format!("pub enum {element} {{")).unwrap_or_default() {
         let remark = if value.attributes.contains(&"#[default]") { " (default)" } else { "" };
@@ -322,10 +348,10 @@ mod tests {
 table! {
     faults {
         /// A process is killed.
-        crashes[22] = OneOf(vec![1, 4]), Crash "crash",
+        crashes[22] = OneOf(vec![4, 0, 1]), Crash "crash",
             by processes::crash;
         /// The number of [keys](crate::kv), see [`Kv`] and [`std`](https://example.com).
-        keys[KEYS] = Within(1..=5);
+        keys[KEYS] = Within(1..=5), "key", needs [];
     }
 }
 
@@ -383,10 +409,17 @@ pub enum Renamed {
     #[test]
     fn amounts_have_their_defaults() {
         let rows = [
-            "- **`crashes`** (`crash` in reports, default `OneOf(vec![1, 4])`): A process is killed.",
-            "- **`keys`** (default `Within(1..=5)`): The number of keys, see `Kv` and [`std`](https://example.com).",
+            "- **`crash`** (`crashes`; 1 or 4, in 67% of runs): A process is killed.",
+            "- **`key`** (`keys`; 1 to 5): The number of keys, see `Kv` and [`std`](https://example.com).",
         ];
         assert_eq!(rewritten("faults {", amount), page_of(&rows));
+    }
+
+    #[test]
+    fn a_default_is_given_in_words() {
+        assert_eq!(in_words("Sometimes(1..=50_000"), "1 to 50,000, in 50% of runs");
+        assert_eq!(in_words("OneOf(vec![8, 0, 4, 16]"), "4, 8 or 16, in 75% of runs");
+        assert_eq!(in_words("OneOf(vec![0, 1, 0]"), "in 33% of runs");
     }
 
     #[test]
