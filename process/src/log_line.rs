@@ -20,6 +20,10 @@ const TEXT_FIELDS: &str = "msg message @message @m event err error reason cause"
 const METADATA_FIELDS: &str =
     "ts time timestamp @timestamp caller logger stacktrace host hostname thread thread_name threadName";
 
+/// The words with which sockets and HTTP clients say no more than that a request has timed out.
+const TIMEOUT_WORDS: &str = "timeout read write connect connection request response call operation socket client \
+    the was has on after while awaiting headers exceeded expired canceled error errno urlopen";
+
 /// See the [module documentation](self).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogLine {
@@ -61,7 +65,7 @@ impl Rules {
     }
 }
 
-/// Returns the part of a client's error that does not depend on the request. That of any timeout is [`TIMEOUT`].
+/// Returns the part of a client's error that does not depend on the request. That of a plain timeout is [`TIMEOUT`].
 pub fn root_cause(error: &str, rules: Rules) -> String {
     let (first_line, further_lines) = error.split_once('\n').unwrap_or((error, ""));
     // By convention, each caller wraps an error as `context: cause`, so the root cause comes last.
@@ -72,7 +76,7 @@ pub fn root_cause(error: &str, rules: Rules) -> String {
     if rules == Rules::Version3 {
         return cause_from(last);
     }
-    if is_timeout(&format!("{}\n{further_lines}", cause_from(last))) {
+    if further_lines.trim().is_empty() && is_plain_timeout(&cause_from(last)) {
         return TIMEOUT.to_owned();
     }
     // A key or a number alone says nothing, but the type of its exception does.
@@ -81,16 +85,12 @@ pub fn root_cause(error: &str, rules: Rules) -> String {
     format!("{root}\n{further_lines}").trim_end().to_owned()
 }
 
-/// Tells `read timeout` and `timeout awaiting headers` from `the election timeout must be positive`.
-fn is_timeout(error: &str) -> bool {
-    error.lines().any(|line| {
-        let template = Rules::Present.mask(line).to_lowercase();
-        let words = template.split(' ').filter(|word| !word.contains('='));
-        let mut words = words.map(|word| word.trim_matches(|it: char| !it.is_alphabetic()));
-        let first = words.find(|word| !word.is_empty());
-        let last = words.rfind(|word| !word.is_empty());
-        first.into_iter().chain(last).any(|word| word.ends_with(TIMEOUT))
-    })
+/// Tells `read timeout` from `timeout waiting for a lock`, with which a server says what is wrong.
+fn is_plain_timeout(cause: &str) -> bool {
+    let template = Rules::Present.mask(cause);
+    let mut words = template.split(|it: char| !it.is_alphabetic()).filter(|word| !word.is_empty());
+    words.clone().any(|word| word.eq_ignore_ascii_case(TIMEOUT))
+        && words.all(|word| is_listed(TIMEOUT_WORDS, word))
 }
 
 fn text_of_fields(mut fields: Map<String, Value>) -> String {

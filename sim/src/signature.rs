@@ -248,9 +248,9 @@ impl StableSignature {
     pub fn omits_fields_of(&self, seen: &Self) -> bool {
         let Some(context) = &self.context else { return legacy::is_broader(&self.fields(), &seen.as_seen()) };
         let counterpart = self.counterpart(seen);
+        let known_words = counterpart.words();
         let is_deliberate = self.error.iter().chain(context).any(|text| text == ANY);
-        let lacks_words =
-            seen.words().iter().any(|word| word != TIMEOUT && !counterpart.words().contains(word));
+        let lacks_words = seen.words().iter().any(|word| word != TIMEOUT && !known_words.contains(word));
         self.fields().lacks_field_of(&counterpart.fields()) || lacks_words && !is_deliberate
     }
 }

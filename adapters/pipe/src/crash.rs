@@ -27,6 +27,8 @@ use selection::{Ender, SHUTDOWN_TIME, Selection};
 use site::Site;
 pub use stack::Stack;
 
+const BAD_ACCESSES: [&str; 3] = ["SIGSEGV", "SIGBUS", "SIGFPE"];
+
 /// Further lines of a context are replaced by their hash.
 const MAX_CONTEXT: usize = 12;
 
@@ -55,10 +57,8 @@ pub struct Cause {
     pub is_uncaught: bool,
     /// The place that the program has printed.
     site: Option<Site>,
-    /// The place on the stack that wavetank has unwound.
-    native: Option<Site>,
-    /// Whether that is the function that has failed.
-    is_native_known: bool,
+    /// The stack that wavetank has unwound.
+    stack: Stack,
     context: Vec<String>,
     rules: Rules,
     of_version_3: Option<Box<Self>>,
@@ -73,49 +73,28 @@ impl Cause {
 
     fn read_by(rules: Rules, lines: &[PrintedLine<'_>], stack: &Stack) -> Self {
         let Messages { all, exit, is_fatal } = Messages::read(lines, rules);
-        let functions = match rules {
-            Rules::Version3 => stack.functions.clone(),
-            Rules::Present => stack.after_helpers(),
-        };
-        let native = Site::of_functions(&functions, false);
-        let is_native_known = rules == Rules::Present
-            && stack.names_own_code()
-            && native
-                .as_ref()
-                .is_some_and(|site| site.native_names().is_some() && !stack::is_main(&site.place));
-
         let reports_end = |(start, _): (usize, usize)| all[start..].iter().any(|it| it.is_uncaught);
         let is_uncaught = exit.is_none() && messages::last_chain(&all).is_some_and(reports_end);
-        let is_fatal = is_fatal || rules == Rules::Present && stack.has_fatal_logger;
-        let is_exit_known =
-            exit.as_ref().is_some_and(|it| !it.function.as_deref().is_some_and(stack::is_main));
-        // Without that, all lines would seem to be directly before the end.
-        let has_times = lines.iter().any(|line| line.begins_write);
-        let ender = match (is_native_known || is_exit_known) && has_times && !is_uncaught {
-            _ if is_fatal && !is_uncaught => Ender::FatalLogger,
-            true => Ender::Function,
-            false => Ender::Unknown,
+        let ender = match rules {
+            Rules::Present if !is_uncaught => ender(lines, stack, exit.as_ref(), is_fatal),
+            _ => Ender::Unknown,
         };
         let Selection { main, mut context } = match rules {
             _ if all.is_empty() => Selection { main: None, context: Vec::new() },
             Rules::Version3 => selection::of_version_3(&all, is_uncaught, is_fatal),
             Rules::Present => selection::select(&all, ender),
         };
-        let Some(main) = main.map(|position| &all[position]) else {
-            return Self { site: exit, native, is_native_known, rules, ..Self::default() };
-        };
+        let silent = Self { site: exit, stack: stack.clone(), rules, ..Self::default() };
+        let Some(main) = main.map(|position| &all[position]) else { return silent };
         context.retain(|template| *template != main.summary());
         context.extend(main.source.clone());
         Self {
             line: Some(shortened(&main.line, WHOLE_ERROR)),
             is_error: (main.is_error() || ender == Ender::FatalLogger) && main.age < SHUTDOWN_TIME,
             is_uncaught,
-            site: exit.or_else(|| main.site.clone()),
-            native: Site::of_functions(&functions, names_assertion(&shortened(&main.line, WHOLE_ERROR))),
-            is_native_known: is_native_known || rules == Rules::Present && stack.has_fatal_logger,
+            site: silent.site.or_else(|| main.site.clone()),
             context,
-            rules,
-            of_version_3: None,
+            ..silent
         }
     }
 
@@ -137,8 +116,20 @@ impl Cause {
             cause.identify(death, &mut of_version_3);
             crash.of_version_3 = Some(Box::new(of_version_3));
         }
-        let native = self.native;
         let mut line = self.line.unwrap_or_default();
+        let is_bad_access = matches!(death, Death::Signal(name) if BAD_ACCESSES.contains(&name.as_str()));
+        let (helper, functions) = match self.rules {
+            Rules::Version3 => (None, self.stack.functions.clone()),
+            Rules::Present if is_bad_access || *death == Death::Limit => (None, self.stack.plain_names()),
+            Rules::Present => self.stack.after_helpers(),
+        };
+        let native = Site::of_functions(&functions, names_assertion(&line));
+        let is_native_known =
+            self.rules == Rules::Present && (self.stack.has_fatal_logger || names_failure(&self.stack));
+        // Without a message, nothing else tells two such functions with one caller apart.
+        if line.is_empty() {
+            self.context.extend(helper.map(|name| format!("through {name}")));
+        }
         crash.error = shortened(&line, SHORT_ERROR);
         match death {
             Death::Limit => {
@@ -146,17 +137,14 @@ impl Cause {
                 crash.error.clear();
                 self.context.push(self.rules.template_of(&line));
                 // The function that loops says more than the lines before it.
-                if self.is_native_known {
+                if is_native_known {
                     self.context.clear();
                 }
             }
             _ if self.is_uncaught => (),
             Death::Signal(name) => {
                 // A program prints its reason before it aborts, but a bad access comes unannounced.
-                if native.is_some()
-                    && (self.is_native_known || !self.is_error)
-                    && ["SIGSEGV", "SIGBUS", "SIGFPE"].contains(&name.as_str())
-                {
+                if native.is_some() && !self.is_error && is_bad_access {
                     line.clear();
                     self.context.clear();
                 }
@@ -168,7 +156,7 @@ impl Cause {
                 if *code != 1 {
                     self.context.push(format!("exit code {code}"));
                 }
-                self.context.extend(native.and_then(|site| match self.is_native_known {
+                self.context.extend(native.and_then(|site| match is_native_known {
                     true => site.native_names(),
                     false => site.names().filter(|_| !self.is_error),
                 }));
@@ -180,6 +168,23 @@ impl Cause {
         (crash.function, crash.caller) =
             self.site.map(|site| (site.function, site.caller)).unwrap_or_default();
     }
+}
+
+fn ender(lines: &[PrintedLine<'_>], stack: &Stack, exit: Option<&Site>, is_fatal: bool) -> Ender {
+    if is_fatal || stack.has_fatal_logger {
+        return Ender::FatalLogger;
+    }
+    let is_exit_known = exit.is_some_and(|site| !site.function.as_deref().is_some_and(stack::is_main));
+    // Without times, all lines would seem to be directly before the end.
+    let has_times = lines.iter().any(|line| line.begins_write);
+    if has_times && (is_exit_known || names_failure(stack)) { Ender::Function } else { Ender::Unknown }
+}
+
+/// Whether a stack names the function that has failed.
+fn names_failure(stack: &Stack) -> bool {
+    let (_, functions) = stack.after_helpers();
+    let is_specific = |site: Site| site.native_names().is_some() && !stack::is_main(&site.place);
+    stack.names_own_code() && Site::of_functions(&functions, false).is_some_and(is_specific)
 }
 
 /// Sorts a context, since threads log in any order, and keeps it short enough to read.

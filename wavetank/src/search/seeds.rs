@@ -4,6 +4,7 @@
 use std::{ops::RangeInclusive, time::Duration};
 
 use rayon::prelude::*;
+use wavetank_pipe::earlier_hangs;
 use wavetank_sim::{
     cluster::{Keep, event::Fingerprint, implementation::Capability},
     limits::{cutoff::Cutoff, stopwatch::Stopwatch},
@@ -223,7 +224,7 @@ fn run_seed(
     let stopwatch = Stopwatch::start();
     let (mut report, has_hung) = match tested.program.declaration().shares_subprocess {
         // If a run has its own processes, a hang says nothing about other seeds.
-        false => hangs::noticed(observed),
+        false => hangs::noticed(|| earlier_hangs::with_shortcut(observed)),
         true => hangs.watch(|| format!("seed {seed}"), observed),
     };
     let time = stopwatch.elapsed();

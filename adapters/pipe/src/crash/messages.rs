@@ -242,6 +242,7 @@ impl Reader {
             return block(lines, is_indented).len();
         }
         if let [place, source, carets, ..] = lines
+            && carets.contains('^')
             && carets.trim().chars().all(|letter| letter == '^')
             && place.ends_with(|last: char| last.is_ascii_digit())
         {

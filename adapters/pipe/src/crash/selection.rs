@@ -4,12 +4,12 @@
 //! |---|---|---|
 //! | an exception or a panic | the first of its chain | the rest of the report, and an error directly before it |
 //! | a logger that ends the program | its message | the other lines of that, and an error directly before it |
-//! | the function that has failed | the last thing that it printed | what it printed directly before |
+//! | the function that has failed | the last thing that it printed | the [last words](last_words) |
 //! | a line with the level of an error | the last such line | earlier errors, and the lines around it |
 //! | nothing | the last line | the last several lines, and all unusual ones of the last moment |
 //!
-//! "Directly" means that no time has passed in between. The last two rows leave out the lines that a program keeps
-//! printing while it runs.
+//! "Directly" means that no time has passed in between. If the last words only announce the end, the last two
+//! rows apply.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -51,36 +51,37 @@ pub(super) struct Selection {
 
 /// `all` must not be empty.
 pub(super) fn select(all: &[Message], ender: Ender) -> Selection {
-    // Its output may go elsewhere.
-    if ender == Ender::FatalLogger && all[all.len() - 1].is_recent() {
+    let last = &all[all.len() - 1];
+    // The output of a logger may go elsewhere.
+    if ender == Ender::FatalLogger && last.is_recent() && !is_farewell(last) {
         return of_fatal_logger(all);
     }
-    let burst = last_burst(all);
-    let says_more = |message: &Message| !is_farewell(message);
-    let is_explained = ender == Ender::Function && all[burst.clone()].iter().any(says_more);
-    // A runtime may wait for other threads after it has reported the exception.
-    let last_exception = all.iter().rposition(|it| it.site.is_some());
-    let chain =
-        last_exception.map(|last| (messages::chain_of(all, last), last)).filter(|((start, _), last)| {
-            let has_ended_program = all[*start..=*last].iter().any(|it| it.is_uncaught);
-            let follows_alone = || all[*last..].iter().all(|it| it.age == all[*last].age || !it.is_error());
-            match is_explained {
-                true => burst.contains(last),
-                false => {
-                    all[*last].is_recent() || has_ended_program && follows_alone() && is_final(&all[*last])
-                }
-            }
-        });
-    match chain {
-        Some(((start, root), last)) => {
-            Selection { main: Some(root), context: context_of_report(all, start..last + 1) }
-        }
-        None if is_explained => {
-            let main = burst.clone().rfind(|position| all[*position].is_error()).unwrap_or(burst.end - 1);
-            Selection { main: Some(main), context: all[burst].iter().map(Message::summary).collect() }
-        }
-        None => of_unknown_cause(all, burst, ender),
+    let words = if ender == Ender::Unknown { Vec::new() } else { last_words(all) };
+    let is_explained = words.iter().any(|position| !is_farewell(&all[*position]));
+    let exception = all.iter().rposition(|it| it.site.is_some());
+    let exception =
+        exception.filter(|it| if is_explained { words.contains(it) } else { may_be_fatal(all, *it) });
+    if let Some(exception) = exception {
+        let (start, root) = messages::chain_of(all, exception);
+        return Selection { main: Some(root), context: context_of_report(all, start..exception + 1) };
     }
+    if !is_explained {
+        return of_unknown_cause(all, ender);
+    }
+    let main = words.iter().rfind(|position| all[**position].is_error()).or(words.last());
+    Selection {
+        main: main.copied(),
+        context: words.iter().map(|position| all[*position].summary()).collect(),
+    }
+}
+
+/// Whether an exception may have ended the program. A runtime may wait for other threads after it has reported one.
+fn may_be_fatal(all: &[Message], position: usize) -> bool {
+    let exception = &all[position];
+    let (start, _) = messages::chain_of(all, position);
+    let is_uncaught = all[start..=position].iter().any(|it| it.is_uncaught);
+    let has_later_error = all[position..].iter().any(|it| it.is_error() && it.age != exception.age);
+    exception.is_recent() || is_uncaught && !has_later_error && is_final(exception)
 }
 
 fn is_final(message: &Message) -> bool {
@@ -97,19 +98,21 @@ fn may_be_error(message: &Message) -> bool {
     !message.is_routine() && message.level != Some(Level::Warn)
 }
 
-/// Returns the last unusual message of the last moment, and those that were printed directly before it.
-fn last_burst(all: &[Message]) -> Range<usize> {
-    let is_last_word = |it: &Message| it.age.is_zero() || it.is_recent() && it.is_error();
-    let Some(last) = all.iter().rposition(|it| !it.is_routine() && is_last_word(it)) else {
-        return all.len()..all.len();
+/// Returns the positions of the unusual messages that were printed together with the last one, and of the errors of
+/// the last moment. A message that the program has survived before only counts if nothing separates it from the last.
+fn last_words(all: &[Message]) -> Vec<usize> {
+    let is_candidate =
+        |it: &Message| it.is_recent() && !it.is_routine() && (may_be_error(it) || it.age.is_zero());
+    let Some(last) = all.iter().rposition(is_candidate) else { return Vec::new() };
+    let is_together = |message: &Message| message.age == all[last].age;
+    let adjoining = all[..last].iter().rev().take_while(|it| is_together(it) && may_be_error(it)).count();
+    let survived = repeated_templates(all);
+    let counts = |position: &usize| {
+        let message = &all[*position];
+        let is_close = is_candidate(message) && (is_together(message) || message.is_error());
+        last - adjoining <= *position || is_close && !survived.contains(&*message.template)
     };
-    // Another thread may log a warning between an error and the exit.
-    let directly_before = |end: usize| (0..end).rev().take_while(move |it| all[*it].age == all[end].age);
-    let is_warning = all[last].level == Some(Level::Warn);
-    let error = directly_before(last).find(|it| is_warning && all[*it].is_error());
-    let last = error.unwrap_or(last);
-    let first = directly_before(last).take_while(|it| may_be_error(&all[*it])).last().unwrap_or(last);
-    first..last + 1
+    (0..=last).filter(counts).collect()
 }
 
 /// A program often logs its reason, and then panics or exits with a general message.
@@ -137,24 +140,17 @@ fn context_of_report(all: &[Message], chain: Range<usize>) -> Vec<String> {
     error_before(all, chain.start).into_iter().chain(report).map(Message::summary).collect()
 }
 
-fn of_unknown_cause(all: &[Message], burst: Range<usize>, ender: Ender) -> Selection {
-    let mut usual = usual_templates(all);
-    for message in &all[burst] {
-        usual.remove(&*message.template);
-    }
-    let is_telling = |message: &Message| match ender {
-        Ender::Unknown => !usual.contains(&*message.template),
-        // The function identifies the failure, unless it only completes a shutdown that an error has begun.
-        _ => !usual.contains(&*message.template) && (message.is_error() || message.age.is_zero()),
-    };
-    let last_error = all.iter().rposition(|it| it.is_error() && is_final(it) && is_telling(it));
+fn of_unknown_cause(all: &[Message], ender: Ender) -> Selection {
+    // A known function identifies the failure, unless it only completes a shutdown that an error has begun.
+    let counts = |message: &Message| ender == Ender::Unknown || message.is_error() || message.age.is_zero();
+    let last_error = all.iter().rposition(|it| it.is_error() && is_final(it));
     let last = all.len() - 1;
-    let main = last_error.or((ender == Ender::Unknown || all[last].age.is_zero()).then_some(last));
-    Selection { main, context: context_of_exit(all, main.unwrap_or(last), is_telling) }
+    let main = last_error.or(counts(&all[last]).then_some(last));
+    Selection { main, context: context_of_exit(all, main.unwrap_or(last), counts) }
 }
 
-/// Returns the templates that the program has printed at different moments. It has survived them.
-fn usual_templates(all: &[Message]) -> BTreeSet<&str> {
+/// Returns the templates that the program has printed at different moments.
+fn repeated_templates(all: &[Message]) -> BTreeSet<&str> {
     let mut first_ages = BTreeMap::new();
     let is_repeated = |message: &&Message| {
         message.age + LAST_MOMENT <= *first_ages.entry(message.template.clone()).or_insert(message.age)
@@ -171,8 +167,7 @@ pub(super) fn context_of_exit(
     counts: impl Fn(&Message) -> bool,
 ) -> Vec<String> {
     let is_unusual = |message: &&Message| message.is_recent() && !message.is_routine();
-    let mut context =
-        last_distinct(all.iter().filter(|it| it.is_error() && is_final(it) && counts(it)), LAST_ERRORS);
+    let mut context = last_distinct(all.iter().filter(|it| it.is_error() && is_final(it)), LAST_ERRORS);
     if all[main].is_error() && all[main].is_recent() {
         context.extend(last_distinct(all[..main].iter().filter(is_unusual), LINES_BEFORE_ERROR));
         context.extend(all[main..].iter().filter(is_unusual).chain(all.last()));

@@ -37,12 +37,17 @@ impl Stack {
         }
     }
 
-    /// Returns the functions from the first one that does more than end the program. Their names stay the same
-    /// after an unrelated edit.
-    pub(super) fn after_helpers(&self) -> Vec<String> {
+    /// Returns the functions by names that stay the same after an unrelated edit.
+    pub(super) fn plain_names(&self) -> Vec<String> {
+        self.functions.iter().map(|name| plain_name(name)).collect()
+    }
+
+    /// The same from the first one that does more than end the program. Also returns the one that this has called.
+    pub(super) fn after_helpers(&self) -> (Option<String>, Vec<String>) {
         let helpers = self.functions.iter().take_while(|name| is_helper(name)).count();
-        let kept = if helpers == self.functions.len() { 0 } else { helpers };
-        self.functions[kept..].iter().map(|name| plain_name(name)).collect()
+        let mut names = self.plain_names();
+        let rest = names.split_off(if helpers == names.len() { 0 } else { helpers });
+        (names.pop(), rest)
     }
 
     /// Whether its functions say what the program was doing.

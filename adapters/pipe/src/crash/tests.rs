@@ -98,8 +98,8 @@ fn an_error_counts_after_a_slow_shutdown_but_not_long_before() {
 const NOISE: [&[(u64, &str)]; 4] = [
     &[],
     &[(3_000, "[ERROR] failed to heartbeat"), (40, "[WARN] failed to contact"), (0, "[INFO] election won")],
-    &[(900, "a line without a level"), (20, "[ERROR] failed to decode")],
-    &[(0, "[ERROR] failed to append"), (0, "[WARN] stepping down")],
+    &[(900, "[ERROR] failed to decode"), (30, "a line without a level"), (20, "[ERROR] failed to decode")],
+    &[(500, "[WARN] stepping down"), (0, "[WARN] stepping down"), (0, "[INFO] starting")],
 ];
 
 #[test]
@@ -160,9 +160,45 @@ fn an_earlier_error_counts_if_the_exit_may_only_complete_a_shutdown() {
             |earlier: &[(u64, &str)]| identity(&exit_in(stack, &writes(&[earlier, &[last_write]].concat())));
         let cause = (3_000, "ERROR bad log");
         assert_ne!(after(&[cause]), after(&[(3_000, "ERROR no port")]), "{stack:?}");
-        // The program has survived this error once.
-        let survived = [(5_000, "ERROR no peer"), cause, (2_000, "ERROR no peer")];
-        assert_eq!(after(&[cause]), after(&survived), "{stack:?}");
+    }
+}
+
+#[test]
+fn a_cause_counts_although_other_lines_or_a_short_wait_follow_it() {
+    let generic = (0, "ERROR the node cannot continue");
+    for (stack, texts) in [
+        (&["main"][..], &[(400, "ERROR {}"), (200, "ERROR {}"), (0, "FATAL giving up")][..]),
+        (&["load", "main"], &[(5, "{}")]),
+        (&["load", "main"], &[(2, "ERROR {}"), generic]),
+        (&["load", "main"], &[(0, "ERROR {}"), (0, "INFO closing"), generic]),
+        (&["load", "main"], &[(0, "WARN {}"), generic]),
+        (&["log.Fatal", "main.main"], &[(1, "ERROR {}"), (0, "exiting")]),
+        (&["log.Fatal", "main.load"], &[(2_000, "ERROR {}"), (0, "exiting")]),
+    ] {
+        let [one, other] = ["bad log", "no port"].map(|cause| {
+            let texts = Vec::from_iter(texts.iter().map(|(age, text)| (*age, text.replace("{}", cause))));
+            identity(&exit_in(
+                stack,
+                &writes(&Vec::from_iter(texts.iter().map(|(age, text)| (*age, &**text)))),
+            ))
+        });
+        assert_ne!(one, other, "{stack:?} {texts:?}");
+    }
+}
+
+#[test]
+fn a_signal_keeps_its_own_function_and_a_logged_assertion() {
+    let killed = |signal: &str, function: &str, printed: &[(u64, &str)]| {
+        let stack = Stack::new([(function, true), ("apply", true)].into_iter());
+        let mut crash = CrashInfo::default();
+        Cause::read(&writes(printed), &stack).identify(&Death::Signal(signal.to_owned()), &mut crash);
+        identity(&crash)
+    };
+    for signal in ["SIGSEGV", "SIGABRT"] {
+        assert_ne!(killed(signal, "txn_abort", &[]), killed(signal, "snapshot_abort", &[]));
+        let [one, other] =
+            ["ERROR no log", "ERROR no term"].map(|line| killed(signal, "check", &[(0, line)]));
+        assert_ne!(one, other);
     }
 }
 

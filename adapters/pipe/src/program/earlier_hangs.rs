@@ -1,8 +1,11 @@
 //! Remembers where executables have hung, so that a bug which hangs many seeds costs the whole time limit only once.
 //!
-//! A later run counts as hung after a part of the limit, but only if its stack has the same functions.
+//! A later run counts as hung after a part of the limit, but only if its stack has the same functions. That is a
+//! presumption, since the function may be slow for this seed, and endless for the other. So only the seeds of a search
+//! [use it](with_shortcut), which has already met this failure. Replays and the shrinker have the whole limit.
 
 use std::{
+    cell::Cell,
     collections::{BTreeMap, BTreeSet},
     sync::{Mutex, PoisonError},
     time::Duration,
@@ -15,14 +18,29 @@ pub type Loop = Vec<String>;
 
 static BY_EXECUTABLE: Mutex<BTreeMap<String, BTreeSet<Loop>>> = Mutex::new(BTreeMap::new());
 
+thread_local! {
+    static HAS_SHORTCUT: Cell<bool> = const { Cell::new(false) };
+}
+
 /// Records a hang that has used the whole limit.
 pub fn remember(executable: &str, functions: Loop) {
     let mut all = BY_EXECUTABLE.lock().unwrap_or_else(PoisonError::into_inner);
     all.entry(executable.to_owned()).or_default().insert(functions);
 }
 
-/// Returns the loops in which this executable has hung.
+/// Lets the runs within `run` end early.
+pub fn with_shortcut<T>(run: impl FnOnce() -> T) -> T {
+    let before = HAS_SHORTCUT.replace(true);
+    let result = run();
+    HAS_SHORTCUT.set(before);
+    result
+}
+
+/// Returns the loops in which a run of this executable may end early.
 pub fn of(executable: &str) -> Vec<Loop> {
+    if !HAS_SHORTCUT.get() {
+        return Vec::new();
+    }
     let all = BY_EXECUTABLE.lock().unwrap_or_else(PoisonError::into_inner);
     all.get(executable).into_iter().flatten().cloned().collect()
 }

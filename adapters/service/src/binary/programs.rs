@@ -354,15 +354,7 @@ impl Programs {
                 match (side, &ending) {
                     (Side::Client, _) => return Err(describe("its client", &ending, &stack)),
                     (_, Ending::Exited(0)) if !self.is_set_up() => linux.kernel.end_process(),
-                    _ => {
-                        let end = describe(&self.name, &ending, &stack);
-                        // The functions of an interpreter are the same for any long computation.
-                        if end.crash.has_hung && end.stack.names_own_code() {
-                            let functions = stack.iter().map(|function| function.name.clone()).collect();
-                            earlier_hangs::remember(&self.recipe.folder, functions);
-                        }
-                        return Err(end);
-                    }
+                    _ => return Err(self.describe_end(&ending, &stack)),
                 }
                 self.events.push_back(ServiceEvent::NextProgram);
                 self.start_next_command(&mut linux.kernel)?;
@@ -370,6 +362,20 @@ impl Programs {
             _ => (),
         }
         Ok(())
+    }
+
+    fn describe_end(&self, ending: &Ending, stack: &[loader::Function]) -> Ended {
+        let mut end = describe(&self.name, ending, stack);
+        // The functions of an interpreter are the same for any long computation.
+        if end.crash.has_hung && end.stack.names_own_code() {
+            let functions = Vec::from_iter(stack.iter().map(|function| function.name.clone()));
+            if earlier_hangs::of(&self.recipe.folder).contains(&functions) {
+                end.crash.report +=
+                    "\n  this is where it has hung before, so wavetank has not waited as long";
+            }
+            earlier_hangs::remember(&self.recipe.folder, functions);
+        }
+        end
     }
 }
 

@@ -120,7 +120,7 @@ fn in_exits_with_one_message_in_two_functions() {
 fn one_exit_needs_one_entry_whatever_was_logged_before_it() {
     let functions = r#"void apply(void) { puts("bad entry"); exit(1); }
         void say(char *line) { puts(line); fflush(stdout); usleep(20000); apply(); }"#;
-    let subject = with_causes(&[], functions, [r#"say("ERROR no peer")"#, r#"say("WARN slow disk")"#]);
+    let subject = with_causes(&[], functions, [r#"say("INFO no peer")"#, r#"say("WARN slow disk")"#]);
     subject.explore_with(1, &[KNOWN, "--accept"]);
     subject.with(r#"env: {"SECOND": "1"}"#).explore_with(1, &[KNOWN]).exits(0);
 }
@@ -147,6 +147,7 @@ fn a_repeated_hang_has_the_signature_of_the_first() {
     let report = subject.explore_with(3, &[KNOWN, "--accept", "--threads=1"]);
     let entries = report.field("known_failures").as_array().unwrap();
     assert_eq!((entries.len(), &entries[0]["seeds"]), (1, &3.into()), "{report}");
+    assert_contains(&subject.explore_with(2, &["--threads=1"]).to_string(), &["where it has hung before"]);
 }
 
 #[test]
