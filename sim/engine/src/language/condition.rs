@@ -97,7 +97,7 @@ pub enum Condition {
     AppliedAtLeast(Server, u64),
     /// A matching message is queued or held: `queued(kind: InstallSnapshot, to: n3)`.
     Queued(Messages),
-    /// Matching messages were sent since the script began, or since the last `reset_counts`:
+    /// Matching messages were sent since the scenario began, or since the last `reset_counts`:
     /// `sent(kind: TimeoutNow)`, `sent(kind: RequestVote, from: n3, at_most: 0)`. Lost messages count too.
     Sent {
         /// Only messages of this kind.

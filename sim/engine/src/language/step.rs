@@ -33,7 +33,7 @@ pub enum Step {
         /// The servers that receive its requests; by default all.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         by: Vec<Server>,
-        /// Whether the script continues if the server does not win.
+        /// Whether the scenario continues if the server does not win.
         #[serde(default, skip_serializing_if = "is_default")]
         even_if_refused: bool,
     },
@@ -223,7 +223,7 @@ pub enum Step {
     /// [`file_system`](crate::disk::FileSystem) determines which data survives a failed sync. With
     /// `fail(n1, write_back)`, the background write-back of unsynced data fails, and only the next
     /// sync by the same process reports the error. The faults `fail`, `fill`, `tear` and `rot` must
-    /// take effect before the script ends.
+    /// take effect before the scenario ends.
     Fail(Server, DiskOperation),
     /// Fills a server's disk, so that its files cannot grow until `mend_disk`: `fill(n1)`.
     Fill(Server),
@@ -401,7 +401,7 @@ pub struct Change {
     /// `leave`. The default, `automatic`, is like `implicit` but applies a single change directly.
     #[serde(default, skip_serializing_if = "is_default")]
     pub transition: TransitionName,
-    /// Whether the script continues after a refusal. By default, a refusal is an error.
+    /// Whether the scenario continues after a refusal. By default, a refusal is an error.
     #[serde(default, skip_serializing_if = "is_default")]
     pub even_if_refused: bool,
 }

@@ -516,11 +516,11 @@ table! {
         lasting_fault[62] = Sometimes(1..=9), "lasting_fault", needs [VisibleState];
         /// A leader is told that a server is unreachable whenever a message to it is lost because it
         /// is down. The recovery phase then also restarts the leader of an idle cluster, even if the
-        /// implementation refuses such reports. This requires `crashes`, and an adapter or a program.
+        /// implementation refuses such reports. This requires `crashes`, and an `Adapter` or a Raft in another language.
         unreachable_reports[72] = OneOf(vec![1, 0]), "unreachable_report", needs [AllRequests, Restarts];
         /// A removed server rejoins with an empty disk, and the leader gets its replies from before the
         /// removal. This ends the recovery phase of a run with membership changes. The implementation
-        /// must [allow it](wavetank_process::Setup::allows_empty_rejoin), so it is no `mistake`. This
+        /// must [allow it](wavetank_process::Setup::allows_empty_rejoin), so it is no operator error. This
         /// requires `crashes` and `holds`.
         empty_rejoins[73] = OneOf(vec![0, 0, 1, 0]), "empty_rejoin", needs [EmptyRejoins, MembershipChanges, Restarts];
     }
@@ -620,7 +620,7 @@ table! {
             by preemptions::Preemptions::default(), lasts_whole_run: true, armed: IfEffective, precedence: Last;
         /// An operator sends a request to a server in any role, preferably to a candidate.
         /// Transfers, membership changes and snapshots are only requested if the run enables them.
-        /// The implementation must be an adapter or a program, which get all operator
+        /// The implementation must be an `Adapter` or a Raft in another language, which get all operator
         /// requests. A follower that installs a
         /// snapshot may be asked to campaign, which reports count as `early_campaign`.
         stray_requests[66] = Sometimes(1..=6), StrayRequest "stray_request", needs [AllRequests],
@@ -631,7 +631,7 @@ table! {
         repeated_reads[67] = Sometimes(1..=2), RepeatedRead "repeated_read", needs [VisibleMessages, UnorderedLinks],
             by late_replies::RepeatedRead::default(), phases: [Leader; 4], may_await_joint: false, armed: IfEffective;
         /// A follower's rejection is held back until the leader has compacted the entry that it
-        /// refers to. This requires `holds`, unordered links and an adapter or a program.
+        /// refers to. This requires `holds`, unordered links and an `Adapter` or a Raft in another language.
         late_rejections[68] = Sometimes(1..=2), LateRejection "late_rejection", needs [VisibleMessages, UnorderedLinks, AllRequests],
             by late_replies::LateRejection::default(), phases: [Leader; 4], may_await_joint: false, armed: IfEffective;
         /// Followers get several requests simultaneously, which they may forward to their leader. These are
@@ -648,7 +648,7 @@ table! {
         scale_downs[76] = OneOf(vec![0, 0, 1, 0, 0]), ScaleDown "scale_down", needs [MembershipChanges, VisibleState],
             by members::scale_down, phases: [Leader; 4], may_await_joint: false, armed: IfEffective;
         /// A follower begins a campaign just before it gets `TimeoutNow`, a part of a snapshot, or the
-        /// index for a forwarded read. The implementation must be an adapter or a program.
+        /// index for a forwarded read. The implementation must be an `Adapter` or a Raft in another language.
         crossed_campaigns[77] = Sometimes(1..=2), CrossedCampaign "crossed_campaign", needs [AllRequests],
             by requests::cross_with_campaign, phases: [WholeCluster; 4], may_await_joint: false, armed: IfEffective;
     }

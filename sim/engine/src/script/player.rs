@@ -78,6 +78,13 @@ pub struct LateRefusal {
     pub is_of_leader: bool,
 }
 
+#[derive(Clone, Copy, Debug)]
+struct AwaitedRequest {
+    step: usize,
+    server: NodeId,
+    is_to_leader: bool,
+}
+
 /// A fault that waits for its moment.
 #[derive(Debug)]
 struct Injected {
@@ -109,8 +116,8 @@ pub struct Player {
     past: PastSteps,
     /// Whether a server has refused what the last step asked for.
     was_refused: bool,
-    /// The number of the last step with a transfer or a change that was not refused immediately, and its server.
-    awaited_request: Option<(usize, NodeId)>,
+    /// The last step with a transfer or a change that was not refused immediately.
+    awaited_request: Option<AwaitedRequest>,
     /// Those steps whose request a busy server has refused later, each with the refusal.
     #[doc(hidden)] // Internal.
     pub late_refusals: Vec<(usize, LateRefusal)>,
@@ -278,12 +285,11 @@ impl Player {
     }
 
     fn note_late_refusal(&mut self) {
-        let Some((step, server)) = self.awaited_request else { return };
+        let Some(AwaitedRequest { step, server, is_to_leader }) = self.awaited_request else { return };
         let Some(reason) = self.cluster.server(server).last_refusal() else { return };
         self.past.refusal = Some((position(server), reason.to_owned()));
         let words = format!("{server} was busy, and has refused later: {reason}");
-        self.late_refusals
-            .push((step, LateRefusal { words, is_of_leader: self.cluster.believes_to_lead(server) }));
+        self.late_refusals.push((step, LateRefusal { words, is_of_leader: is_to_leader }));
         self.awaited_request = None;
     }
 
@@ -482,6 +488,7 @@ impl Player {
     fn run_until(&mut self, condition: &Condition, within: Span) -> Played {
         condition.futile_wait().map_or(Ok(()), |why| possible(false, why))?;
         self.pass(self.cluster.now() + within, |scene| condition.holds(scene))?;
+        self.note_late_refusal();
         self.require_sight(condition)?;
         let late = |instead: Instead| Instead::Otherwise(format!("after {within} {}", instead.into_words()));
         condition.explain(&self.scene()).map_err(late).map_err(Failure::Expectation)
@@ -591,7 +598,8 @@ impl Player {
             Action::Order { server, ref control } => {
                 self.past.refusal = None;
                 if matches!(control, Control::Transfer(_) | Control::Change(_)) {
-                    self.awaited_request = Some((self.number, server));
+                    let is_to_leader = self.cluster.believes_to_lead(server);
+                    self.awaited_request = Some(AwaitedRequest { step: self.number, server, is_to_leader });
                 }
             }
             Action::BreakDisk { server, fault } => {
@@ -616,7 +624,7 @@ impl Player {
         if let (Some(server), Effect::Refused(reason)) = (ordered, effect) {
             self.past.refusal = Some((position(server), reason.clone()));
             self.was_refused = true;
-            self.awaited_request.take_if(|(step, _)| *step == self.number);
+            self.awaited_request.take_if(|request| request.step == self.number);
             return Err(Failure::Step(format!("{server} refuses: {reason}")));
         }
         Ok(())

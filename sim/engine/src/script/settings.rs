@@ -65,7 +65,7 @@ pub struct ScenarioCluster {
     /// The rules that do not end this run, such as `["answer-current"]`. Use this to see what a
     /// broken rule does to clients.
     pub allow: Vec<String>,
-    /// Stops time, so that a script can express any run: disks respond and timers fire only in the
+    /// Stops time, so that a scenario can express any run: disks respond and timers fire only in the
     /// steps `complete`, `wake`, `settle` and `settle_among`. The value lists the initial random
     /// [choices](super::Step::Choose), such as `[]`.
     pub by_hand: Option<Vec<u64>>,

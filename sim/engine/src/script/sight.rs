@@ -3,8 +3,10 @@
 //! A condition that cannot look would seem to be false, so its negation, or an upper bound, would pass for any run.
 //! A new condition does not compile without a row here.
 
+use wavetank_process::{Observation, service_branches::STATUS_REPORTED};
+
 use super::{Condition, Kind, RoleName, scene::Scene};
-use crate::cluster::implementation::Capability;
+use crate::{cluster::implementation::Capability, environment::time::Time};
 
 /// Something that not every implementation shows.
 #[derive(Clone, Copy)]
@@ -85,9 +87,9 @@ impl Condition {
             Self::Answer(..) | Self::Waiting(_) | Self::Unknown(_) | Self::Refused(_) | Self::Down(_) => {
                 (Sight::Nothing, Always, Either)
             }
-            Self::Halted(_) => (Sight::Nothing, Always, BecomesTrue),
+            Self::Halted(_) | Self::Refuses(..) => (Sight::Nothing, Always, BecomesTrue),
             Self::OutageAtMost(_) => (Sight::Nothing, Always, BecomesFalse),
-            Self::Refuses(..) | Self::UsualTraffic => (Sight::Nothing, Always, Stays),
+            Self::UsualTraffic => (Sight::Nothing, Always, Stays),
             Self::Not(inner) => {
                 let (sight, _, trend) = inner.row();
                 let opposite = match trend {
@@ -132,10 +134,12 @@ impl Scene<'_> {
         let (hidden, advice) = match sight {
             Sight::Nothing => return None,
             // A server that does not run does not lead either.
-            Sight::Status if offers(Capability::VisibleLeader) || self.is_all_off() => return None,
-            Sight::Status => {
+            Sight::Status if offers(Capability::VisibleState) || self.is_all_off() => return None,
+            Sight::Status if !offers(Capability::VisibleLeader) => {
                 ("which server leads, or what it has applied", "add a status to it, or use `answer`")
             }
+            Sight::Status if self.has_any_status() => return None,
+            Sight::Status => ("a status so far", "wait for longer, or see its errors with `--trace`"),
             Sight::Messages(kind) => return self.unrecognizable(kind, offers(Capability::VisibleMessages)),
             Sight::Disk if self.cluster.servers().iter().all(|server| server.written().is_some()) => {
                 return None;
@@ -153,17 +157,25 @@ impl Scene<'_> {
         Some(format!("this implementation does not report {hidden}: {advice}"))
     }
 
+    /// Whether any server has reported a status, or none can have started.
+    fn has_any_status(&self) -> bool {
+        self.cluster.now() == Time::ZERO || self.cluster.branches().contains_key(STATUS_REPORTED)
+    }
+
     fn is_all_off(&self) -> bool {
         self.cluster.servers().iter().all(|server| !server.hears)
     }
 
-    /// Whether no server names a leader, although a follower has an entry from the present one.
+    /// Whether no server names a leader, although a follower has the term and the log of the present one, or an
+    /// entry from it.
     fn omits_leaders(&self) -> bool {
         let Some(leader) = self.cluster.leading_server().and_then(|leader| leader.observation) else {
             return false;
         };
         let mut shown = self.cluster.servers().iter().filter_map(|server| server.observation);
+        let follows =
+            |it: Observation| it.last.term == leader.term || (it.term, it.last) == (leader.term, leader.last);
         shown.clone().all(|server| server.leader.is_none())
-            && shown.any(|server| server.role != leader.role && server.last.term == leader.term)
+            && shown.any(|server| server.role != leader.role && follows(server))
     }
 }
