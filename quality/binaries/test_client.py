@@ -35,8 +35,15 @@ serve(
 )
 """
 DEFINITIONS = """
-global collections, datetime, decimal, Colour, Row, Mute
-import collections, dataclasses, datetime, decimal, enum
+global collections, dataclasses, datetime, decimal, functools, re, Colour, Row, Mute, Noted, read, at
+import collections, dataclasses, datetime, decimal, enum, functools, re
+@dataclasses.dataclass
+class Noted:
+    rows: int
+    note: str = dataclasses.field(compare=False)
+    double = functools.cached_property(lambda self: 2 * self.rows)
+read = lambda noted: noted.double and noted
+at = datetime.datetime.fromisoformat
 Colour = enum.Enum("Colour", "RED BLUE")
 Row = dataclasses.make_dataclass("Row", [("hidden", object, dataclasses.field(repr=False))])
 Mute = type("Mute", (), {"__str__": lambda self: 1 / 0})
@@ -44,7 +51,7 @@ Mute = type("Mute", (), {"__str__": lambda self: 1 / 0})
 # The values in one row are equal.
 VALUES = r"""
 1
-"1"
+"1" == collections.UserString("1")
 True
 1.5
 float("nan") == float("inf") - float("inf")
@@ -72,7 +79,25 @@ Row(1)
 decimal.Decimal("0.1")
 decimal.Decimal("0.10000000000000000001")
 datetime.datetime(2026, 1, 1, tzinfo=datetime.timezone.utc)
-datetime.datetime(2026, 1, 2, tzinfo=datetime.timezone.utc)
+datetime.datetime(2026, 1, 2, tzinfo=datetime.timezone.utc) == at("2026-01-02T01:00+01:00")
+at("2026-01-02T00:00+01:00")
+at("2026-01-02T00:00")
+collections.OrderedDict(a=1, b=2) == collections.OrderedDict(a=1, b=2)
+collections.OrderedDict(b=2, a=1)
+decimal.Decimal("1.0") == decimal.Decimal("1.00") == decimal.Decimal(1)
+decimal.Decimal("-1")
+decimal.Decimal("10") == decimal.Decimal("1e1")
+decimal.Decimal("0") == decimal.Decimal("-0.00")
+decimal.Decimal("Infinity")
+decimal.Decimal(10**40 + 1)
+decimal.Decimal(10**40 + 2)
+Noted(1, "a") == Noted(1, "b") == read(Noted(1, "a"))
+Noted(2, "a")
+re.compile("a") == re.compile("a")
+re.compile("a", re.I)
+re.compile("b")
+1j
+2j
 """
 RESPONSE = b"HTTP/1.0 200 OK\r\nConnection: Keep-Alive\r\ncontent-length: 1\r\n\r\n"
 

@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"reflect"
 	"strconv"
 	"unicode/utf8"
 
@@ -25,33 +24,27 @@ func Fail(ctx context.Context, kind, format string, details ...any) {
 // Agree fails the run if any call, on any server, states another value of this subject at the same
 // index, such as a revision. The subject identifies the failure.
 //
-// Values are compared by their content, including unexported fields and what pointers lead to. Their types
-// do not count, but 1 differs from "1". Errors are compared as [fmt.Sprint] prints them. So is a slice, a map
-// or a struct with unexported references, such as [time.Time], if it has a String method.
+// Values are compared by their content, including unexported fields and what pointers lead to, whatever a
+// String method prints. Their types do not count, apart from the name of a struct in a nested interface, but 1
+// differs from "1". A [time.Time] is compared by its instant, and an error also by its message.
 // A value that contains a function, a channel or itself cannot be compared, which also fails the run.
+//
+// Two indexes are the same if [fmt.Sprint] prints them alike. Pointers are followed, and times are in UTC.
 func Agree(ctx context.Context, subject string, index, value any) {
 	report(ctx, "Agree", func() any {
-		indexText, indexErr := textOfIndex(index)
+		indexText, indexErr := exact.Index(index)
 		valueText, valueErr := exact.Text(value)
 		if err := cmp.Or(indexErr, valueErr); err != nil {
 			return failure("Agree cannot compare "+subject, err.Error())
 		}
 		// During an upgrade, other servers may have an earlier module, which sends only the second text.
 		texts := [2]string{valueText, escaped(fmt.Sprint(value))}
-		return map[string]any{"agree": map[string]any{"subject": escaped(subject), "index": indexText, "value": texts}}
+		return map[string]any{"agree": map[string]any{"subject": escaped(subject), "index": escaped(indexText), "value": texts}}
 	})
 }
 
 func failure(kind, details string) any {
 	return map[string]any{"fail": map[string]string{"kind": escaped(kind), "details": escaped(details)}}
-}
-
-// textOfIndex leaves a string without quotes. If 1 and "1" were two indexes, their values would never be compared.
-func textOfIndex(index any) (string, error) {
-	if v := reflect.ValueOf(index); v.Kind() == reflect.String {
-		return escaped(v.String()), nil
-	}
-	return exact.Text(index)
 }
 
 // report sends a finding, or else ends the process.

@@ -4,29 +4,45 @@
 // like {"a", "b"}, a pointer as its address, and whatever a String method selects.
 //
 // Types are left out, since they may change between two versions of a service. So int32(1) equals 1.0.
+// Only a struct in a nested interface has its name, which may be all that tells two commands apart.
 package exact
 
 import (
-	"errors"
 	"fmt"
+	"math"
 	"reflect"
 	"slices"
 	"strconv"
 	"strings"
 )
 
-// methodPanicked is what package fmt prints in place of a method's result.
-const methodPanicked = "%!v(PANIC="
-
 // Text returns the text of a value, or the reason why it has none.
 func Text(value any) (string, error) {
+	var p printer
+	text := p.print(valueOf(value))
+	return text, p.err
+}
+
+// valueOf looks into a reflect.Value, as package fmt does.
+func valueOf(value any) reflect.Value {
 	v, isReflected := value.(reflect.Value)
 	if !isReflected {
-		v = reflect.ValueOf(value)
+		return reflect.ValueOf(value)
 	}
-	var p printer
-	text := p.print(v)
-	return text, p.err
+	if v.Kind() == reflect.Interface {
+		return v.Elem()
+	}
+	return v
+}
+
+// addressable returns a value or a copy of it, whose address and unexported fields can be used.
+func addressable(v reflect.Value) reflect.Value {
+	if v.CanAddr() {
+		return reflect.NewAt(v.Type(), v.Addr().UnsafePointer()).Elem()
+	}
+	copied := reflect.New(v.Type()).Elem()
+	copied.Set(v)
+	return copied
 }
 
 // A reference identifies a pointer, a map or a slice.
@@ -46,20 +62,90 @@ func (p *printer) print(v reflect.Value) string {
 	if !v.IsValid() || p.err != nil || isNil(v) {
 		return "<nil>"
 	}
-	if v.Kind() == reflect.Interface {
-		return p.print(v.Elem())
+	if !v.CanAddr() && !v.CanInterface() {
+		p.err = fmt.Errorf("a reflect.Value of an unexported %s cannot be read", v.Type())
+		return ""
 	}
-	if value, ok := selfDescribing(v); ok {
-		return p.describe(value)
-	}
+	v = addressable(v)
 	switch v.Kind() {
+	case reflect.Interface:
+		return structName(v.Elem()) + p.print(v.Elem())
 	case reflect.Pointer, reflect.Map, reflect.Slice:
 		if !p.enter(v) {
 			return ""
 		}
 		defer p.leave()
 	}
+	if text, ok := known(v); ok {
+		return text
+	}
+	if err, ok := v.Interface().(error); ok {
+		return p.printError(v, err)
+	}
 	return p.content(v)
+}
+
+// unqualified removes the packages from the type arguments in a name.
+func unqualified(name string) (text string) {
+	for {
+		before, after, isQualified := strings.Cut(name, ".")
+		if !isQualified {
+			return text + name
+		}
+		text, name = text+before[:strings.LastIndexAny(before, "[](,* ")+1], after
+	}
+}
+
+// structName returns the unqualified name of a struct, also behind pointers, and nothing for other values.
+func structName(v reflect.Value) string {
+	if !v.IsValid() {
+		return ""
+	}
+	t := v.Type()
+	for t.Kind() == reflect.Pointer && t.Name() == "" {
+		t = t.Elem()
+	}
+	if _, isKnown := known(reflect.Zero(t)); t.Kind() != reflect.Struct || isKnown || isStandardError(v.Type()) {
+		return ""
+	}
+	return unqualified(t.Name())
+}
+
+// printError returns the message of an error, and the content that the message may omit. The content alone
+// would not suffice, since errors of two types often have none.
+func (p *printer) printError(v reflect.Value, err error) string {
+	var content string
+	if isStandardError(v.Type()) {
+		content = p.causes(err)
+	} else {
+		content = p.content(v)
+	}
+	if p.err != nil {
+		return "" // The message of a cycle may never end.
+	}
+	return "error(" + strconv.Quote(fmt.Sprint(err)) + ")" + content
+}
+
+// causes returns the errors of other types that a standard error wraps.
+func (p *printer) causes(err error) (text string) {
+	var causes []error
+	switch err := err.(type) {
+	case interface{ Unwrap() error }:
+		causes = []error{err.Unwrap()}
+	case interface{ Unwrap() []error }:
+		causes = err.Unwrap()
+	}
+	for _, cause := range causes {
+		switch v := reflect.ValueOf(cause); {
+		case cause == nil || isNil(v):
+		case !isStandardError(v.Type()):
+			text += p.print(v)
+		case v.Kind() == reflect.Pointer && p.enter(v):
+			text += p.causes(cause)
+			p.leave()
+		}
+	}
+	return text
 }
 
 // isNil is false for maps and slices, which equal empty ones.
@@ -95,9 +181,10 @@ func (p *printer) content(v reflect.Value) string {
 	case v.CanUint():
 		return strconv.FormatUint(v.Uint(), 10)
 	case v.CanFloat():
-		return strconv.FormatFloat(v.Float(), 'g', -1, v.Type().Bits())
+		return float(v.Float(), v.Type().Bits())
 	case v.CanComplex():
-		return strconv.FormatComplex(v.Complex(), 'g', -1, v.Type().Bits())
+		c, bits := v.Complex(), v.Type().Bits()/2
+		return "(" + float(real(c), bits) + " " + float(imag(c), bits) + "i)"
 	}
 	switch v.Kind() {
 	case reflect.Bool:
@@ -112,6 +199,9 @@ func (p *printer) content(v reflect.Value) string {
 		}
 		return "[" + strings.Join(parts, " ") + "]"
 	case reflect.Struct:
+		if isMessage(v.Type()) {
+			return p.message(v)
+		}
 		for i := range v.NumField() {
 			parts = append(parts, p.print(v.Field(i)))
 		}
@@ -127,62 +217,13 @@ func (p *printer) content(v reflect.Value) string {
 	return ""
 }
 
-// describe returns what the method of a value prints.
-func (p *printer) describe(value any) string {
-	text := fmt.Sprint(value)
-	if strings.Contains(text, methodPanicked) {
-		p.err = errors.New("a method panics: " + text)
+// float prints a whole number as an integer.
+func float(f float64, bits int) string {
+	switch f {
+	case 0:
+		return "0"
+	case math.Trunc(f):
+		return strconv.FormatFloat(f, 'f', 0, 64)
 	}
-	// A big.Int equals the same number of another type.
-	if digits := strings.TrimPrefix(text, "-"); digits != "" && strings.Trim(digits, "0123456789") == "" {
-		return text
-	}
-	return strconv.Quote(text)
-}
-
-// selfDescribing returns a value whose method must be trusted. Equal values of such a type may have different
-// representations, as errors, time.Time, big.Int and net.IP do.
-func selfDescribing(v reflect.Value) (value any, ok bool) {
-	// Package reflect calls no method of an unexported field, but its pointer can be used.
-	if !v.CanInterface() && v.Kind() == reflect.Pointer {
-		v = reflect.NewAt(v.Type().Elem(), v.UnsafePointer())
-	}
-	if !v.CanInterface() || v.NumMethod() == 0 {
-		return nil, false
-	}
-	switch value := v.Interface().(type) {
-	case error:
-		return value, true
-	case fmt.Stringer, fmt.Formatter:
-		return value, hidesRepresentation(reflect.Indirect(v).Type())
-	}
-	return nil, false
-}
-
-func hidesRepresentation(t reflect.Type) bool {
-	if t.Kind() != reflect.Struct {
-		return hasReferences(t)
-	}
-	return hasField(t, func(field reflect.StructField) bool { return !field.IsExported() && hasReferences(field.Type) })
-}
-
-func hasReferences(t reflect.Type) bool {
-	switch t.Kind() {
-	case reflect.Pointer, reflect.UnsafePointer, reflect.Slice, reflect.Map, reflect.Interface, reflect.Func, reflect.Chan:
-		return true
-	case reflect.Array:
-		return hasReferences(t.Elem())
-	case reflect.Struct:
-		return hasField(t, func(field reflect.StructField) bool { return hasReferences(field.Type) })
-	}
-	return false
-}
-
-func hasField(t reflect.Type, isMeant func(reflect.StructField) bool) bool {
-	for i := range t.NumField() {
-		if isMeant(t.Field(i)) {
-			return true
-		}
-	}
-	return false
+	return strconv.FormatFloat(f, 'f', -1, bits)
 }

@@ -77,8 +77,40 @@ fn exact_text(json: &RawValue) -> Option<String> {
             format!("[{}]", items.join(","))
         }
         b'"' => serde_json::from_str::<Value>(json).ok()?.to_string(),
-        b'-' | b'0'..=b'9' if json.contains(['.', 'e', 'E']) => format!("{:?}", json.parse::<f64>().ok()?),
+        b'-' | b'0'..=b'9' if json.contains(['.', 'e', 'E']) => {
+            exact_float(json).unwrap_or_else(|| json.to_owned())
+        }
         _ => json.to_owned(),
+    })
+}
+
+/// Spells a number as `{:?}` spells a float, but with all its digits. Returns `None` if the exponent is huge.
+fn exact_float(json: &str) -> Option<String> {
+    let (sign, unsigned) = json.strip_prefix('-').map_or(("", json), |rest| ("-", rest));
+    let (mantissa, exponent) = unsigned.split_once(['e', 'E']).unwrap_or((unsigned, "0"));
+    let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
+    let padded = format!("{whole}{fraction}");
+    let significant = padded.trim_start_matches('0');
+    let digits = significant.trim_end_matches('0');
+    if digits.is_empty() {
+        return Some("0.0".to_owned());
+    }
+    // This is the power of ten of the first digit.
+    let power =
+        i64::from(exponent.parse::<i32>().ok()?) + significant.len() as i64 - fraction.len() as i64 - 1;
+    let places = power.unsigned_abs() as usize;
+    Some(match power {
+        -4..=-1 => format!("{sign}0.{}{digits}", "0".repeat(places - 1)),
+        0..=15 => {
+            let filled = format!("{digits:0<width$}", width = places + 2);
+            let (whole, fraction) = filled.split_at(places + 1);
+            format!("{sign}{whole}.{fraction}")
+        }
+        _ => {
+            let (first, rest) = digits.split_at(1);
+            let point = if rest.is_empty() { "" } else { "." };
+            format!("{sign}{first}{point}{rest}e{power}")
+        }
     })
 }
 
@@ -128,5 +160,27 @@ mod tests {
             assert_ne!(compared_text(one), compared_text(other));
         }
         assert_eq!(compared_text(r#"{"b": [1e2, null], "a": "\u0061"}"#), r#"{"a":"a","b":[100.0,null]}"#);
+    }
+
+    #[test]
+    fn a_number_has_one_spelling_with_all_its_digits() {
+        for (number, expected) in [
+            ("12345678901234567.01", "1.234567890123456701e16"),
+            ("12345678901234567.02", "1.234567890123456702e16"),
+            ("0.10000000000000000001", "0.10000000000000000001"),
+            ("1", "1"),
+            ("1.00", "1.0"),
+            ("0.01E+2", "1.0"),
+            ("-1250e-2", "-12.5"),
+            ("-0.0", "0.0"),
+            ("1.2e-4", "0.00012"),
+            ("0.000012", "1.2e-5"),
+            ("1e15", "1000000000000000.0"),
+            ("10e15", "1e16"),
+            ("1e-400", "1e-400"),
+            ("1e-99999999999", "1e-99999999999"),
+        ] {
+            assert_eq!(compared_text(number), expected, "{number}");
+        }
     }
 }
