@@ -174,11 +174,6 @@ impl Kernel {
         !self.channels[channel as usize].is_empty()
     }
 
-    /// Takes the complete lines that the process has written to [`ASSERTIONS`](crate::ASSERTIONS).
-    pub fn take_assertions(&mut self) -> Vec<u8> {
-        self.take_lines(Channel::Assertions)
-    }
-
     /// Advances the wall-clock time, which file timestamps also use, if the process's clock is ahead of it.
     pub fn advance_date(&mut self, since_1970: i64) {
         self.disk.now = self.disk.now.max(since_1970);

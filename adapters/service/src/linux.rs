@@ -11,7 +11,12 @@ use wavetank_process::{
     service_branches,
 };
 
-use crate::{messages::ServiceInput, start::MAX_MEMORY, system::System};
+use crate::{
+    messages::{ServiceEvent, ServiceInput},
+    parts::lossy,
+    start::MAX_MEMORY,
+    system::System,
+};
 
 /// One in `DUPLICATE_ODDS` datagrams is duplicated. The network does not duplicate the
 /// messages of a service, because for TCP that would only use up events.
@@ -51,6 +56,15 @@ fn addressed(Message { to, bytes }: Message) -> Option<(NodeId, Vec<u8>)> {
 }
 
 impl Linux {
+    /// Takes the complete lines of the first channel that has any.
+    pub(crate) fn take_reported_lines(&mut self) -> Option<ServiceEvent> {
+        let mut take =
+            |channel| Some(lossy(&self.kernel.take_lines(channel))).filter(|lines| !lines.is_empty());
+        take(Channel::Assertions)
+            .map(ServiceEvent::Assertions)
+            .or_else(|| take(Channel::RaftFacts).map(ServiceEvent::Facts))
+    }
+
     /// Boots on the simulated files of the current thread.
     pub(crate) fn new(settings: Settings) -> Self {
         let files = simulated::current().expect("a process only runs with simulated files");

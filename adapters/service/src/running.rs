@@ -1,6 +1,9 @@
 //! One start of a service, as [its supervisor](crate::process) sees it: a Go service, or a binary with its client.
 
-use wavetank_pipe::{Subprocess, crash::{Death, Stack}};
+use wavetank_pipe::{
+    Subprocess,
+    crash::{Death, Stack},
+};
 use wavetank_process::{Context, CrashCause, CrashInfo, service::Thread};
 
 use crate::{

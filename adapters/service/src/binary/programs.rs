@@ -5,7 +5,7 @@
 use std::{
     collections::VecDeque,
     ffi::OsStr,
-    io, mem,
+    io, iter, mem,
     sync::{Arc, PoisonError},
 };
 
@@ -34,7 +34,6 @@ use crate::{
     costs::Cost,
     linux::Linux,
     messages::{ServiceEvent, ServiceInput, Source},
-    parts::lossy,
     running::{End, Ended, QUOTED_CHARACTERS, Running, crashed},
     start::Start,
 };
@@ -301,14 +300,7 @@ impl Programs {
             end
         })?;
         self.print(side, linux.kernel.take_printed());
-        let assertions = linux.kernel.take_assertions();
-        if !assertions.is_empty() {
-            self.events.push_back(ServiceEvent::Assertions(lossy(&assertions)));
-        }
-        let facts = linux.kernel.take_lines(wavetank_linux::Channel::RaftFacts);
-        if !facts.is_empty() {
-            self.events.push_back(ServiceEvent::Facts(lossy(&facts)));
-        }
+        self.events.extend(iter::from_fn(|| linux.take_reported_lines()));
         if side == Side::Client {
             self.read_answers(&mut linux.kernel)?;
         }

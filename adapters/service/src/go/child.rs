@@ -17,7 +17,7 @@ use crate::{
     debugger,
     linux::Linux,
     messages::{ServiceEvent, ServiceInput, Source},
-    parts::{lossy, take_number},
+    parts::take_number,
     running::{Ended, Running},
 };
 
@@ -135,15 +135,9 @@ fn call(
             return Ok(Some(ServiceEvent::Gap(gap)));
         }
     }
-    let assertions = linux.kernel.take_assertions();
-    if !assertions.is_empty() {
+    if let Some(lines) = linux.take_reported_lines() {
         pipe.count_effect();
-        return Ok(Some(ServiceEvent::Assertions(lossy(&assertions))));
-    }
-    let facts = linux.kernel.take_lines(wavetank_linux::Channel::RaftFacts);
-    if !facts.is_empty() {
-        pipe.count_effect();
-        return Ok(Some(ServiceEvent::Facts(lossy(&facts))));
+        return Ok(Some(lines));
     }
     let printed = linux.kernel.take_printed();
     if printed.is_empty() {
