@@ -420,8 +420,16 @@ fn wrapped(text: &str) -> Vec<String> {
         // A word is longer than a line, such as a program's answer in JSON. It begins on the line before.
         let before = lines.pop().map(|before| format!("{} ", before.trim_start())).unwrap_or_default();
         let letters = before.chars().chain(line.trim_start().chars()).collect::<Vec<_>>();
-        let parts = letters.chunks(WIDTH.saturating_sub(indent.len()).max(WIDTH / 2));
-        lines.extend(parts.map(|part| format!("{indent}{}", String::from_iter(part))));
+        let width = WIDTH.saturating_sub(indent.len()).max(WIDTH / 2);
+        let mut rest = &letters[..];
+        while !rest.is_empty() {
+            // A list of names is broken after a comma.
+            let comma = rest.get(..width).and_then(|part| part.iter().rposition(|letter| *letter == ','));
+            let length = comma.filter(|comma| width / 2 <= *comma).map_or(width, |comma| comma + 1);
+            let (part, after) = rest.split_at(if rest.len() <= width { rest.len() } else { length });
+            lines.push(format!("{indent}{}", String::from_iter(part)));
+            rest = after;
+        }
     }
     lines
 }

@@ -169,13 +169,16 @@ pub(super) fn explore(arguments: &Arguments, output: &mut Output) -> Result<Exit
     let profiled = coverage.write(&code);
 
     if let Some(diagnosis) = diagnosis {
+        const WITHOUT_ALL: &str = " --without all";
         diagnosis.print(output);
         let (command, flag) = (invocation::command(), implementations::flag(tested.name()));
+        // The user may have given this option already.
+        let without = if flag.ends_with(WITHOUT_ALL) { "" } else { WITHOUT_ALL };
         output.hint(format_args!(
-            "to see the full trace: {command} replay {} {flag} --without all --trace",
+            "to see the full trace: {command} replay {} {flag}{without} --trace",
             diagnosis.seed
         ));
-        output.hint(super::dump::hint(&diagnosis.seed.to_string(), tested.name()) + " --without all");
+        output.hint(super::dump::hint(&diagnosis.seed.to_string(), tested.name()) + without);
         output.hint(
             "the remaining seeds were skipped. To run them and shrink their failures, add --output FOLDER",
         );
