@@ -56,11 +56,8 @@ fn natively(subject: &Subject, script: &str, argument: &str) -> String {
 fn the_real_ovsdb_fails_on_its_dump_and_wireshark_reads_its_json() {
     const ERROR: &str = "server does not belong to cluster";
     let ovsdb = Subject::new(&repository("examples/ovsdb/service.ron"));
-    let readme = std::fs::read_to_string(repository("README.md")).unwrap();
-    let seed = readme
-        .lines()
-        .find_map(|it| it.strip_prefix("$ wavetank shrink ")?.strip_suffix(" examples/ovsdb/service.ron"));
-    let report = ovsdb.wavetank(&["replay", seed.unwrap(), "--dump=dump"]);
+    let report =
+        ovsdb.wavetank(&["replay", &repository("examples/ovsdb/crash_while_joining.ron"), "--dump=dump"]);
     let server = &report.violates("Panic", &[ERROR]).about()["servers"][0];
     let start = format!(
         r#"export LD_LIBRARY_PATH="$0/lib/x86_64-linux-gnu" OVS_RUNDIR=. OVS_SYSLOG_METHOD=null
