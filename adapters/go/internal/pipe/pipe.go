@@ -29,7 +29,7 @@ type Conn struct {
 // (see [runtime.GOMAXPROCS]), and its other goroutines do not run while it waits for wavetank.
 func Standard() *Conn {
 	// The overlay turns os.Stdout into standard error, so that a library may print.
-	return New(direct(0, os.Stdin), direct(1, os.NewFile(1, "answers")))
+	return New(direct(os.Stdin.Fd(), os.Stdin), direct(1, os.NewFile(1, "answers")))
 }
 
 // New returns a connection on these streams.
