@@ -85,7 +85,7 @@ fn the_whole_error_of_final_identifies_its_failure() {
     let report = subject.play(&[WAIT, "recover"]);
     assert_eq!(
         report.violates("Liveness", &[]).about()["context"][0],
-        "Final: OSError: queue * is stuck: timed out"
+        "Final: OSError: queue * is stuck: timeout"
     );
 }
 
