@@ -12,6 +12,11 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use object::{
+    NativeEndian,
+    elf::{ELF_NOTE_GNU, FileHeader64, NT_GNU_BUILD_ID},
+    read::elf::{FileHeader as _, ProgramHeader as _},
+};
 use serde::Serialize;
 use wavetank_process::StateHasher;
 
@@ -37,13 +42,31 @@ pub(super) fn digest(bytes: &[u8]) -> String {
 
 /// A digest of a file, which may be too large to hold in memory.
 fn digest_of_file(path: &Path) -> io::Result<String> {
-    const PART_BYTES: u64 = 1 << 20;
+    const PART_BYTES: u64 = 1 << 16;
     let (mut file, mut hasher, mut part) = (fs::File::open(path)?, StateHasher::default(), Vec::new());
+    let mut digest = hasher.digest();
     while 0 < file.by_ref().take(PART_BYTES).read_to_end(&mut part)? {
-        hasher.add(&part);
+        // A hasher keeps all bytes until its next digest.
+        hasher.add(&(digest, &part));
+        digest = hasher.digest();
         part.clear();
     }
-    Ok(format!("{:032x}", hasher.digest()))
+    Ok(format!("{digest:032x}"))
+}
+
+/// The digest that the linker has made of an executable, if it is an ELF file that has one.
+fn linkers_digest(executable: &Path) -> Option<String> {
+    /// Linkers put it on the first page, so that core dumps contain it.
+    const PAGE_BYTES: u64 = 4_096;
+    let mut page = Vec::new();
+    fs::File::open(executable).ok()?.take(PAGE_BYTES).read_to_end(&mut page).ok()?;
+    let header = FileHeader64::<NativeEndian>::parse(&*page).ok()?;
+    let endian = header.endian().ok()?;
+    let segments = header.program_headers(endian, &*page).ok()?;
+    let notes = segments.iter().filter_map(|segment| segment.notes(endian, &*page).ok().flatten());
+    let mut readable = notes.flat_map(|notes| notes.map_while(Result::ok));
+    let id = readable.find(|note| note.name() == ELF_NOTE_GNU && note.n_type(endian) == NT_GNU_BUILD_ID)?;
+    Some(digest(id.desc()))
 }
 
 impl Build {
@@ -60,10 +83,11 @@ impl Build {
         // A word may be a class path. The value of an option is left out, since it often names a file that runs write.
         let named = words
             .flat_map(|word| Vec::from_iter([&*word].into_iter().chain(word.split(':')).map(PathBuf::from)));
-        let mut paths = Vec::from_iter([this].into_iter().chain(named));
+        let mut paths = Vec::from_iter(named);
         paths.extend(binaries::among(programs).iter().flat_map(|service| service.named_files()));
         paths.dedup();
-        let mut digests = String::new();
+        // To read all of this executable would take as long as several runs.
+        let mut digests = linkers_digest(&this).or_else(|| digest_of_file(&this).ok()).unwrap_or_default();
         for path in paths.iter().filter(|path| path.is_file()) {
             // A file that cannot be read is not read by the runs either.
             digests += &digest_of_file(path).unwrap_or_default();
@@ -157,5 +181,20 @@ mod tests {
         let digests = ["one", "two", "one"].map(digest);
         fs::remove_file(&file).expect("it is there");
         assert!(digests[0] == digests[2] && digests[0] != digests[1], "{digests:?}");
+    }
+
+    #[test]
+    fn each_part_of_a_long_file_counts() {
+        let file = env::temp_dir().join(format!("wavetank long build {}", std::process::id()));
+        let digest = |changed: usize| {
+            let mut bytes = vec![0; 200_000];
+            bytes[changed] = 1;
+            fs::write(&file, bytes).expect("there is room");
+            digest_of_file(&file).expect("it is there")
+        };
+        let digests = BTreeSet::from([0, 1, 100_000, 199_999].map(digest));
+        assert_eq!(linkers_digest(&file), None);
+        fs::remove_file(&file).expect("it is there");
+        assert_eq!(digests.len(), 4);
     }
 }
