@@ -92,8 +92,10 @@ pub fn interned(name: &str) -> &'static str {
 
     static NAMES: Mutex<BTreeSet<&str>> = Mutex::new(BTreeSet::new());
     let mut names = NAMES.lock().unwrap_or_else(PoisonError::into_inner);
-    if !names.contains(name) {
-        names.insert(name.to_owned().leak());
+    if let Some(known) = names.get(name) {
+        return known;
     }
-    names.get(name).expect("it was inserted")
+    let name: &'static str = name.to_owned().leak();
+    names.insert(name);
+    name
 }

@@ -20,6 +20,7 @@ use wavetank_engine::{
     random::{
         fault_injector::{FaultCounters, FaultKind},
         run::{self, Report, Verdict},
+        totals::{self, merge},
     },
 };
 use wavetank_process::{counter::Counter, service_branches};
@@ -203,13 +204,6 @@ pub struct Richness {
     pub snapshots: u64,
 }
 
-/// Adds each value of `later` to the total with the same name.
-fn merge<V: Default>(totals: &mut BTreeMap<String, V>, later: BTreeMap<String, V>, add: fn(&mut V, V)) {
-    for (name, value) in later {
-        add(totals.entry(name).or_default(), value);
-    }
-}
-
 impl Summary {
     /// Returns the total number of runs.
     pub fn runs(&self) -> u64 {
@@ -374,19 +368,17 @@ impl Summary {
         self.virtual_nanoseconds += later.virtual_nanoseconds;
         self.changes += later.changes;
         merge(&mut self.client_errors, later.client_errors, Warned::append);
-        merge(&mut self.passed_branches, later.passed_branches, |sum, count| *sum += count);
-        merge(&mut self.passed_checks, later.passed_checks, CheckCounters::add);
-        merge(&mut self.faults, later.faults, FaultCounters::add);
-        merge(&mut self.checks, later.checks, CheckCounters::add);
-        merge(&mut self.allowed, later.allowed, |sum, count| *sum += count);
+        totals::add_counts(&mut self.passed_branches, later.passed_branches);
+        totals::add_checks(&mut self.passed_checks, later.passed_checks);
+        totals::add_faults(&mut self.faults, later.faults);
+        totals::add_checks(&mut self.checks, later.checks);
+        totals::add_counts(&mut self.allowed, later.allowed);
         merge(&mut self.warnings, later.warnings, Warned::append);
         merge(&mut self.crash_places, later.crash_places, |any, has_crashed| *any |= has_crashed);
         merge(&mut self.logged_problems, later.logged_problems, Warned::append);
-        merge(&mut self.branches, later.branches, |sum, count| *sum += count);
-        merge(&mut self.inputs, later.inputs, |sum, count| *sum += count);
-        for (name, seed) in later.first_seeds {
-            self.first_seeds.entry(name).and_modify(|first| *first = seed.min(*first)).or_insert(seed);
-        }
+        totals::add_counts(&mut self.branches, later.branches);
+        totals::add_counts(&mut self.inputs, later.inputs);
+        totals::keep_first_seeds(&mut self.first_seeds, later.first_seeds);
         self.richness.append(&mut later.richness);
     }
 
@@ -414,8 +406,8 @@ impl Summary {
             hash,
             events,
             virtual_nanoseconds: u128::from(report.virtual_time.0),
-            faults: report.faults.into_iter().collect(),
-            checks: report.checks.into_iter().collect(),
+            faults: report.faults,
+            checks: report.checks,
             allowed: report.allowed,
             warnings: tally.warnings.rules().map(warning).collect(),
             changes: tally.changes,
@@ -435,15 +427,16 @@ impl Summary {
                 Some(Counter::ClientError(error)) => {
                     summary.client_errors.extend((verdict == Verdict::Pass).then(|| warning(&error)));
                 }
-                Some(Counter::Input(input)) => _ = summary.inputs.insert(input, count),
-                _ => _ = summary.branches.insert(branch.to_owned(), count),
+                Some(Counter::Input(input)) => totals::set(&mut summary.inputs, &input, count),
+                _ => totals::set(&mut summary.branches, branch, count),
             }
         }
         let faults = summary.faults.iter().map(|(name, counters)| (name, &counters.effective));
         let checks = summary.checks.iter().map(|(name, counters)| (name, &counters.non_trivial));
         let counts = faults.chain(checks).chain(&summary.branches).chain(&summary.inputs);
-        summary.first_seeds =
-            counts.filter(|(_, count)| 0 < **count).map(|(name, _)| (name.clone(), seed)).collect();
+        for (name, _) in counts.filter(|(_, count)| 0 < **count) {
+            totals::set(&mut summary.first_seeds, name, seed);
+        }
         // Every report of a service has this counter.
         if verdict == Verdict::Pass && summary.branches.contains_key(service_branches::PUT_SUCCEEDED) {
             summary.passed_branches = summary.branches.clone();
