@@ -125,6 +125,7 @@ impl<'a> Frame<'a> {
     }
 }
 
+#[cold]
 fn checked(kind: u8, content: &impl Serialize) -> Bytes {
     let mut frame =
         postcard::to_extend(content, vec![kind, 0, 0, 0, 0]).expect("numbers and bytes have an encoding");
@@ -133,6 +134,7 @@ fn checked(kind: u8, content: &impl Serialize) -> Bytes {
     frame.into()
 }
 
+#[cold]
 fn verified<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, String> {
     let Some((checksum, content)) = bytes.split_first_chunk() else {
         return Err("a truncated frame".to_owned());

@@ -151,6 +151,10 @@ impl Outgoing {
     /// When something will be overdue.
     #[inline]
     pub(crate) fn deadline(&self) -> Option<LocalTime> {
+        // This is asked several times for each input, and even an empty map is slow to iterate.
+        if self.transfers.is_empty() {
+            return None;
+        }
         self.transfers.values().map(|transfer| transfer.repeat_at).min()
     }
 }

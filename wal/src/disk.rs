@@ -12,7 +12,12 @@
 //!   the write. Operating systems rely on this too: they write 4 KiB pages, and so rewrite the
 //!   durable sectors next to each new one.
 
-use std::{fmt, sync::Arc};
+use std::{
+    cmp::Ordering,
+    fmt,
+    hash::{Hash, Hasher},
+    sync::Arc,
+};
 
 use bytes::Bytes;
 
@@ -20,25 +25,68 @@ use bytes::Bytes;
 pub const SECTOR: u64 = 512;
 
 /// The name of a file. There are no directories.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct FileName(Arc<str>);
+#[derive(Clone, PartialEq, Eq)]
+pub struct FileName(Arc<Name>);
+
+#[derive(PartialEq, Eq)]
+struct Name {
+    /// The first bytes of the text, padded with zeros. Each request looks up its file, and this number orders
+    /// most names without a comparison of strings.
+    start: u128,
+    text: Box<str>,
+}
 
 impl From<&str> for FileName {
     fn from(name: &str) -> Self {
-        Self(name.into())
+        let mut start = [0; size_of::<u128>()];
+        let len = name.len().min(start.len());
+        start[..len].copy_from_slice(&name.as_bytes()[..len]);
+        Self(Arc::new(Name { start: u128::from_be_bytes(start), text: name.into() }))
     }
 }
 
 impl FileName {
     /// Returns the name as a string slice.
+    #[inline]
     pub fn as_str(&self) -> &str {
-        &self.0
+        &self.0.text
+    }
+}
+
+/// Names have the order of their strings.
+impl Ord for FileName {
+    #[inline]
+    fn cmp(&self, other: &Self) -> Ordering {
+        let (one, other) = (&*self.0, &*other.0);
+        one.start.cmp(&other.start).then_with(|| {
+            let are_short = one.text.len().max(other.text.len()) <= size_of::<u128>();
+            if are_short { one.text.len().cmp(&other.text.len()) } else { one.text.cmp(&other.text) }
+        })
+    }
+}
+
+impl PartialOrd for FileName {
+    #[inline]
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl Hash for FileName {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.as_str().hash(state);
+    }
+}
+
+impl fmt::Debug for FileName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("FileName").field(&self.as_str()).finish()
     }
 }
 
 impl fmt::Display for FileName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
+        f.write_str(self.as_str())
     }
 }
 
@@ -119,4 +167,24 @@ pub trait Disk {
 
     /// Returns the next response, if one is ready.
     fn poll(&mut self) -> Option<(RequestId, DiskResult)>;
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn names_have_the_order_of_their_strings() {
+        let long = ["0123456789abcdef", "0123456789abcdef\0", "0123456789abcdefa", "0123456789abcdefZz"];
+        let names = Vec::from_iter(["", "\0", "a", "a\0", "ab", "b", "é"].into_iter().chain(long));
+        for one in &names {
+            for other in &names {
+                assert_eq!(
+                    FileName::from(*one).cmp(&FileName::from(*other)),
+                    one.cmp(other),
+                    "{one} {other}"
+                );
+            }
+        }
+    }
 }

@@ -48,6 +48,8 @@ pub struct Wal {
     overtaken: BTreeSet<RequestId>,
     snapshots: SnapshotFiles,
     failure: Option<WalError>,
+    /// The name of `file`, which all requests for it share.
+    name: FileName,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -84,6 +86,7 @@ impl Wal {
             overtaken: BTreeSet::new(),
             snapshots: SnapshotFiles::continuing(contents.snapshot().map(|named| named.place.slot)),
             failure: None,
+            name: FileName::from(contents.file.name()),
         }
     }
 
@@ -148,7 +151,7 @@ impl Wal {
     }
 
     fn file_name(&self) -> FileName {
-        FileName::from(self.file.name())
+        self.name.clone()
     }
 
     /// Starts writing the data of a snapshot that ends with `last`. Once the data is durable, the
@@ -233,6 +236,7 @@ impl Wal {
         self.overtaken.extend(self.writes.drain(..).filter(|write| !write.written).map(|write| write.id));
         self.overtaken.extend(self.sync.take().map(|(id, _)| id));
         self.file = self.file.other();
+        self.name = FileName::from(self.file.name());
         self.durable_before = 0;
         self.moving = Some(frame.number);
         Ok(Some(self.write(frame, submit)))

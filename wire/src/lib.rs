@@ -59,7 +59,7 @@
 
 extern crate alloc;
 
-use alloc::vec::Vec;
+use alloc::{boxed::Box, vec::Vec};
 
 use bytes::Bytes;
 /// Re-exported because [`DecodeError::Malformed`] contains a `postcard` error.
@@ -87,7 +87,8 @@ pub fn encode(envelope: &Envelope) -> Bytes {
         let checksum = crc32fast::hash(&bytes[HEADER_LEN..len]);
         bytes[0] = VERSION;
         bytes[1..HEADER_LEN].copy_from_slice(&checksum.to_le_bytes());
-        return Bytes::copy_from_slice(&bytes[..len]);
+        // `copy_from_slice` would take a detour through a vector.
+        return Box::<[u8]>::from(&bytes[..len]).into();
     }
     let mut message = Vec::with_capacity(HEADER_LEN + expected_len(envelope));
     message.push(VERSION);
