@@ -525,7 +525,9 @@ impl CheckCounters {
     }
 
     /// Counts what a check has found. A violation is returned instead, since it may be excused.
-    #[inline]
+    ///
+    /// Most facts do not concern a check. If this were inlined, they would all pay for its jump table.
+    #[inline(never)]
     fn count_unless_violated(&mut self, finding: Finding) -> Option<Box<ViolationDetails>> {
         match finding {
             Finding::Unconcerned => (),

@@ -22,8 +22,10 @@ mod leader;
 mod requests;
 mod elections;
 
+use std::mem;
+
 use wavetank_process::{
-    Description, FollowerProgress, LocalTime, MessageKind, Observation, Role,
+    Description, FollowerProgress, LocalTime, MessageKind, Observation, Promise, Role,
     raft_core::{LogIndex, NodeId, Term},
 };
 
@@ -41,7 +43,7 @@ pub(crate) struct Step<'a> {
     pub(crate) server: &'a ObservedServer,
     pub(crate) position: usize,
     pub(crate) cluster: &'a [ObservedServer],
-    pub(crate) now: Observation,
+    pub(crate) now: &'a Observation,
     /// The number of the event, as reports show it.
     pub(crate) event: u64,
     /// The server's clock. It is ahead of the time of the input if the process has blocked.
@@ -53,7 +55,7 @@ pub(crate) struct Step<'a> {
     /// Whether one of its threads is held, or has just been.
     pub(crate) may_be_late: bool,
     /// What a leader reports about its followers.
-    pub(crate) followers: Vec<FollowerProgress>,
+    pub(crate) followers: &'a [FollowerProgress],
     pub(crate) tick: Span,
     pub(crate) heartbeat: Span,
     pub(crate) recorder: &'a dyn Recorder,
@@ -62,16 +64,17 @@ pub(crate) struct Step<'a> {
 impl Step<'_> {
     /// Whether all designs agree on the server's members, because its log has no change that is not applied.
     fn has_settled_members(&self) -> bool {
-        let Observation { last, applied, .. } = self.now;
+        let Observation { last, applied, .. } = *self.now;
         let Some(log) = self.server.written() else {
             return last.index <= applied || !self.server.declared.members_change;
         };
-        let last_change = log.changes.keys().next_back().copied().unwrap_or(LogIndex(0));
+        let last_change = log.changes.last_key_value().map_or(LogIndex(0), |(index, _)| *index);
         log.last() == last && last_change.max(log.base.index) <= applied
     }
 }
 
 /// A rule that a server has broken.
+#[derive(Clone)]
 pub(crate) struct Broken {
     pub(crate) rule: &'static str,
     pub(crate) message: String,
@@ -105,6 +108,8 @@ pub(crate) struct Progress {
     servers: Vec<Watched>,
     obligations: Obligations,
     transit: Transit,
+    /// What the present step has found. It is empty between two steps.
+    broken: Vec<Broken>,
 }
 
 impl Progress {
@@ -118,9 +123,9 @@ impl Progress {
 
     /// Notes a fact about the server at `position`. The next [step](Self::check) draws the conclusions.
     pub(crate) fn note(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) {
-        let (server, watched) = (&cluster[position], &mut self.servers[position]);
         match *fact {
             Fact::Received { from, message } => {
+                let (server, watched) = (&cluster[position], &mut self.servers[position]);
                 watched.message = Some((from, message.clone()));
                 let has_chosen =
                     |other: &ObservedServer| other.id == from && other.members().votes(server.id);
@@ -129,22 +134,28 @@ impl Progress {
                 }
             }
             Fact::Sent { to, message } => {
+                let (server, watched) = (&cluster[position], &mut self.servers[position]);
                 match &mut watched.office {
                     Some(office) => office.note_sent(message, server),
                     None => watched.has_canvassed |= elections::may_restart_timer_by_sending(message),
                 }
                 self.note_forwarding(position, to, message, cluster);
-                let receiver = cluster.iter().position(|other| other.id == to);
-                if let Some(office) = receiver.and_then(|place| self.servers[place].office.as_mut()) {
-                    office.note_addressed(message, server);
+                if let Promise::Holds { index } = message.promise
+                    && let Some(receiver) = cluster.iter().position(|other| other.id == to)
+                    && let Some(office) = &mut self.servers[receiver].office
+                {
+                    office.note_addressed(index, message.term, server);
                 }
             }
-            Fact::Crashed => {
-                *watched = Watched::default();
-                self.obligations.excuse_all_of(server.id);
-            }
+            Fact::Crashed => self.note_crash(position, cluster[position].id),
             _ => (),
         }
+    }
+
+    #[cold]
+    fn note_crash(&mut self, position: usize, server: NodeId) {
+        self.servers[position] = Watched::default();
+        self.obligations.excuse_all_of(server);
     }
 
     /// A server has sent a message to another. It has no id if the network has dropped it.
@@ -162,8 +173,8 @@ impl Progress {
         self.servers[position].message = None;
     }
 
-    /// Begins and ends the obligations of a server, and returns the rules that it has broken.
-    pub(crate) fn check(&mut self, step: &Step<'_>) -> Vec<Broken> {
+    /// Begins and ends the obligations of a server, and returns the rules that it has broken, if any.
+    pub(crate) fn check(&mut self, step: &Step<'_>) -> Option<Vec<Broken>> {
         let (id, now) = (step.server.id, step.now);
         let watched = &mut self.servers[step.position];
         let waited = watched.awake_until.min(step.server.clock).0.saturating_sub(watched.moment.clock.0);
@@ -175,13 +186,16 @@ impl Progress {
             messages: self.transit.sent(),
         };
         let moment = watched.moment;
-        let before = watched.shown.replace(now);
+        let shown = watched.shown;
+        let before = shown.as_ref();
+        watched.shown = Some(*now);
         // A voter may get no input at all while it is silent, so it is judged before this one excuses it.
         let is_silent = |it: &Obligation| matches!(it.duty, Duty::Campaign) && it.is_overdue(step, &moment);
-        let silent = self.obligations.take_overdue(id, is_silent);
-        let mut broken = Vec::from_iter(silent.iter().filter_map(|it| self.accuse(it, step, before)));
+        if watched.office.is_none() && self.obligations.has_overdue(id, is_silent) {
+            self.accuse_all(is_silent, step, before);
+        }
 
-        let stance = |shown: Observation| (shown.role, shown.term, shown.leader);
+        let stance = |shown: &Observation| (shown.role, shown.term, shown.leader);
         if before.map(stance) != Some(stance(now)) {
             self.obligations.excuse_all_of(id);
             self.servers[step.position].office =
@@ -189,7 +203,7 @@ impl Progress {
         }
 
         if now.role == Role::Leader {
-            self.check_leader(step, &before.unwrap_or(now), &mut broken);
+            self.check_leader(step, before.unwrap_or(now));
             self.count_round(step);
         } else {
             self.watch_election_timer(step, before);
@@ -197,7 +211,11 @@ impl Progress {
         let watched = &mut self.servers[step.position];
         // The target of a transfer may not have learned yet that it is a voter.
         let unasked = before.filter(|before| watched.transfer_target_in < Some(before.term));
-        broken.extend(unasked.and_then(|before| elections::check_candidate(step, &before)));
+        if let Some(before) =
+            unasked.filter(|before| before.role == Role::Follower && now.role != Role::Follower)
+        {
+            self.broken.extend(elections::check_candidate(step, before));
+        }
 
         let awake_until = match &watched.office {
             _ if step.may_be_late => None,
@@ -209,14 +227,26 @@ impl Progress {
         };
         (watched.awake_until, watched.deadline) = (awake_until.unwrap_or_default(), step.deadline);
         (watched.message, watched.request, watched.has_canvassed) = (None, None, false);
+        let is_overdue = |obligation: &Obligation| obligation.is_overdue(step, &moment);
         // Otherwise it is hindered, or has yet to handle a timer that is due.
-        if step.clock < watched.awake_until {
-            let is_overdue = |obligation: &Obligation| obligation.is_overdue(step, &moment);
-            for obligation in self.obligations.take_overdue(id, is_overdue) {
-                broken.extend(self.accuse(&obligation, step, before));
-            }
+        if step.clock < watched.awake_until && self.obligations.has_overdue(id, is_overdue) {
+            self.accuse_all(is_overdue, step, before);
         }
-        broken
+        (!self.broken.is_empty()).then(|| mem::take(&mut self.broken))
+    }
+
+    /// Adds the obligations of a server that are overdue for the first time to `broken`.
+    #[cold]
+    fn accuse_all(
+        &mut self,
+        is_overdue: impl Fn(&Obligation) -> bool,
+        step: &Step<'_>,
+        before: Option<&Observation>,
+    ) {
+        for obligation in self.obligations.take_overdue(step.server.id, is_overdue) {
+            let broken = self.accuse(&obligation, step, before);
+            self.broken.extend(broken);
+        }
     }
 
     /// Describes an obligation that is overdue, unless a closer look excuses it.
@@ -225,7 +255,7 @@ impl Progress {
         &mut self,
         obligation: &Obligation,
         step: &Step<'_>,
-        before: Option<Observation>,
+        before: Option<&Observation>,
     ) -> Option<Broken> {
         // A message without a description may be any of those that fulfil or excuse an obligation.
         if step.cluster.iter().any(|server| server.is_mute) {
@@ -235,7 +265,7 @@ impl Progress {
             Duty::Commit(index) => self.late_commit(step, *index, obligation.began)?,
             Duty::StepDown => self.deaf_leader(step, obligation.began)?,
             Duty::Answer(request) => request.unanswered(step),
-            Duty::Campaign => elections::silent_voter(step, &before?),
+            Duty::Campaign => elections::silent_voter(step, before?),
         };
         let message = format!("{message}. {}", obligation.age(&self.servers[step.position].moment));
         // The leader owes the answer to a forwarded read, but the client waits for the server that it has asked.

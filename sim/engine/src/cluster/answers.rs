@@ -136,6 +136,11 @@ impl Answers {
         self.given.retain(|(other, ..)| *other != server);
     }
 
+    /// Whether any answer waits for its check. After most events, none does.
+    pub(super) fn has_unchecked(&self) -> bool {
+        !self.given.is_empty()
+    }
+
     /// A server answers a request.
     pub(super) fn note_given(&mut self, server: NodeId, id: RequestId, reply: &Bytes) {
         self.given.push((server, id, reply.clone()));

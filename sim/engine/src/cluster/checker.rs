@@ -107,7 +107,7 @@ impl Checker {
         }
         let is_excused =
             |check: &str| excuses(&self.mistakes, check) || names::is_about_time(check) && may_be_late();
-        self.checks.check(fact, position(server), observed, is_excused)
+        self.checks.check(fact, position(server), observed, &is_excused)
     }
 
     /// A server has broken a rule that the simulator itself checks. Returns whether the run fails.
@@ -168,6 +168,9 @@ impl World {
 
     /// Checks the responses that a server has sent in this event, up to the next violation.
     pub(super) fn check_answers(&mut self, server: NodeId, now: &Observation) -> Option<Found> {
+        if !self.answers.has_unchecked() {
+            return None;
+        }
         let lease = self.options.longest_election_timeout();
         self.answers.check(server, now, lease, &mut self.checker.checks, &self.observed)
     }

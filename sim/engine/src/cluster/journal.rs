@@ -104,9 +104,14 @@ impl Journal {
         let recorded = if self.events < FIRST_ADDED { self.events } else { 0 };
         self.shown_events = recorded.max(self.shown_events + 1);
         if self.keeps_trace() && self.events != self.shown_events {
-            self.shown_numbers.insert(self.events, self.shown_events);
+            self.keep_shown_number();
         }
         debugger::pass(self.shown_events);
+    }
+
+    #[cold]
+    fn keep_shown_number(&mut self) {
+        self.shown_numbers.insert(self.events, self.shown_events);
     }
 
     /// Gives the next event the number that it had in a recording. Messages and disk requests then get

@@ -53,10 +53,7 @@ impl View for RaftView {
 
     fn observe(&self, activity: Activity<'_>, server: &mut SimulatedServer, world: &mut World) {
         match activity {
-            Activity::FinishedInput => {
-                server.observe(world);
-                server.check_progress(world);
-            }
+            Activity::FinishedInput => server.observe(world),
             Activity::Gets(Input::Request { id, bytes }) => {
                 let (event, position) = (world.journal.shown_events(), position(server.id()));
                 world.checker.progress.note_request((*id, bytes), event, position, &world.observed);
@@ -65,6 +62,13 @@ impl View for RaftView {
             // The state and the disk of a Raft show everything else.
             _ => (),
         }
+    }
+
+    fn finish_input(&self, server: &mut SimulatedServer, world: &mut World) {
+        server.observe(world);
+        let deadline = server.deadline();
+        server.check_progress(world, deadline);
+        server.set_timer(world, deadline);
     }
 
     fn check_counters(&self, world: &World) -> BTreeMap<String, CheckCounters> {

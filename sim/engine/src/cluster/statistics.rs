@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use litemap::LiteMap;
 use serde::Serialize;
 use wavetank_process::{Control, MessageKind, Observation, Role, counter::Counter, raft_core::LogIndex};
 
@@ -53,37 +52,78 @@ pub struct Tally {
     pub has_served: bool,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy)]
 pub(super) enum InputKind {
     /// `is_old` if it is from a term before the receiver's.
     Message { kind: MessageKind, is_old: bool },
     /// An operator's request, by the name of its step.
-    Request(&'static str),
+    Request { row: usize, step: &'static str },
 }
 
 impl InputKind {
+    const REQUESTS: usize = 7;
+
     pub(super) fn of_request(control: &Control) -> Self {
-        Self::Request(match control {
-            Control::Campaign => "campaign",
-            Control::Transfer(_) => "transfer",
-            Control::Change(_) => "change",
-            Control::ForgetLeader => "forget_leader",
-            Control::Unreachable(_) => "unreachable",
-            Control::Snapshot => "snapshot",
-            Control::Compact => "compact",
-        })
+        let (row, step) = match control {
+            Control::Campaign => (0, "campaign"),
+            Control::Transfer(_) => (1, "transfer"),
+            Control::Change(_) => (2, "change"),
+            Control::ForgetLeader => (3, "forget_leader"),
+            Control::Unreachable(_) => (4, "unreachable"),
+            Control::Snapshot => (5, "snapshot"),
+            Control::Compact => (Self::REQUESTS - 1, "compact"),
+        };
+        Self::Request { row, step }
+    }
+
+    /// A small number that no other kind has. Each message is counted, so it should need no search.
+    fn row(self) -> usize {
+        match self {
+            Self::Request { row, .. } => row,
+            Self::Message { kind, is_old } => Self::REQUESTS + 2 * kind as usize + usize::from(is_old),
+        }
     }
 }
 
-/// The state in which a server gets an input. A new leader has committed no entry of its term.
-fn state_of(server: &ObservedServer, now: &Observation) -> &'static str {
-    let members = server.members();
-    match now.role {
-        Role::Leader if members.is_joint() => "joint leader",
-        Role::Leader if !server.has_committed_in_term() => "new leader",
-        Role::Follower if !members.contains(server.id) => "non-member",
-        Role::Follower if !members.votes(server.id) => "learner",
-        role => role.name(),
+/// The state in which a server gets an input.
+#[derive(Clone, Copy)]
+enum State {
+    NonMember,
+    Learner,
+    Follower,
+    PreCandidate,
+    Candidate,
+    /// It has committed no entry of its term.
+    NewLeader,
+    JointLeader,
+    Leader,
+}
+
+impl State {
+    /// In the order of the variants.
+    const NAMES: [&str; 8] = [
+        "non-member",
+        "learner",
+        Role::Follower.name(),
+        Role::PreCandidate.name(),
+        Role::Candidate.name(),
+        "new leader",
+        "joint leader",
+        Role::Leader.name(),
+    ];
+
+    fn of(server: &ObservedServer, now: &Observation) -> Self {
+        let members = server.members();
+        match now.role {
+            Role::Follower if members.votes(server.id) => Self::Follower,
+            Role::Follower if members.contains(server.id) => Self::Learner,
+            Role::Follower => Self::NonMember,
+            Role::PreCandidate => Self::PreCandidate,
+            Role::Candidate => Self::Candidate,
+            Role::Leader if members.is_joint() => Self::JointLeader,
+            Role::Leader if !server.has_committed_in_term() => Self::NewLeader,
+            Role::Leader => Self::Leader,
+        }
     }
 }
 
@@ -99,8 +139,8 @@ pub(crate) struct Statistics {
     /// What the network did to messages whose receiver was down.
     unnoticed: NetworkCounters,
     arrivals: Arrivals,
-    /// How often each input has arrived in each [state](state_of).
-    inputs: LiteMap<InputKind, LiteMap<&'static str, u64>>,
+    /// How often each input has arrived in each [`State`], by its [row](InputKind::row).
+    inputs: Vec<Option<(InputKind, [u64; State::NAMES.len()])>>,
 }
 
 impl Statistics {
@@ -110,7 +150,7 @@ impl Statistics {
             branches: self.branches.clone(),
             counters: self.counters.clone(),
             arrivals: Arrivals::default(),
-            inputs: LiteMap::new(),
+            inputs: Vec::new(),
             ..*self
         }
     }
@@ -155,21 +195,25 @@ impl Statistics {
 
     /// Counts an input that a server is about to get.
     pub(super) fn note_input(&mut self, kind: InputKind, server: &ObservedServer) {
-        let Some(now) = server.observation else { return };
-        *self.inputs.entry(kind).or_default().entry(state_of(server, &now)).or_default() += 1;
+        let Some(now) = &server.observation else { return };
+        let row = kind.row();
+        if self.inputs.len() <= row {
+            self.inputs.resize(row + 1, None);
+        }
+        let (_, counts) = self.inputs[row].get_or_insert_with(|| (kind, Default::default()));
+        counts[State::of(server, now) as usize] += 1;
     }
 
     /// The counts of the inputs, by their keys in a report.
     pub(super) fn inputs(&self) -> impl Iterator<Item = (&'static str, u64)> {
-        self.inputs.iter().flat_map(|(kind, counts)| {
+        self.inputs.iter().flatten().flat_map(|(kind, counts)| {
             let input = match kind {
                 InputKind::Message { kind, is_old: false } => kind.name().to_owned(),
                 InputKind::Message { kind, is_old: true } => format!("old {}", kind.name()),
-                InputKind::Request(step) => (*step).to_owned(),
+                InputKind::Request { step, .. } => (*step).to_owned(),
             };
-            counts
-                .iter()
-                .map(move |(state, count)| (Counter::Input(format!("{input} at {state}")).key(), *count))
+            let seen = State::NAMES.iter().zip(counts).filter(|(_, count)| 0 < **count);
+            seen.map(move |(state, count)| (Counter::Input(format!("{input} at {state}")).key(), *count))
         })
     }
 

@@ -69,6 +69,12 @@ pub(super) trait View {
     /// Passes an activity of a server to the fingerprint, the trace and the checks.
     fn observe(&self, activity: Activity<'_>, server: &mut SimulatedServer, world: &mut World);
 
+    /// Observes a process that waits for nothing of its last input, and sets its timer.
+    fn finish_input(&self, server: &mut SimulatedServer, world: &mut World) {
+        self.observe(Activity::FinishedInput, server, world);
+        server.reschedule(world);
+    }
+
     fn check_counters(&self, world: &World) -> BTreeMap<String, CheckCounters>;
 
     /// Returns the entry in the timeline for an action that is about to be applied, if one is kept.

@@ -140,11 +140,12 @@ impl World {
         if let (Some(from), Some(to)) = (from.server(), to.server()) {
             self.checker.progress.note_departure([from, to], sent.in_flight().next().map(|(id, _)| id));
         }
-        if let Sent::InFlight { message: (id, _), .. } = &sent {
+        if let Sent::InFlight { message: (id, due), copy } = &sent {
             self.journal.note_message(|| self.network.message(*id).cloned());
-        }
-        for (id, due) in sent.in_flight() {
-            self.scheduler.schedule(due, Scheduled::Arrival(id));
+            self.scheduler.schedule(*due, Scheduled::Arrival(*id));
+            if let Some((id, due)) = copy {
+                self.scheduler.schedule(*due, Scheduled::Arrival(*id));
+            }
         }
         if self.network.interceptor.is_some() {
             self.intercept(ends, kind, sent, sender);
@@ -157,13 +158,13 @@ impl World {
             );
             return self.violate(names::FLOOD, message, About::default().servers(from.server()));
         }
-        if let (Sent::Dropped(reason), Some(packet)) = (sent, lost) {
+        if let (Sent::Dropped(reason), Some(packet)) = (&sent, &lost) {
             let reason = match reason {
                 DropReason::Cut => Loss::Cut,
                 DropReason::Lost => Loss::Lost,
                 DropReason::QueueFull => Loss::QueueFull,
             };
-            self.note_lost(event, ends, &packet, reason, sender);
+            self.note_lost(event, ends, packet, reason, sender);
         }
     }
 

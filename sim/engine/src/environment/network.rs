@@ -15,6 +15,7 @@
 //! [`NetworkCounters`] records how often each fault took effect.
 
 mod counters;
+mod ends;
 mod interceptor;
 
 use std::{fmt, sync::Arc};
@@ -31,6 +32,7 @@ use crate::environment::{
 };
 
 pub use counters::NetworkCounters;
+use ends::Ends;
 pub(crate) use interceptor::{Filter, Interceptor, Treatment};
 
 /// A sender or receiver.
@@ -320,7 +322,7 @@ pub struct Network<P> {
     /// The messages in flight. Copies of the network share them. There are few, and most are sent last.
     slots: LiteMap<MessageId, Arc<Slot<P>>>,
     links: Vec<Link>,
-    link_indexes: Lookup<(Endpoint, Endpoint), LinkIndex>,
+    link_indexes: Lookup<Ends, LinkIndex>,
     /// The copies of each duplicated message, by the id of the original.
     copies: LiteMap<MessageId, Copies>,
     /// Whether messages [keep their order](wavetank_process::Links::Ordered).
@@ -452,9 +454,10 @@ impl<P: Clone> Network<P> {
         let due = self.in_turn(link, now + latency);
         let message = InFlight { id, from, to, sent: now, due, payload, held: false };
         let slot = Arc::new(Slot { message, number: self.counters.sent, link });
-        let copy = twice.then(|| Slot::clone(&slot));
+        let copy = twice.then(|| Arc::clone(&slot));
         self.insert(slot);
-        let copy = copy.filter(|_| !self.is_full(link)).map(|mut copy| {
+        let copy = copy.filter(|_| !self.is_full(link)).map(|original| {
+            let mut copy = Slot::clone(&original);
             let due = now + self.latency(link, site, choices);
             copy.message.due = due;
             (self.insert_copy(copy), due)
@@ -474,7 +477,7 @@ impl<P: Clone> Network<P> {
         if message.held {
             return Delivery::Held;
         }
-        let slot = Arc::unwrap_or_clone(entry.remove());
+        let slot = entry.remove();
         let is_cut = self.links[slot.link.0].cut;
         let cut = is_cut && !self.options.cuts_spare_messages;
         self.counters.spared_by_cut += u64::from(is_cut && !cut);
@@ -484,7 +487,7 @@ impl<P: Clone> Network<P> {
             return Delivery::Cut;
         }
         self.count_delivery(&slot, repeated);
-        Delivery::Delivered(slot.message)
+        Delivery::Delivered(Arc::unwrap_or_clone(slot).message)
     }
 
     /// Counts a delivery, and whether it repeats a message or comes after a later message.
@@ -533,7 +536,7 @@ impl<P: Clone> Network<P> {
 
     /// Returns `true` if the link from `from` to `to` is cut.
     pub fn is_cut(&self, from: Endpoint, to: Endpoint) -> bool {
-        self.link_indexes.get(&(from, to)).is_some_and(|link| self.links[link.0].cut)
+        self.link_indexes.get(&Ends(from, to)).is_some_and(|link| self.links[link.0].cut)
     }
 
     /// Holds a message back until it is released. Returns `false` if the message is not in flight.
@@ -646,12 +649,14 @@ impl<P: Clone> Network<P> {
     }
 
     fn link_index(&mut self, from: Endpoint, to: Endpoint) -> LinkIndex {
-        if let Some(link) = self.link_indexes.get(&(from, to)) {
-            return *link;
-        }
+        self.link_indexes.get(&Ends(from, to)).copied().unwrap_or_else(|| self.add_link(from, to))
+    }
+
+    #[cold]
+    fn add_link(&mut self, from: Endpoint, to: Endpoint) -> LinkIndex {
         let link = LinkIndex(self.links.len());
         self.links.push(Link::default());
-        self.link_indexes.insert((from, to), link);
+        self.link_indexes.insert(Ends(from, to), link);
         link
     }
 

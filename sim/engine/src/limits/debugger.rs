@@ -114,6 +114,7 @@ pub(crate) fn pass(event: u64) {
 }
 
 /// Gives control to a debugger, or waits until one is attached.
+#[cold]
 fn stop(event: u64) {
     if trap() {
         return;

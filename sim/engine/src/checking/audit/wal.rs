@@ -50,7 +50,10 @@ use wavetank_process::disk::FileName;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::{Advance, AuditEntry, AuditSnapshot, Auditor, DurableState, Images};
-use crate::{checking::members::Members, environment::order::inserted};
+use crate::{
+    checking::members::{Members, Servers},
+    environment::order::inserted,
+};
 
 /// Computes the xxh3 digest of a payload. The seed identifies the variant: 0 for a no-op, 1 for a
 /// command and 2 for a membership change.
@@ -318,16 +321,13 @@ impl<'a> Frame<'a> {
     /// sector that was torn after the body has lost nothing.
     fn at(image: &'a [u8], offset: u64) -> Option<Self> {
         let rest = image.get(usize::try_from(offset).ok()?..)?;
-        let (header, rest) = rest.split_first_chunk::<HEADER_LEN>()?;
+        let (header, after) = rest.split_first_chunk::<HEADER_LEN>()?;
         if word(header, 0) != MAGIC {
             return None;
         }
         let checksum = u32::from_le_bytes(word(header, 4));
-        let body = rest.get(..u32::from_le_bytes(word(header, 8)) as usize)?;
-        let mut hasher = crc32fast::Hasher::new();
-        hasher.update(&header[8..]);
-        hasher.update(body);
-        if hasher.finalize() != checksum {
+        let body = after.get(..u32::from_le_bytes(word(header, 8)) as usize)?;
+        if crc32fast::hash(&rest[8..HEADER_LEN + body.len()]) != checksum {
             return None;
         }
         let chain = u32::from_le_bytes(word(header, 12));
@@ -388,6 +388,18 @@ fn members((voters, outgoing, learners, learners_next, leave): &Configuration) -
         learners_next: set(learners_next),
         leaves_by_itself: matches!(leave, Some(Leave::Automatic)),
     }
+}
+
+/// Whether a configuration lists exactly these members, in their order.
+fn lists((voters, outgoing, learners, learners_next, leave): &Configuration, members: &Members) -> bool {
+    let same = |ids: &[NonZeroU64], set: &Servers| {
+        ids.len() == set.len() && ids.iter().zip(set).all(|(id, member)| id.get() == member.number())
+    };
+    same(voters, &members.incoming)
+        && same(outgoing.as_deref().unwrap_or_default(), &members.outgoing)
+        && same(learners, &members.learners)
+        && same(learners_next, &members.learners_next)
+        && matches!(leave, Some(Leave::Automatic)) == members.leaves_by_itself
 }
 
 impl NamedSnapshot {
@@ -462,7 +474,10 @@ impl<'a> Record<'a> {
         let takes_the_logs_place = snapshot.is_some();
         if let Some(snapshot) = snapshot {
             let last = snapshot.last();
-            let members = Arc::new(members(&snapshot.configuration));
+            // Most snapshots have the members of the one before, whose sets need not be built again.
+            let earlier = state.snapshot.take().and_then(|earlier| Arc::into_inner(earlier.members));
+            let same = earlier.filter(|earlier| lists(&snapshot.configuration, earlier));
+            let members = Arc::new(same.unwrap_or_else(|| members(&snapshot.configuration)));
             state.snapshot = Some(AuditSnapshot { last, is_whole: false, members });
         }
         entries.and_then(|entries| {

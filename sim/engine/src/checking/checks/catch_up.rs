@@ -256,12 +256,13 @@ impl BuiltIn for CatchUp {
             _ => (),
         }
         match fact {
-            Fact::Received { from, message } if message.known_kind().is_reply() => {
+            Fact::Received { from, message } => {
+                let kind = message.known_kind();
                 // These count only in the term of the leader.
-                if message.known_kind().is_reply_to_leader() {
+                if kind.is_reply_to_leader() {
                     self.note_outdated(server, *from, message);
                 }
-                self.note_reply(server, *from, cluster)
+                if kind.is_reply() { self.note_reply(server, *from, cluster) } else { Finding::Unconcerned }
             }
             Fact::Sent { to, message } => {
                 let kind = message.known_kind();

@@ -10,7 +10,7 @@ use wavetank_process::{
     raft_core::{LogIndex, NodeId},
 };
 
-use super::{BuiltIn, Fact, Finding, ObservedServer};
+use super::{BuiltIn, Fact, FactKind, Finding, ObservedServer};
 use crate::checking::{
     audit::AuditEntry,
     members::{Members, listed},
@@ -189,6 +189,13 @@ impl BuiltIn for CommitDurability {
     const NAME: &str = names::COMMIT_DURABILITY;
     const INVARIANT: &str = "a committed entry is durable on a majority of servers (paper, §5.3). A leader \
         only counts itself once the entry is on its own disk.";
+    const WANTS: &[FactKind] = &[
+        FactKind::Changed,
+        FactKind::Unchanged,
+        FactKind::Recovered,
+        FactKind::Persisted,
+        FactKind::Crashed,
+    ];
 
     fn check(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) -> Finding {
         let server = &cluster[position];

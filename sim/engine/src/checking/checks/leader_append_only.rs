@@ -8,7 +8,7 @@ use wavetank_process::{
     raft_core::{LogIndex, NodeId, Term},
 };
 
-use super::{BuiltIn, Fact, Finding, ObservedServer};
+use super::{BuiltIn, Fact, FactKind, Finding, ObservedServer};
 use crate::checking::names;
 
 /// Checks that a server only appends to its log, both in memory and on disk, for as long as it is
@@ -54,6 +54,8 @@ impl LeaderAppendOnly {
 impl BuiltIn for LeaderAppendOnly {
     const NAME: &str = names::LEADER_APPEND_ONLY;
     const INVARIANT: &str = "a leader never overwrites or deletes entries in its own log (paper, Figure 3).";
+    const WANTS: &[FactKind] =
+        &[FactKind::Changed, FactKind::Unchanged, FactKind::Recovered, FactKind::Wrote, FactKind::Crashed];
 
     fn check(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) -> Finding {
         let server = &cluster[position];

@@ -76,6 +76,7 @@ struct PreVote {
 }
 
 impl PreVote {
+    #[cold]
     fn asks(&mut self, to: NodeId, term: Term) {
         if !self.released {
             // Voters that did not answer may be asked again. The answers of the others still count.
@@ -87,6 +88,7 @@ impl PreVote {
         self.has_asked = true;
     }
 
+    #[cold]
     fn hears(&mut self, from: NodeId, term: Term) {
         let latest = self.answers.entry(from).or_default();
         *latest = term.max(*latest);
@@ -94,11 +96,18 @@ impl PreVote {
     }
 
     fn evaluate(&self, transition: Transition<'_>, grants_name_next_term: bool) -> Finding {
-        let Transition { server, before, now, .. } = transition;
+        let Transition { before, now, .. } = transition;
         let stands = matches!(now.role, Role::Candidate | Role::Leader) && before.term < now.term;
         if before.role != Role::PreCandidate || !stands {
             return Finding::Unconcerned;
         }
+        self.count(transition, grants_name_next_term)
+    }
+
+    /// The server has ended its pre-vote with an election.
+    #[cold]
+    fn count(&self, transition: Transition<'_>, grants_name_next_term: bool) -> Finding {
+        let Transition { server, before, now, .. } = transition;
         if !self.seen || self.term != now.term || self.transfer.is_some() {
             return Finding::Unconcerned;
         }
@@ -152,12 +161,14 @@ impl PreVoteQuorum {
     }
 
     /// Records that a request from this server may carry `last` as its last entry.
+    #[cold]
     fn note_log(&mut self, server: NodeId, last: EntryId) {
         let named = self.named_entries.entry(server).or_insert(EntryId::ORIGIN);
         *named = last.max(*named);
     }
 
     /// A server answers a request for a pre-vote.
+    #[cold]
     fn check_reply(
         &self,
         position: usize,

@@ -38,7 +38,6 @@ impl BuiltIn for Promises {
         let (Fact::Sent { to, message }, Some(durable)) = (fact, server.durable()) else {
             return Finding::Unconcerned;
         };
-        let receiver = cluster.iter().find(|server| server.id == *to);
         let unkept = match message.promise {
             Promise::None => return Finding::Unconcerned,
             // The entries were acknowledged in a past term. A later leader may have replaced the
@@ -60,7 +59,7 @@ impl BuiltIn for Promises {
             Promise::Holds { index } => {
                 let missing = missing_entries(index, durable);
                 let names_leaders_log = server.semantics.acknowledgement == Acknowledgement::LeadersLog;
-                let receiver = receiver.filter(|_| names_leaders_log);
+                let receiver = cluster.iter().find(|server| server.id == *to).filter(|_| names_leaders_log);
                 let other = receiver.and_then(|leader| other_entry(message.term, index, durable, leader));
                 if let (None, Some(other)) = (&missing, other) {
                     return Finding::violated(format!(

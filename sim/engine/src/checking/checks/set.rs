@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 
 use wavetank_process::StateHasher;
 
-use super::{Answer, Check, CheckCounters, Fact, FactKind, ObservedServer, ViolationDetails, built_in};
+use super::{
+    Answer, Check, CheckCounters, Fact, FactKind, Finding, ObservedServer, ViolationDetails, built_in,
+};
 use crate::{
     checking::rules::{Consequence, Warnings},
     environment::order::inserted,
@@ -108,19 +110,23 @@ impl CheckSet {
         fact: &Fact<'_>,
         server: usize,
         cluster: &[ObservedServer],
-        excuses: impl Fn(&str) -> bool,
+        excuses: &dyn Fn(&str) -> bool,
     ) -> Option<Found> {
         let mut first = None;
         let wanted_by = match fact.kind() {
             FactKind::Unchanged if !cluster[server].log_changed => &self.wanted_when_idle,
             kind => &self.wanted_by[kind as usize],
         };
+        // The vector would be read again after each call.
+        let checks = self.checks.as_mut_slice();
         for &position in wanted_by {
-            let (check, counters) = &mut self.checks[position];
-            let Some(details) = counters.count_unless_violated(check.check(fact, server, cluster)) else {
+            let (check, counters) = &mut checks[position];
+            let finding = check.check(fact, server, cluster);
+            if matches!(finding, Finding::Unconcerned) {
                 continue;
-            };
-            if !excuses(check.name())
+            }
+            if let Some(details) = counters.count_unless_violated(finding)
+                && !excuses(check.name())
                 && let Some(details) = self.tolerated.count(details, counters, &cluster[server])
             {
                 first.get_or_insert_with(|| found_in(fact, &**check, details));
@@ -139,6 +145,9 @@ impl CheckSet {
         let mut first = None;
         for (check, counters) in &mut self.checks {
             let finding = check.check_answer(answer, server, cluster);
+            if matches!(finding, Finding::Unconcerned) {
+                continue;
+            }
             let Some(details) = counters.count_unless_violated(finding) else { continue };
             let Some(mut details) = self.tolerated.count(details, counters, &cluster[server]) else {
                 continue;

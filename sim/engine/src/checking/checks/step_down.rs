@@ -183,6 +183,17 @@ impl Leader {
         self.members = Some(Arc::clone(members));
     }
 
+    /// A reply of this term arrives.
+    fn note_reply(&mut self, server: &ObservedServer, from: NodeId, term: Term) {
+        let is_current = server.observation.is_some_and(|shown| shown.term == term);
+        if is_current && !server.discards_reply {
+            let times = self.heard.entry(from).or_default();
+            if times[0] != server.clock {
+                *times = [server.clock, times[0]];
+            }
+        }
+    }
+
     /// Whether a follower has been heard, or was added, after `since` and before now.
     fn has_heard(&self, id: NodeId, since: LocalTime, now: LocalTime) -> bool {
         let is_recent = |at: &LocalTime| since < *at && *at < now;
@@ -233,7 +244,7 @@ impl StepDown {
 
 /// Servers that protect a leader from candidates.
 impl StepDown {
-    /// A message arrives. It may be a request for a vote, or an order to campaign.
+    /// A message arrives. It may be a request for a vote, an order to campaign, or a sign of life.
     fn note_message(
         &mut self,
         position: usize,
@@ -241,8 +252,9 @@ impl StepDown {
         from: NodeId,
         message: &Description,
     ) {
-        self.followers[position].request.0 = VoteRequest::arriving(server, from, message);
-        let may_be_order = match message.known_kind() {
+        let (kind, follower) = (message.known_kind(), &mut self.followers[position]);
+        follower.request.0 = VoteRequest::arriving(server, from, message);
+        let may_be_order = match kind {
             MessageKind::TimeoutNow => true,
             MessageKind::TransferLeader | MessageKind::Other => !server.gives_up_as_etcd,
             _ => false,
@@ -252,6 +264,22 @@ impl StepDown {
             let own = server.observation.map(|shown| shown.term).unwrap_or_default();
             let told_in = self.told_in.entry(server.id).or_default();
             *told_in = own.max(message.term).max(*told_in);
+        }
+        if !server.gives_up_as_etcd {
+            if !kind.is_of_leader() {
+                follower.other_message.0 = server.clock;
+            }
+            // The process may have decided before it blocked, and show that only afterwards.
+            if server.waits_for_disk && kind != MessageKind::TimeoutNow {
+                return;
+            }
+        }
+        if kind.is_reply_to_leader() {
+            self.leaders[position].note_reply(server, from, message.term);
+        } else if kind.is_of_leader() {
+            follower.note_leader(message.term, server.clock);
+        } else if kind == MessageKind::TimeoutNow {
+            follower.told = server.clock;
         }
     }
 
@@ -380,38 +408,9 @@ impl BuiltIn for StepDown {
             self.leaders.resize_with(position + 1, Leader::default);
             self.followers.resize_with(position + 1, Follower::default);
         }
-        if let Fact::Received { from, message } = fact {
-            self.note_message(position, server, *from, message);
-        }
-        let leader = &mut self.leaders[position];
-        if let Fact::Received { message, .. } = fact
-            && !server.gives_up_as_etcd
-        {
-            if !message.known_kind().is_of_leader() {
-                self.followers[position].other_message.0 = server.clock;
-            }
-            // The process may have decided before it blocked, and show that only afterwards.
-            if server.waits_for_disk && message.known_kind() != MessageKind::TimeoutNow {
-                return Finding::Unconcerned;
-            }
-        }
         match fact {
-            Fact::Received { from, message } if message.known_kind().is_reply_to_leader() => {
-                let is_current = server.observation.is_some_and(|shown| shown.term == message.term);
-                if is_current && !server.discards_reply {
-                    let times = leader.heard.entry(*from).or_default();
-                    if times[0] != server.clock {
-                        *times = [server.clock, times[0]];
-                    }
-                }
-                Finding::Unconcerned
-            }
-            Fact::Received { message, .. } if message.known_kind().is_of_leader() => {
-                self.followers[position].note_leader(message.term, server.clock);
-                Finding::Unconcerned
-            }
-            Fact::Received { message, .. } if message.is_named(MessageKind::TimeoutNow) => {
-                self.followers[position].told = server.clock;
+            Fact::Received { from, message } => {
+                self.note_message(position, server, *from, message);
                 Finding::Unconcerned
             }
             Fact::Sent { to, message } if message.is_named(MessageKind::RequestPreVoteReply) => {
@@ -436,7 +435,7 @@ impl BuiltIn for StepDown {
                 finding
             }
             Fact::Crashed => {
-                *leader = Leader::default();
+                self.leaders[position] = Leader::default();
                 self.followers[position] = Follower::default();
                 Finding::Unconcerned
             }

@@ -25,11 +25,10 @@ pub(super) struct VoteRequest {
 impl VoteRequest {
     /// The request that a voter is about to handle. `None` for any other message.
     pub(super) fn arriving(voter: &ObservedServer, candidate: NodeId, message: &Description) -> Option<Self> {
-        let is_pre_vote = match message.known_kind() {
-            MessageKind::RequestPreVote => true,
-            MessageKind::RequestVote => false,
-            _ => return None,
-        };
+        let is_pre_vote = message.is_named(MessageKind::RequestPreVote);
+        if !is_pre_vote && !message.is_named(MessageKind::RequestVote) {
+            return None;
+        }
         Some(Self { candidate, term: message.term, is_pre_vote, input: voter.inputs + 1 })
     }
 

@@ -1,6 +1,6 @@
 //! When a server has to campaign, and when it must not.
 
-use wavetank_process::{Description, MessageKind, Observation, Promise, Role};
+use wavetank_process::{Description, MessageKind, Observation, Promise};
 
 use super::{Broken, Progress, Step, obligations::Duty};
 use crate::checking::checks::About;
@@ -20,7 +20,7 @@ pub(super) fn may_restart_timer_by_sending(message: &Description) -> bool {
 
 impl Progress {
     /// Begins the obligation to campaign again whenever a server that is not the leader may restart its timer.
-    pub(super) fn watch_election_timer(&mut self, step: &Step<'_>, before: Option<Observation>) {
+    pub(super) fn watch_election_timer(&mut self, step: &Step<'_>, before: Option<&Observation>) {
         let (id, now) = (step.server.id, step.now);
         let watched = &self.servers[step.position];
         // In some designs, a server learns its members from its first entry. Others do not campaign while a
@@ -30,12 +30,12 @@ impl Progress {
         let has_restarted = watched.has_canvassed
             || watched.message.as_ref().is_some_and(|(_, message)| may_restart_timer_by_receiving(message))
             || before.is_none_or(|before| before.vote != now.vote);
-        let is_open = self.obligations.has(id, |duty| matches!(duty, Duty::Campaign));
-        if is_open && (has_restarted || !must_campaign) {
-            self.obligations.excuse(|it| it.server == id && matches!(it.duty, Duty::Campaign));
-        }
-        if must_campaign && (has_restarted || !is_open) {
-            self.obligations.begin(id, Duty::Campaign, watched.moment);
+        let is_campaign = |duty: &Duty| matches!(duty, Duty::Campaign);
+        match (self.obligations.has(id, is_campaign), must_campaign) {
+            (false, true) => self.obligations.begin(id, Duty::Campaign, watched.moment),
+            (true, true) if has_restarted => self.obligations.begin_again(id, is_campaign, watched.moment),
+            (true, false) => self.obligations.excuse(|it| it.server == id && is_campaign(&it.duty)),
+            _ => (),
         }
     }
 }
@@ -52,15 +52,13 @@ pub(super) fn silent_voter(step: &Step<'_>, silent: &Observation) -> Broken {
     Broken { rule: "voter-campaigns", message, about: About::default() }
 }
 
-/// Describes a server that has just begun a campaign without being a voter. A server that was removed or
+/// Describes a follower that has just begun a campaign, unless it is a voter. A server that was removed or
 /// demoted may still be needed, as long as it does not know that the change is committed (dissertation, §4.2.2).
+#[cold]
 pub(super) fn check_candidate(step: &Step<'_>, before: &Observation) -> Option<Broken> {
     /// Its configuration and the one before it.
     const RECENT: usize = 2;
-    let (server, id, now) = (step.server, step.server.id, &step.now);
-    if before.role != Role::Follower || now.role == Role::Follower {
-        return None;
-    }
+    let (server, id, now) = (step.server, step.server.id, step.now);
     let in_log = server.configurations_in_log(now);
     let pending = in_log.iter().filter(|(index, _)| now.applied < *index).map(|(_, members)| members);
     let mut known =

@@ -8,7 +8,7 @@ use std::{
 use litemap::LiteMap;
 use wavetank_process::{
     Acknowledgement, Description, FollowerProgress, LocalTime, MessageKind, Observation, Promise,
-    raft_core::{LogIndex, MemberChange, NodeId},
+    raft_core::{ConfChange, LogIndex, MemberChange, NodeId, Term},
 };
 
 use super::{
@@ -83,12 +83,10 @@ impl Office {
         }
     }
 
-    /// Notes what a follower sends to this leader. When that arrives, the follower may have other entries.
-    pub(super) fn note_addressed(&mut self, message: &Description, follower: &ObservedServer) {
-        let Promise::Holds { index } = message.promise else { return };
+    /// Notes what a follower acknowledges to this leader. When that arrives, the follower may have other entries.
+    pub(super) fn note_addressed(&mut self, index: LogIndex, term: Term, follower: &ObservedServer) {
         let named_term = || follower.durable()?.term_at(index);
-        if follower.semantics.acknowledgement == Acknowledgement::OwnLog && named_term() != Some(message.term)
-        {
+        if follower.semantics.acknowledgement == Acknowledgement::OwnLog && named_term() != Some(term) {
             self.foreign_entry = self.foreign_entry.max(index);
         }
     }
@@ -139,6 +137,30 @@ impl Office {
         (is_owed && self.members.is_quorum(holds) && step.has_settled_members()).then_some(index)
     }
 
+    /// Whether a report is consistent, and has the same match index as the last one.
+    fn knows(&self, report: &FollowerProgress) -> bool {
+        // There are too few followers for a binary search to pay.
+        let follower = self.followers.iter().find(|(id, _)| **id == report.to);
+        let before = follower.map_or(LogIndex(0), |(_, follower)| follower.reported.0);
+        before == report.matched && report.next.is_none_or(|next| report.matched < next)
+    }
+
+    /// Checks the indexes that the leader reports for its members.
+    fn check_reports(&mut self, step: &Step<'_>, before: &Observation, broken: &mut Vec<Broken>) {
+        let may_have_left = leavers(step, before);
+        for report in step.followers.iter().filter(|report| report.to != step.server.id) {
+            let is_new = may_have_left(report.to);
+            if (!is_new && self.knows(report)) || !self.members.contains(report.to) {
+                continue;
+            }
+            if is_new {
+                self.followers.entry(report.to).or_default().reported = Default::default();
+            } else if let Some(found) = self.check_indexes(report, step) {
+                broken.push(found);
+            }
+        }
+    }
+
     /// Compares what the leader reports about a follower with its last report.
     fn check_indexes(&mut self, report: &FollowerProgress, step: &Step<'_>) -> Option<Broken> {
         let FollowerProgress { to, matched, next } = *report;
@@ -165,19 +187,24 @@ impl Office {
     }
 }
 
-/// Whether a follower may have been removed and added again since the leader's last step, even by a single change.
-fn may_have_left(follower: NodeId, step: &Step<'_>, before: &Observation) -> bool {
+/// Tells whether a follower may have been removed and added again since the leader's last step, even by a single
+/// change.
+fn leavers(step: &Step<'_>, before: &Observation) -> impl Fn(NodeId) -> bool {
     let is_whole = |log: &&DurableState| log.last() == step.now.last && log.base.index <= before.applied;
-    let Some(log) = step.server.written().filter(is_whole) else {
-        return step.server.declared.members_change;
-    };
-    let mut changes = log.changes.range(before.applied.next()..);
-    changes.any(|(_, change)| change.changes.contains(&MemberChange::Remove(follower)))
+    let log = step.server.written().filter(is_whole);
+    let last_change = log.and_then(|log| log.changes.last_key_value());
+    let has_new_changes = last_change.is_some_and(|(index, _)| before.applied < *index);
+    move |follower| {
+        let Some(log) = log else { return step.server.declared.members_change };
+        let removes =
+            |(_, change): (_, &ConfChange)| change.changes.contains(&MemberChange::Remove(follower));
+        has_new_changes && log.changes.range(before.applied.next()..).any(removes)
+    }
 }
 
 impl Progress {
     /// Begins and ends a leader's obligations to commit and to step down, and checks the indexes that it reports.
-    pub(super) fn check_leader(&mut self, step: &Step<'_>, before: &Observation, broken: &mut Vec<Broken>) {
+    pub(super) fn check_leader(&mut self, step: &Step<'_>, before: &Observation) {
         let (id, now) = (step.server.id, step.now);
         let watched = &mut self.servers[step.position];
         let Some(office) = &mut watched.office else { return };
@@ -198,7 +225,7 @@ impl Progress {
         // A server that is removed and added again starts afresh, and both may happen in one event.
         if !Arc::ptr_eq(members, &office.members) {
             office.members = Arc::clone(members);
-            let stays = |other| step.server.in_force(before, &now).all(|members| members.contains(other));
+            let stays = |other| step.server.in_force(before, now).all(|members| members.contains(other));
             for (other, follower) in office.followers.iter_mut() {
                 let reported = if stays(*other) { follower.reported } else { Default::default() };
                 *follower = Follower { reported, ..Follower::default() };
@@ -219,13 +246,8 @@ impl Progress {
         {
             self.obligations.begin(id, Duty::StepDown, watched.moment);
         }
-        let reports = step.followers.iter().filter(|report| report.to != id && members.contains(report.to));
-        for report in reports {
-            if may_have_left(report.to, step, before) {
-                office.followers.entry(report.to).or_default().reported = Default::default();
-            } else {
-                broken.extend(office.check_indexes(report, step));
-            }
+        if !step.followers.is_empty() {
+            office.check_reports(step, before, &mut self.broken);
         }
     }
 

@@ -127,6 +127,14 @@ impl Obligations {
         self.open.push(Obligation { server, duty, began, rounds: 0, is_waived: false });
     }
 
+    /// Lets the open obligations of this kind count as new ones.
+    pub(super) fn begin_again(&mut self, server: NodeId, is_meant: impl Fn(&Duty) -> bool, began: Moment) {
+        for obligation in self.open.iter_mut().filter(|it| it.server == server && is_meant(&it.duty)) {
+            self.counters.evaluations += 1;
+            (obligation.began, obligation.rounds, obligation.is_waived) = (began, 0, false);
+        }
+    }
+
     pub(super) fn fulfil(&mut self, is_meant: impl Fn(&Obligation) -> bool) {
         let before = self.open.len();
         self.excuse(is_meant);
@@ -143,6 +151,11 @@ impl Obligations {
             let has_forwarded = matches!(&obligation.duty, Duty::Answer(request) if request.server == server);
             obligation.server == server || has_forwarded
         });
+    }
+
+    /// Whether [`take_overdue`](Self::take_overdue) would return anything, which it rarely does.
+    pub(super) fn has_overdue(&self, server: NodeId, is_overdue: impl Fn(&Obligation) -> bool) -> bool {
+        self.iter().any(|it| it.server == server && !it.is_waived && is_overdue(it))
     }
 
     /// Returns the obligations of a server that are overdue for the first time. They stay open.

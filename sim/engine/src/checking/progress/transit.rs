@@ -3,7 +3,7 @@
 //! A message that is lost looks the same here as one that is held or slow. So the result does not depend on
 //! whether a run drops the message, or a recording merely omits its delivery.
 
-use std::{collections::VecDeque, ops::Range};
+use std::ops::Range;
 
 use wavetank_process::raft_core::NodeId;
 
@@ -23,7 +23,9 @@ struct Missing {
 #[derive(Clone, Default)]
 pub(super) struct Transit {
     /// The oldest first.
-    missing: VecDeque<Missing>,
+    missing: Vec<Missing>,
+    /// How many of the oldest no longer count. They are removed in batches, since that moves all others.
+    forgotten: usize,
     sent: u64,
     /// Nothing is known about messages with lower numbers.
     known_from: u64,
@@ -35,26 +37,37 @@ impl Transit {
         self.sent
     }
 
+    fn remembered(&self) -> &[Missing] {
+        &self.missing[self.forgotten..]
+    }
+
     pub(super) fn add(&mut self, ends: [NodeId; 2], id: Option<MessageId>) {
-        if MOST_MESSAGES <= self.missing.len()
-            && let Some(oldest) = self.missing.pop_front()
+        if let [oldest, ..] = self.remembered()
+            && MOST_MESSAGES <= self.remembered().len()
         {
             self.known_from = oldest.number + 1;
+            self.forgotten += 1;
         }
-        self.missing.push_back(Missing { number: self.sent, ends, id });
+        if self.forgotten == MOST_MESSAGES {
+            self.missing.drain(..self.forgotten);
+            self.forgotten = 0;
+        }
+        self.missing.push(Missing { number: self.sent, ends, id });
         self.sent += 1;
     }
 
     pub(super) fn remove(&mut self, id: MessageId) {
-        if let Some(place) = self.missing.iter().rposition(|message| message.id == Some(id.original())) {
-            self.missing.remove(place);
+        // The event alone tells most messages apart.
+        let is_meant = |other: &MessageId| other.event == id.event && *other == id.original();
+        if let Some(place) = self.remembered().iter().rposition(|it| it.id.as_ref().is_some_and(is_meant)) {
+            self.missing.remove(self.forgotten + place);
         }
     }
 
     /// Whether all messages between two servers that have these numbers have arrived.
     pub(super) fn has_delivered(&self, [one, other]: [NodeId; 2], numbers: &Range<u64>) -> bool {
         let is_between = |message: &Missing| message.ends == [one, other] || message.ends == [other, one];
-        let mut recent = self.missing.iter().rev().take_while(|message| numbers.start <= message.number);
+        let mut recent = self.remembered().iter().rev().take_while(|message| numbers.start <= message.number);
         self.known_from <= numbers.start
             && !recent.any(|message| message.number < numbers.end && is_between(message))
     }

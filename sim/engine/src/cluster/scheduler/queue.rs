@@ -30,9 +30,14 @@ pub(crate) enum Scheduled {
     Client { client: usize },
 }
 
+/// Up to this length, a sorted list is faster than a heap. Most runs never have more events to come.
+const MOST_SORTED: usize = 64;
+
 /// The events to come.
 #[derive(Debug, Default)]
 pub(crate) struct Queue {
+    /// The next events, the latest first. All of them come before those in the heap.
+    sorted: Vec<Queued>,
     heap: BinaryHeap<Reverse<Queued>>,
     pushed: u64,
     /// The events that are due at the present moment, the oldest first.
@@ -71,20 +76,48 @@ impl Queue {
             Some(tied) if tied.time == time => self.tied.push_back(entry),
             tied => {
                 debug_assert!(tied.is_none_or(|tied| tied.time < time), "time has run backwards");
-                self.heap.push(Reverse(entry));
+                self.insert(entry);
             }
         }
     }
 
+    /// Adds an entry that is younger than all others.
+    fn insert(&mut self, entry: Queued) {
+        if self.heap.peek().is_some_and(|Reverse(first)| first.time <= entry.time) {
+            return self.heap.push(Reverse(entry));
+        }
+        let place = self.sorted.partition_point(|other| entry.time < other.time);
+        self.sorted.insert(place, entry);
+        if MOST_SORTED < self.sorted.len() {
+            self.heap.push(Reverse(self.sorted.remove(0)));
+        }
+    }
+
+    /// The first entry that is not among the tied ones.
+    fn first(&self) -> Option<&Queued> {
+        self.sorted.last().or_else(|| self.heap.peek().map(|Reverse(entry)| entry))
+    }
+
+    #[inline]
+    fn take_first(&mut self) -> Option<Queued> {
+        self.sorted.pop().or_else(|| self.take_from_heap())
+    }
+
+    #[cold]
+    fn take_from_heap(&mut self) -> Option<Queued> {
+        self.heap.pop().map(|Reverse(entry)| entry)
+    }
+
     /// When the next event is due.
     pub(crate) fn next_time(&self) -> Option<Time> {
-        self.tied.front().or_else(|| self.heap.peek().map(|Reverse(entry)| entry)).map(|entry| entry.time)
+        self.tied.front().or_else(|| self.first()).map(|entry| entry.time)
     }
 
     /// Removes all arrivals of messages.
     pub(crate) fn forget_arrivals(&mut self) {
         let stays = |entry: &Queued| !matches!(entry.what, Scheduled::Arrival(_));
         self.heap.retain(|Reverse(entry)| stays(entry));
+        self.sorted.retain(stays);
         self.tied.retain(stays);
     }
 
@@ -92,20 +125,46 @@ impl Queue {
     /// mildest choice is the event that was added first.
     pub(crate) fn pop(&mut self, choices: &mut Choices) -> Option<(Time, Scheduled)> {
         if self.tied.is_empty() {
-            let Reverse(first) = self.heap.pop()?;
+            let first = self.take_first()?;
             let time = first.time;
-            let is_tied = |heap: &BinaryHeap<Reverse<Queued>>| {
-                heap.peek().is_some_and(|Reverse(next)| next.time == time)
-            };
-            if !is_tied(&self.heap) {
+            let is_tied = |queue: &Self| queue.first().is_some_and(|next| next.time == time);
+            if !is_tied(self) {
                 return Some((time, first.what));
             }
             self.tied.push_back(first);
-            while is_tied(&self.heap) {
-                self.tied.extend(self.heap.pop().map(|Reverse(next)| next));
+            while is_tied(self)
+                && let Some(next) = self.take_first()
+            {
+                self.tied.push_back(next);
             }
         }
         let choice = choices.choose(Site::global(labels::EVENT_TIE), self.tied.len() as u64);
         self.tied.remove(choice as usize).map(|chosen| (chosen.time, chosen.what))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn events_come_by_time_and_age_however_many_there_are() {
+        let (mut queue, mut choices) = (Queue::default(), Choices::quiet());
+        let (mut expected, mut now) = (std::collections::BTreeSet::new(), Time(0));
+        for client in 0..20 * MOST_SORTED {
+            let time = Time(now.0 + client as u64 * 37 % 101);
+            queue.push(time, Scheduled::Client { client });
+            expected.insert((time, client));
+            // The queue grows far beyond the sorted list, and is emptied twice.
+            let kept = if client % (10 * MOST_SORTED) == 10 * MOST_SORTED - 1 { 0 } else { client / 2 };
+            while kept < expected.len()
+                && let Some((time, client)) = expected.pop_first()
+            {
+                assert_eq!(queue.next_time(), Some(time));
+                assert_eq!(queue.pop(&mut choices), Some((time, Scheduled::Client { client })));
+                now = time;
+            }
+        }
+        assert_eq!(queue.next_time(), None);
     }
 }

@@ -62,8 +62,8 @@ pub(super) struct Incarnation {
     pub(super) refusal: Option<String>,
     /// The same for the last transfer or membership change that it has handled, however long that had to wait.
     pub(super) last_refusal: Option<String>,
-    /// An empty buffer, reused from input to input.
-    pub(super) outputs: Vec<Output>,
+    /// An empty buffer, reused from input to input. `None` while it is in use.
+    pub(super) outputs: Option<Vec<Output>>,
     /// The clock's reading at the last input, and the number of inputs at that reading.
     inputs_at_clock: (LocalTime, u64),
 }
@@ -99,7 +99,7 @@ impl Incarnation {
             has_just_deleted: false,
             refusal: None,
             last_refusal: None,
-            outputs: Vec::new(),
+            outputs: Some(Vec::new()),
             inputs_at_clock: (LocalTime(0), 0),
         }
     }

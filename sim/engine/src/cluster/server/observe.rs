@@ -75,10 +75,14 @@ impl SimulatedServer {
     pub(super) fn inspect_or_fail<T>(
         &self,
         world: &mut World,
-        read: fn(&dyn Process) -> Option<T>,
+        read: impl FnOnce(&dyn Process) -> Option<T>,
     ) -> Option<T> {
-        let read = self.inspect(|process| panics::catch(|| read(process)).transpose())?;
-        read.inspect_err(|panic| self.violate_by(world, panic)).ok()
+        // As a result of `catch`, the value would be copied several times.
+        let mut value = None;
+        if let Err(panic) = panics::catch(|| value = self.inspect(read)) {
+            self.violate_by(world, &panic);
+        }
+        value
     }
 
     /// Records the commit index of a process that is blocked on a file operation. The process is
@@ -144,6 +148,7 @@ impl SimulatedServer {
     }
 
     /// Records the violation that a check has found.
+    #[cold]
     fn report(&self, world: &mut World, (check, details): Found) {
         let ViolationDetails { mut message, about } = *details;
         if !world.is_over()
@@ -274,7 +279,7 @@ impl SimulatedServer {
             updates.for_each(|_| world.statistics.count(branches::MEMBER_UPDATED));
         }
         let now = observed.configurations.at(applied);
-        (**now != *before).then(|| Arc::clone(now))
+        (*now != before).then(|| Arc::clone(now))
     }
 }
 

@@ -1,6 +1,6 @@
 //! Passes each step of a Raft to the [check of progress](crate::checking::progress), and reports what it finds.
 
-use wavetank_process::Role;
+use wavetank_process::{LocalTime, Observation, Role, raft_core::Term};
 
 use super::SimulatedServer;
 use crate::{
@@ -14,16 +14,18 @@ use crate::{
 
 impl SimulatedServer {
     /// Checks the obligations of a process that has just been observed.
-    pub(in crate::cluster) fn check_progress(&self, world: &mut World) {
-        let server = &world.observed[self.id];
-        let (Some(now), Some(incarnation)) = (server.observation, &self.incarnation) else { return };
+    pub(in crate::cluster) fn check_progress(&self, world: &mut World, deadline: Option<LocalTime>) {
+        let Some(Observation { role, term, commit, applied, .. }) = world.observed[self.id].observation
+        else {
+            return;
+        };
+        let Some(incarnation) = &self.incarnation else { return };
         if incarnation.blocked.is_some() || world.is_over() {
             return;
         }
-        let is_waiting =
-            self.next_request().is_some() || 0 < incarnation.parked.len() || now.applied < now.commit;
+        let is_waiting = self.next_request().is_some() || 0 < incarnation.parked.len() || applied < commit;
         let has_fault = !self.disk.is_sound() || incarnation.is_terminating;
-        let mut followers = match now.role {
+        let mut followers = match role {
             Role::Leader => {
                 self.inspect_or_fail(world, |process| Some(process.progress())).unwrap_or_default()
             }
@@ -32,28 +34,36 @@ impl SimulatedServer {
         // They may come from a hash map, and the first violation ends the run.
         followers.sort_unstable_by_key(|follower| follower.to);
         let clock = self.clock.read(world.now());
+        let server = &world.observed[self.id];
         let step = Step {
-            server: &world.observed[self.id],
+            server,
             position: position(self.id),
             cluster: &world.observed,
-            now,
+            now: server.observation.as_ref().expect("it has just been read"),
             event: world.journal.shown_events(),
             clock,
-            deadline: self.deadline(),
+            deadline,
             is_idle: !is_waiting && !has_fault,
             may_be_late: self.may_be_late(clock),
-            followers,
+            followers: &followers,
             tick: world.options.tick,
             heartbeat: world.options.tick * world.options.raft.heartbeat_ticks,
             recorder: &*world.recorder,
         };
-        for Broken { rule, message, about } in world.checker.progress.check(&step) {
+        if let Some(broken) = world.checker.progress.check(&step) {
+            self.report_broken(world, broken, term);
+        }
+    }
+
+    #[cold]
+    fn report_broken(&self, world: &mut World, broken: Vec<Broken>, term: Term) {
+        for Broken { rule, message, about } in broken {
             let found = rules::find(rule).expect("it is one of the rules");
             let check = found.check;
             if !world.checker.excuses(check) && world.checker.breaks(rule, &world.observed[self.id]) {
                 let about =
                     About { rule: Some(rule.to_owned()), clause: Some(found.as_clause().into()), ..about };
-                world.violate(check, message, about.servers([self.id]).terms([now.term]));
+                world.violate(check, message, about.servers([self.id]).terms([term]));
             }
         }
     }

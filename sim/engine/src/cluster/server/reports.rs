@@ -27,7 +27,11 @@ pub(super) struct Reports {
 impl Reports {
     /// Takes the notices of an input.
     pub(super) fn collect_notices(&mut self, process: &mut dyn Process) {
-        self.notices = process.take_notices().into();
+        let notices = process.take_notices();
+        // Only a service has any.
+        if !notices.is_empty() || !self.notices.is_empty() {
+            self.notices = notices.into();
+        }
         self.passed_operations = 0;
     }
 
@@ -54,12 +58,22 @@ impl SimulatedServer {
     }
 
     /// Passes on the log lines and notices that come before the next file operation.
+    #[inline]
     pub(super) fn release_reports(&mut self, world: &mut World) {
         let reports = &mut self.running().reports;
         let passed = reports.passed_operations;
         reports.passed_operations += 1;
+        // In most runs, nothing ever waits here.
+        if world.journal.keeps_trace() || !reports.notices.is_empty() {
+            self.release_due(world, passed);
+        }
+    }
+
+    #[inline(never)]
+    fn release_due(&mut self, world: &mut World, passed: usize) {
         if world.journal.keeps_trace() {
-            let due = iter::from_fn(|| pop_due(&mut reports.log_lines, passed)).collect::<Vec<_>>();
+            let lines = &mut self.running().reports.log_lines;
+            let due = iter::from_fn(|| pop_due(lines, passed)).collect::<Vec<_>>();
             let event = world.journal.shown_events();
             if let Some(dump) = world.journal.dump() {
                 dump.note_effects(self.id, event, &due);

@@ -1,5 +1,7 @@
 //! A source that computes choices from a seed.
 
+use std::hash::{Hash, Hasher};
+
 use rand_chacha::{
     ChaCha8Rng,
     rand_core::{Rng, SeedableRng},
@@ -28,7 +30,19 @@ pub const MAPPING_VERSION: u64 = 1;
 #[derive(Debug)]
 pub struct Random {
     seed: u64,
-    streams: Lookup<Site, ChaCha8Rng>,
+    /// The streams are boxed, because the table moves its entries when it grows.
+    streams: Lookup<Key, Box<ChaCha8Rng>>,
+}
+
+/// A site that is hashed as a single word. Subjects are small, so few sites get the same one.
+#[derive(Debug, PartialEq, Eq)]
+struct Key(Site);
+
+impl Hash for Key {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        let Site { label, subject: [first, second] } = self.0;
+        state.write_u64((u64::from(label.0) << 52) ^ first.rotate_left(16) ^ second);
+    }
 }
 
 impl Random {
@@ -36,14 +50,20 @@ impl Random {
     pub fn new(seed: u64) -> Self {
         Self { seed, streams: Lookup::default() }
     }
+
+    /// Begins the stream of a site, and returns its first word.
+    #[cold]
+    fn begin(&mut self, site: Site) -> u64 {
+        self.streams.entry(Key(site)).or_insert(Box::new(stream(self.seed, site))).next_u64()
+    }
 }
 
 impl Source for Random {
     fn decide(&mut self, site: Site, bound: u64) -> u64 {
         // Nearly always the stream exists, and to look it up takes half as long as `entry`.
-        let word = match self.streams.get_mut(&site) {
+        let word = match self.streams.get_mut(&Key(site)) {
             Some(stream) => stream.next_u64(),
-            None => self.streams.entry(site).or_insert(stream(self.seed, site)).next_u64(),
+            None => self.begin(site),
         };
         below(bound, word)
     }

@@ -12,6 +12,7 @@ use wavetank_process::{Control, Role, raft_core::NodeId};
 
 use super::{Fault, FaultCounters, FaultKind, Phase, Strike, Turn, Watch, processes::restart_after};
 use crate::{
+    checking::checks::ObservedServer,
     cluster::{
         Cluster, Status,
         action::{Action, Effect},
@@ -41,8 +42,8 @@ impl Fault for PowerLosses {
         if self.has_seen_snapshot {
             return Watch::Idle;
         }
-        let installing = turn.cluster.ids().find(|server| is_installing(turn.cluster, *server));
-        let Some(server) = installing else { return Watch::Active };
+        let installing = turn.cluster.servers().iter().find(|server| is_installing(turn.cluster, server));
+        let Some(server) = installing.map(|server| server.id) else { return Watch::Active };
         self.has_seen_snapshot = true;
         let strike = if turn.choices.chance(SITE, 1, 2) { cut_power } else { ask_to_campaign };
         if strike(turn, server) { Watch::Exclusive } else { Watch::Idle }
@@ -83,7 +84,11 @@ fn ask_to_campaign(turn: &mut Turn<'_>, server: NodeId) -> bool {
 /// snapshot, whether on purpose or by chance.
 pub(super) fn apply(turn: &mut Turn<'_>, action: Action) -> Option<Effect> {
     let victim = match action {
-        Action::LosePower { server, .. } if is_installing(turn.cluster, server) => position(server),
+        Action::LosePower { server, .. }
+            if is_installing(turn.cluster, &turn.cluster.servers()[position(server)]) =>
+        {
+            position(server)
+        }
         _ => return turn.cluster.apply(action).ok(),
     };
     if turn.cluster.options().is_without(LOST_SNAPSHOT) {
@@ -99,10 +104,12 @@ pub(super) fn apply(turn: &mut Turn<'_>, action: Action) -> Option<Effect> {
 }
 
 /// Whether a server has replaced its log by a snapshot, and this is not durable yet.
-fn is_installing(cluster: &Cluster, id: NodeId) -> bool {
-    let server = &cluster.servers()[position(id)];
-    let (Some(written), Some(durable)) = (server.written(), server.durable()) else { return false };
+#[inline]
+fn is_installing(cluster: &Cluster, server: &ObservedServer) -> bool {
+    let Some(base) = server.written().map(|log| log.base).filter(|base| 0 < base.index.0) else {
+        return false;
+    };
     // A snapshot of its own would cover only entries that the server holds.
-    let is_received = durable.base.index < written.base.index && !durable.contains(written.base);
-    is_received && *cluster.status(position(id)) == Status::Up
+    let is_received = server.durable().is_some_and(|log| log.base.index < base.index && !log.contains(base));
+    is_received && *cluster.status(position(server.id)) == Status::Up
 }
