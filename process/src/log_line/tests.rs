@@ -8,7 +8,11 @@ fn a_line_has_a_level_and_a_template() {
     for (line, level, template) in [
         ("[7] [WRN] RAFT [yrzKKRBu] bad entry 12 13", warn, "RAFT * bad entry *"),
         (r#"{"level":"error","ts":"x","msg":"no wal","error":"EOF"}"#, error, "no wal: EOF"),
-        (r#"{"trace_id":"7f","level":"error","msg":"no wal","part":"index"}"#, error, "no wal part=index"),
+        (
+            r#"{"trace_id":"7f","level":"error","msg":"no wal","part":"index"}"#,
+            error,
+            "no wal part=index trace_id=*",
+        ),
         (r#"{"error":"EOF","level":"info","msg":"retrying"}"#, info, "retrying: EOF"),
         (r#"{"level":50,"pid":3,"msg":"torn"}"#, error, "torn"),
         ("2026-01-01T00:00:01Z|00012|raft|WARN|lost ü", warn, "raft lost ü"),
