@@ -133,10 +133,10 @@ fn a_broken_outdated_or_empty_file_is_refused_and_kept() {
     for (text, complaint) in [
         ("KnownFailures(version: 1, failures: [".to_owned(), "is never closed"),
         (
-            "KnownFailures(version: 4, entries: [])".to_owned(),
-            "reads versions 1 to 3, not 4: update wavetank",
+            "KnownFailures(version: 5, entries: [])".to_owned(),
+            "reads versions 1 to 4, not 5: update wavetank",
         ),
-        ("KnownFailures(version: 0, failures: [])".to_owned(), "reads versions 1 to 3, not 0"),
+        ("KnownFailures(version: 0, failures: [])".to_owned(), "reads versions 1 to 4, not 0"),
         ("# My notes".to_owned(), "invalid file of known failures"),
         (with_entries(r#"(signature: (check: "Panic"), reasn: "x")"#), "reasn"),
         (with_entries(r#"(signature: (check: "Votes", rule: "gone"))"#), "there is no such rule"),
