@@ -8,11 +8,14 @@ use wavetank::{
     checks::{Fact, Finding, ObservedServer, Violation},
     explore::{Summary, explore_implementation},
     implementation::Evidence,
-    run::Verdict,
+    run::{Keep, Verdict, run_seed_of},
     sim::signature::StableSignature,
 };
 
-use crate::child::{assert_says, run_test};
+use crate::{
+    child::{assert_says, run_test},
+    conditions::{Shows, assert_sight},
+};
 
 fn explore(bugs: &[Bug], seeds: u64) -> Summary {
     explore_implementation(&black_box::with(bugs), 0..seeds, |_| std::ops::ControlFlow::Continue(()))
@@ -249,4 +252,26 @@ mod command {
         expect("explore --seeds 10", true, "also run with `--without power_loss`");
         expect("explore --seeds 10 --without power_loss", true, "10 passed");
     }
+}
+
+#[test]
+fn a_condition_that_needs_more_than_a_service_shows_is_an_error() {
+    assert_sight(&Harness::implementation(black_box::with(&[])), Shows::Status);
+    assert_sight(&Harness::implementation(black_box::with(&[Bug::NoStatus])), Shows::Answers);
+}
+
+#[test]
+fn a_leader_is_known_to_have_campaigned_and_committed() {
+    let steps = r#"run_for("3s"), expect(campaigned(leader)), expect(commit_at_least(leader, 1))"#;
+    Harness::implementation(black_box::with(&[])).play(steps);
+}
+
+#[test]
+fn served_probers_slow_down_while_another_is_stuck() {
+    let run = |bugs: &[Bug], seed| run_seed_of(&black_box::with(bugs), seed, Keep::default());
+    let mut runs = (0..8).map(|seed| (seed, run(&[Bug::RefusesKey("once1")], seed)));
+    let (seed, stuck) = runs.find(|(_, report)| report.verdict.violation().is_some()).unwrap();
+    assert_eq!(stuck.verdict.violation().unwrap().about.kind.as_deref(), Some("member-does-not-serve"));
+    let answered = [&stuck, &run(&[], seed)].map(|report| report.operations.completed);
+    assert!(answered[0] < answered[1] + 400, "{answered:?}");
 }

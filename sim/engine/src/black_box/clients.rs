@@ -5,9 +5,10 @@
 //! check applies instead.
 //!
 //! After the faults, each member gets a *prober*: a client that writes a key of its own through that
-//! member, and then reads the other keys. So a lost write is found even if no other client reads it.
+//! member, and then reads the other keys. So a lost write is found even if no other client reads it. A
+//! prober whose answers tell it nothing new slows down, so a stalled cluster costs few requests.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, mem};
 
 use bytes::Bytes;
 use linearizability::{OperationId, OutcomeCounts, Verdict, Violation};
@@ -35,6 +36,12 @@ const ONCE: &str = "once";
 
 /// The keys of probers begin with this.
 const PROBE: &str = "probe";
+
+/// After this many answers without news, a prober pauses for an election timeout.
+const QUICK_ANSWERS: u64 = 20;
+
+/// The pause is divided by this if the recovery waits for the prober, so that it hardly shortens the time limit.
+const AWAITED_DIVISOR: u64 = 4;
 
 /// See the [module documentation](self).
 pub(crate) struct Clients {
@@ -73,6 +80,14 @@ struct Seen {
     /// Whether one of the service's own requests has succeeded, and whether `Final` has.
     has_called: bool,
     has_finished: bool,
+    /// The number of its answers since one has changed `values`, `has_called` or `has_finished`.
+    answers_without_news: u64,
+}
+
+impl Seen {
+    fn count_answer(&mut self, is_news: bool) {
+        self.answers_without_news = if is_news { 0 } else { self.answers_without_news + 1 };
+    }
 }
 
 /// Why a prober has to read a key again.
@@ -205,14 +220,15 @@ impl Clients {
 
     fn complete_own(&mut self, client: ClientId, kind: Option<OperationKind>) {
         let seen = self.seen.entry(client).or_default();
-        match kind {
+        let was_known = match kind {
             Some(OperationKind::Request) => {
-                seen.has_called = true;
                 *self.successes.entry(OPERATION_SUCCEEDED).or_default() += 1;
+                mem::replace(&mut seen.has_called, true)
             }
-            Some(_) => (),
-            None => seen.has_finished = true,
-        }
+            Some(_) => true,
+            None => mem::replace(&mut seen.has_finished, true),
+        };
+        seen.count_answer(!was_known);
     }
 
     /// Whether a prober has read one of its own writes. Without keys, any request counts.
@@ -256,7 +272,9 @@ impl Clients {
             let value = shown(value.as_deref());
             self.invented = Some(format!("{client} read {value} from {key}, but no client has written that"));
         }
-        self.seen.entry(client).or_default().values.insert(key, value);
+        let seen = self.seen.entry(client).or_default();
+        seen.count_answer(seen.values.get(&key) != Some(&value));
+        seen.values.insert(key, value);
     }
 }
 
@@ -448,6 +466,17 @@ impl Recorder for Clients {
         self.declared.final_factor?;
         let is_final = matches!(self.own.get(&operation), Some((_, None)));
         is_final.then(|| Span::from_nanos(self.declared.timeout_of(FINAL)))
+    }
+
+    fn extra_pause(&self, client: ClientId) -> Span {
+        let has_no_news =
+            self.seen.get(&client).is_some_and(|seen| QUICK_ANSWERS < seen.answers_without_news);
+        if !has_no_news || !self.probers.contains(&client) {
+            return Span::ZERO;
+        }
+        let has_to_read = self.keys().any(|key| self.reread(client, key, &self.probers).is_some());
+        let is_awaited = !self.is_served(client) || self.lacks_final(client) || has_to_read;
+        Span::from_nanos(self.declared.election_timeout) / if is_awaited { AWAITED_DIVISOR } else { 1 }
     }
 
     fn omits(&self, operation: &str) -> bool {

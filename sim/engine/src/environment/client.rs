@@ -299,6 +299,7 @@ impl Client {
                 self.waiting_since = None;
                 self.status = Some(Status::Done(bytes));
                 self.rest(now, choices);
+                self.rested_at = self.rested_at.map(|usual| usual + recorder.extra_pause(self.id));
             }
             Outcome::Refused { leader } => {
                 let open = self.open.insert(open);

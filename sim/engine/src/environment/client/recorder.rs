@@ -138,6 +138,12 @@ pub trait Recorder {
         None
     }
 
+    /// Returns how much longer than usual a client pauses after the answer that it has just got.
+    #[doc(hidden)] // Internal.
+    fn extra_pause(&self, _client: ClientId) -> Span {
+        Span::ZERO
+    }
+
     /// Returns `true` if this run leaves out the service's operation with this name.
     #[doc(hidden)] // Internal.
     fn omits(&self, _operation: &str) -> bool {
