@@ -27,7 +27,10 @@ pub(crate) fn assert_recorded(file: &str, subject: &str, results: &[String]) {
     let mut folders = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors();
     let path = folders.find(|folder| folder.join("Cargo.lock").exists()).unwrap().join(file);
     let prefix = format!("{subject} ");
-    let now = String::from_iter(results.iter().map(|result| format!("{prefix}{result}\n")));
+    let mut now = Vec::from_iter(results.iter().map(|result| format!("{prefix}{result}\n")));
+    // The file is sorted as text, so seed 10 comes before seed 2.
+    now.sort_unstable();
+    let now = now.concat();
 
     let lock = LOCK.lock().unwrap();
     let text = fs::read_to_string(&path).unwrap();
