@@ -61,7 +61,10 @@ fn a_wrong_port_of_the_client_is_shown_with_the_listeners() {
 
 #[test]
 fn failed_reads_are_not_called_refusals() {
-    let subject = store("").without("client").with(r#"client: ["python3", "-S", "leader.py", "{id}"]"#);
+    let subject = store("")
+        .without("client")
+        .with(r#"client: ["python3", "-S", "leader.py", "{id}"]"#)
+        .edited("get, put, delete, append, status, setup, final, check", "get, put");
     subject.write("wavetank_client.py", include_str!("../../embedded/service/wavetank_client.py"));
     let client = [
         "import sys, wavetank_client as w",
