@@ -70,6 +70,7 @@ func encode(value proto.Message) []byte {
 func decode[T proto.Message](data []byte) T {
 	var none T
 	value := none.ProtoReflect().New().Interface()
-	must(proto.Unmarshal(data, value))
+	// The value is new, so it need not be reset.
+	must(proto.UnmarshalOptions{Merge: true}.Unmarshal(data, value))
 	return value.(T)
 }

@@ -24,7 +24,7 @@ type input struct {
 	Server       int
 	Start        *start
 	Ticks        int
-	Receive      *struct{ Message struct{ Data []byte } }
+	Receive      struct{ Message struct{ Data []byte } }
 	Propose      *string
 	Durable      *uint64
 	Applied      uint64

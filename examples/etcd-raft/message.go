@@ -1,5 +1,7 @@
 package main
 
+import "math"
+
 // The numbers of message types in the library's wire format.
 const (
 	msgProp           = 2
@@ -21,7 +23,8 @@ const (
 )
 
 // names has wavetank's name for each type of message that servers exchange.
-var names = map[int]string{
+// It has room for all other types too.
+var names = [math.MaxUint8]string{
 	msgProp:           "Propose",
 	msgApp:            "AppendEntries",
 	msgAppResp:        "AppendEntriesReply",

@@ -81,14 +81,15 @@ func (s *server) answer(in *input) *answer {
 
 	s.out.Role = s.state.role
 	s.out.Leader = s.state.leader
-	if s.state.role == "follower" && s.node.BasicStatus().Lead == 0 {
+	leader := s.node.BasicStatus().Lead
+	if s.state.role == "follower" && leader == 0 {
 		// The library may have started an election, whose Ready has to wait for Advance.
 		s.out.Leader = 0
 	}
 	s.out.Term = s.state.term
 	s.out.Vote = s.state.vote
 	s.out.Commit = s.state.commit
-	s.out.Ticks = s.ticksUntilTimeout()
+	s.out.Ticks = s.ticksUntilTimeout(leader)
 	if s.holdsCommitBack() {
 		s.out.Commit = s.previous.Commit
 	}
@@ -104,10 +105,10 @@ func (s *server) handle(in *input) error {
 	switch {
 	case in.Ticks != 0:
 		// Like a time.Ticker, this drops the ticks that a paused process has missed.
-		for i := min(in.Ticks, s.ticksUntilTimeout()); 0 < i; i-- {
+		for i := min(in.Ticks, s.previous.Ticks); 0 < i; i-- {
 			s.node.Tick()
 		}
-	case in.Receive != nil:
+	case in.Receive.Message.Data != nil:
 		return s.receive(decode[message](in.Receive.Message.Data))
 	case in.Propose != nil:
 		return s.node.Propose([]byte(*in.Propose))
@@ -210,10 +211,10 @@ func (s *server) isVoter() bool {
 	return false
 }
 
-func (s *server) ticksUntilTimeout() int {
+func (s *server) ticksUntilTimeout(leader uint64) int {
 	elapsed := int(s.timers.electionElapsed.Int())
 	ticks := int(s.timers.electionTimeout.Int()) - elapsed
-	if s.node.BasicStatus().Lead == s.start.ID {
+	if leader == s.start.ID {
 		ticks = min(s.start.ElectionTicks-elapsed, s.start.HeartbeatTicks-int(s.timers.heartbeatElapsed.Int()))
 	} else if ticks < 1 && !s.isVoter() {
 		// Its timer is never reset, since it does not campaign.
