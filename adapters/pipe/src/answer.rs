@@ -113,8 +113,13 @@ pub(crate) struct Outgoing<'a> {
     /// Whether the message leaves before the present writes are durable.
     #[serde(default)]
     pub(crate) early: bool,
-    #[serde(borrow)]
-    pub(crate) message: &'a RawValue,
+    /// Its JSON.
+    #[serde(borrow, deserialize_with = "raw_json")]
+    pub(crate) message: &'a str,
+}
+
+fn raw_json<'a, D: Deserializer<'a>>(value: D) -> Result<&'a str, D::Error> {
+    <&RawValue>::deserialize(value).map(RawValue::get)
 }
 
 impl<'a> ProgramAnswer<'a> {

@@ -261,7 +261,7 @@ impl Mirror {
     /// Sends a message as soon as everything that it rests on is durable. If the message names a
     /// snapshot, the snapshot is sent with it. An early message rests on nothing.
     fn send(&mut self, Outgoing { to, early, message }: Outgoing<'_>) -> Result<(), String> {
-        let read = ProgramMessage::read(message.get().as_bytes())?;
+        let read = ProgramMessage::read(message.as_bytes())?;
         let message = read.bytes.clone();
         let outputs = &mut self.undrained.outputs;
         let Some(index) = read.snapshot else {

@@ -11,7 +11,7 @@ use serde::Deserialize;
 use serde_json::Deserializer;
 use wavetank_process::Role;
 
-use super::ProgramAnswer;
+use super::{Outgoing, ProgramAnswer};
 
 /// Reads a usual answer. If its members have the text `known_members`, they are not parsed again.
 pub(super) fn read<'a>(line: &'a str, known_members: &str) -> Option<ProgramAnswer<'a>> {
@@ -37,7 +37,7 @@ pub(super) fn read<'a>(line: &'a str, known_members: &str) -> Option<ProgramAnsw
                 answer.members = if is_known { None } else { text.value()? };
                 answer.members_text = Some(&line[start..text.position()]);
             }
-            b"send" => answer.send = text.value()?,
+            b"send" => answer.send = text.outgoing_list()?,
             b"log" => answer.log = text.value()?,
             b"reads" => answer.reads = text.value()?,
             b"store" => answer.store = text.value()?,
@@ -83,17 +83,24 @@ impl<'a> Cursor<'a> {
         true
     }
 
-    /// Reads up to the next quote. Escapes are not decoded, so a string with one equals no known name.
+    /// Reads a string without escapes.
     fn string(&mut self) -> Option<&'a [u8]> {
         let [b'"', text @ ..] = self.rest else { return None };
-        self.rest = text;
-        while let [first, rest @ ..] = self.rest {
-            self.rest = rest;
-            if *first == b'"' {
-                return Some(&text[..text.len() - rest.len() - 1]);
+        let mut rest = text;
+        loop {
+            match rest {
+                [b'"', after @ ..] => {
+                    self.rest = after;
+                    return Some(&text[..text.len() - rest.len()]);
+                }
+                [] | [b'\\' | ..b' ', ..] => return None,
+                [_, after @ ..] => rest = after,
             }
         }
-        None
+    }
+
+    fn boolean(&mut self) -> Option<bool> {
+        if self.word("true") { Some(true) } else { self.word("false").then_some(false) }
     }
 
     fn role(&mut self) -> Option<Role> {
@@ -128,6 +135,51 @@ impl<'a> Cursor<'a> {
         }
     }
 
+    fn outgoing_list(&mut self) -> Option<Vec<Outgoing<'a>>> {
+        let mut list = Vec::new();
+        self.sign(b'[')?;
+        while self.sign(b']').is_none() {
+            if !list.is_empty() {
+                self.sign(b',')?;
+            }
+            let start = self.rest;
+            list.push(self.usual_outgoing().or_else(|| {
+                self.rest = start;
+                self.value()
+            })?);
+        }
+        Some(list)
+    }
+
+    /// Reads the fields in the order of the protocol's description.
+    fn usual_outgoing(&mut self) -> Option<Outgoing<'a>> {
+        self.word(r#"{"to":"#).then_some(())?;
+        let to = NodeId::new(self.number()?)?;
+        let early = self.word(r#","early":"#) && self.boolean()?;
+        self.word(r#","message":"#).then_some(())?;
+        let start = self.position();
+        self.flat_object()?;
+        let message = &self.line[start..self.position()];
+        self.word("}").then_some(Outgoing { to, early, message })
+    }
+
+    /// Passes over an object that has only strings, numbers and booleans.
+    fn flat_object(&mut self) -> Option<()> {
+        self.sign(b'{')?;
+        loop {
+            self.string()?;
+            self.sign(b':')?;
+            match self.rest {
+                [b'"', ..] => _ = self.string()?,
+                [b'0'..=b'9', ..] => _ = self.number()?,
+                _ => _ = self.boolean()?,
+            }
+            if self.sign(b',').is_none() {
+                return self.word("}").then_some(());
+            }
+        }
+    }
+
     /// Leaves one value to serde.
     fn value<T: Deserialize<'a>>(&mut self) -> Option<T> {
         let mut values = Deserializer::from_str(&self.line[self.position()..]).into_iter();
@@ -143,11 +195,15 @@ mod tests {
 
     const MEMBERS: &str = r#"{"voters":[1,2]}"#;
 
-    const USUAL: [&str; 4] = [
+    const USUAL: [&str; 5] = [
         r#"{"role":"leader","term":10,"vote":1,"leader":null,"commit":0,"members":{"voters":[1,2]},"ticks":2}"#,
         "{\"commit\": 18446744073709551615, \"role\": \"pre-candidate\", \"term\": 1, \"members\": null}\n",
         r#"{"role":"follower","term":1,"commit":1,"send":[{"to":2,"message":{"é":"\"}"}}],"store":{"a":null}}"#,
         r#"{"role":"candidate","term":1,"commit":1,"log":{"after":0,"entries":[]},"reads":[{"read":1}]}"#,
+        concat!(
+            r#"{"role":"leader","term":1,"commit":1,"send":[{"to":2,"early":true,"message":{"type":"A","term":10}},"#,
+            r#"{"to":3,"message":{"ok":false}},{"to":3,"message":{"a":[]}}]}"#,
+        ),
     ];
 
     /// Returns whether the line is usual.
@@ -165,7 +221,8 @@ mod tests {
             for (index, old) in line.char_indices() {
                 let (before, after) = (&line[..index], &line[index + old.len_utf8()..]);
                 compare(before);
-                for new in ["", " ", "0", "9", "-", ".", "e", "\"", "\\", ",", ":", "{", "}", "é"] {
+                for new in ["", " ", "0", "9", "-", ".", "e", "\"", "\\", ",", ":", "{", "}", "]", "\t", "é"]
+                {
                     compare(&format!("{before}{new}{after}"));
                     compare(&format!("{before}{old}{new}{after}"));
                 }
