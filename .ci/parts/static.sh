@@ -5,6 +5,9 @@
 all_targets=(--lib --bins --benches --examples --test '*')
 
 part_lints() {
+    # Cargo locks its folder, and other parts may be building.
+    CARGO_TARGET_DIR=$CARGO_TARGET_DIR/lints
+    mkdir -p "$CARGO_TARGET_DIR/tmp"
     step "formatting" cargo fmt --all --check
     # With `--all`, this would check the main workspace again.
     step "formatting of the examples" env --chdir examples cargo fmt --check

@@ -23,7 +23,7 @@ const (
 )
 
 // names has wavetank's name for each type of message that servers exchange.
-// It has room for all other types too.
+// Other types have an empty name, which checkMessage reports.
 var names = [math.MaxUint8]string{
 	msgProp:           "Propose",
 	msgApp:            "AppendEntries",

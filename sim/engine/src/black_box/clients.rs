@@ -37,10 +37,10 @@ const ONCE: &str = "once";
 /// The keys of probers begin with this.
 const PROBE: &str = "probe";
 
-/// After this many answers without news, a prober pauses for an election timeout.
+/// After more than this many answers without news, a prober pauses for an election timeout.
 const QUICK_ANSWERS: u64 = 20;
 
-/// The pause is divided by this if the recovery waits for the prober, so that it hardly shortens the time limit.
+/// The pause is divided by this if the recovery waits for the prober, so that it soon notices a recovery.
 const AWAITED_DIVISOR: u64 = 4;
 
 /// See the [module documentation](self).
@@ -80,7 +80,7 @@ struct Seen {
     /// Whether one of the service's own requests has succeeded, and whether `Final` has.
     has_called: bool,
     has_finished: bool,
-    /// The number of its answers since one has changed `values`, `has_called` or `has_finished`.
+    /// The number of its reads and own operations since one has changed `values`, `has_called` or `has_finished`.
     answers_without_news: u64,
 }
 
