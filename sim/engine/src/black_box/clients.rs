@@ -80,7 +80,7 @@ struct Seen {
     /// Whether one of the service's own requests has succeeded, and whether `Final` has.
     has_called: bool,
     has_finished: bool,
-    /// The number of its reads and own operations since one has changed `values`, `has_called` or `has_finished`.
+    /// The number of its reads and own operations since the last new value or first success.
     answers_without_news: u64,
 }
 
