@@ -215,10 +215,11 @@ impl Gate {
                     "looking for the fault that a frequent failure needs: {}",
                     signature.check
                 ));
-                seen.needs.insert(
-                    signature.clone(),
-                    needs::find(signature, &occurrences.first_seeds, &injected, run),
-                );
+                let faults = needs::find(signature, &occurrences.first_seeds, &injected, run);
+                if faults.is_empty() {
+                    announce("found no single fault without which this failure is gone");
+                }
+                seen.needs.insert(signature.clone(), faults);
             }
         }
     }
