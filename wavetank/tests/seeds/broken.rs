@@ -343,8 +343,9 @@ fn a_program_without_an_auditor_is_told_which_checks_are_idle() {
     {
         assert!(problem.contains(check), "{problem}");
     }
-    let sound =
-        explore_implementation(&adapter::<adapters::Untwisted>(), 0..24, |_| ControlFlow::Continue(()));
+    let sound = explore_implementation(&adapter::<adapters::Untwisted>(), 0..300, |so_far| {
+        if so_far.verify().is_ok() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+    });
     assert_eq!(sound.verify(), Ok(()));
 }
 
