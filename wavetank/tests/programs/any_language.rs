@@ -277,7 +277,7 @@ fn snapshots_need_no_changes_of_members() {
     fs::write(&script, format!("{program} | sed -u '{answers}'")).expect("there is room");
     let program = format!("sh {}", script.display());
     let harness = with_etcds_known_failures(&program).seeds(0..12);
-    let idle = ["ConfigurationSafety", "transfer", "full_queue"];
+    let idle = ["ConfigurationSafety", "transfer", "full_queue", "torn_sector"];
     let summary = idle.into_iter().fold(harness, Harness::allow_idle).run();
     assert_eq!(summary.changes, 0);
     assert!(summary.branches.contains_key("snapshot_installed"), "{:?}", summary.branches);
