@@ -127,17 +127,15 @@ fn a_failing_script_is_shrunk_and_reported() {
 #[test]
 fn a_failing_configuration_is_reported_in_a_few_lines() {
     let harness = Harness::implementation(implementation::built_in().remove(0)).check(|| OneTerm);
-    let report = |seed| {
-        let mut runner = runner(8);
-        runner = TestRunner::new_with_rng(
-            ProptestConfig { max_shrink_iters: 10, ..runner.config().clone() },
-            runner.new_rng(),
-        );
+    let mut source = runner(8);
+    let config = ProptestConfig { max_shrink_iters: 10, ..source.config().clone() };
+    let mut reports = (0..8).map(|_| {
+        let mut runner = TestRunner::new_with_rng(config.clone(), source.new_rng());
         let result =
-            runner.run(&harness.run_options(), |options| Ok(harness.run_one(&options, seed).map(drop)?));
+            runner.run(&harness.run_options(), |options| Ok(harness.run_one(&options, 1).map(drop)?));
         result.expect_err("it must fail").to_string()
-    };
-    // The steps of some runs print more events than those of others.
-    let short = (1..8).map(report).find(|printed| printed.lines().count() <= MAX_LINES);
-    assert_short(&short.unwrap_or_else(|| report(1)), &harness);
+    });
+    // Some configurations, such as those with pre-votes, make the same steps print more events.
+    let short = reports.find(|printed| printed.lines().count() <= MAX_LINES);
+    assert_short(&short.expect("no report is short"), &harness);
 }
