@@ -104,12 +104,10 @@ impl Check for OneTerm {
     }
 }
 
-const MAX_LINES: usize = 45;
-
 /// Asserts that what proptest prints is a short report, whose scenario fails.
 fn assert_short(printed: &str, harness: &Harness) {
     assert!(printed.contains("violates OneTerm") && printed.contains("steps to reproduce"), "{printed}");
-    assert!(printed.lines().count() <= MAX_LINES, "{printed}");
+    assert!(printed.lines().count() <= 45, "{printed}");
     let scenario = printed.split_whitespace().find_map(|word| word.strip_prefix("WAVETANK_SCENARIO="));
     let failure = harness.try_play(scenario.expect("it names one")).expect_err("it must fail");
     assert!(failure.to_string().contains("violates OneTerm"), "{failure}");
@@ -127,15 +125,11 @@ fn a_failing_script_is_shrunk_and_reported() {
 #[test]
 fn a_failing_configuration_is_reported_in_a_few_lines() {
     let harness = Harness::implementation(implementation::built_in().remove(0)).check(|| OneTerm);
-    let mut source = runner(8);
-    let config = ProptestConfig { max_shrink_iters: 10, ..source.config().clone() };
-    let mut reports = (0..8).map(|_| {
-        let mut runner = TestRunner::new_with_rng(config.clone(), source.new_rng());
-        let result =
-            runner.run(&harness.run_options(), |options| Ok(harness.run_one(&options, 1).map(drop)?));
-        result.expect_err("it must fail").to_string()
-    });
-    // Some configurations, such as those with pre-votes, make the same steps print more events.
-    let short = reports.find(|printed| printed.lines().count() <= MAX_LINES);
-    assert_short(&short.expect("no report is short"), &harness);
+    let mut runner = runner(8);
+    runner = TestRunner::new_with_rng(
+        ProptestConfig { max_shrink_iters: 10, ..runner.config().clone() },
+        runner.new_rng(),
+    );
+    let result = runner.run(&harness.run_options(), |options| Ok(harness.run_one(&options, 1).map(drop)?));
+    assert_short(&result.expect_err("it must fail").to_string(), &harness);
 }
