@@ -86,18 +86,22 @@ fn scripts_elect_leaders_although_voters_refuse_after_their_start() {
     assert!(15 < written.get(), "a write was acknowledged in {} of 60", written.get());
 }
 
-/// No leader of a later term than the first commits an entry.
-struct OneTerm;
+/// No leader of this term or a later one commits an entry.
+struct NoCommitFromTerm(u64);
 
-impl Check for OneTerm {
+impl Check for NoCommitFromTerm {
     fn name(&self) -> &'static str {
-        "OneTerm"
+        "NoCommitFromTerm"
     }
 
     fn check(&mut self, fact: &Fact<'_>, _: usize, _: &[ObservedServer]) -> Finding {
         match fact {
             Fact::Observed { before, now } if now.role == Role::Leader && before.commit < now.commit => {
-                if 1 < now.term.0 { Finding::violated("a later leader commits") } else { Finding::Holds }
+                if self.0 <= now.term.0 {
+                    Finding::violated("a leader commits")
+                } else {
+                    Finding::Holds
+                }
             }
             _ => Finding::Unconcerned,
         }
@@ -106,16 +110,19 @@ impl Check for OneTerm {
 
 /// Asserts that what proptest prints is a short report, whose scenario fails.
 fn assert_short(printed: &str, harness: &Harness) {
-    assert!(printed.contains("violates OneTerm") && printed.contains("steps to reproduce"), "{printed}");
+    assert!(
+        printed.contains("violates NoCommitFromTerm") && printed.contains("steps to reproduce"),
+        "{printed}"
+    );
     assert!(printed.lines().count() <= 45, "{printed}");
     let scenario = printed.split_whitespace().find_map(|word| word.strip_prefix("WAVETANK_SCENARIO="));
     let failure = harness.try_play(scenario.expect("it names one")).expect_err("it must fail");
-    assert!(failure.to_string().contains("violates OneTerm"), "{failure}");
+    assert!(failure.to_string().contains("violates NoCommitFromTerm"), "{failure}");
 }
 
 #[test]
 fn a_failing_script_is_shrunk_and_reported() {
-    let harness = Harness::implementation(implementation::built_in().remove(0)).check(|| OneTerm);
+    let harness = Harness::implementation(implementation::built_in().remove(0)).check(|| NoCommitFromTerm(2));
     let result = runner(256).run(&scripts(3), |script| Ok(harness.try_play(script).map(drop)?));
     let Err(error @ TestError::Fail(_, script)) = &result else { panic!("it must fail: {result:?}") };
     assert!(script.0.steps.len() <= 8, "{script:?}");
@@ -124,7 +131,8 @@ fn a_failing_script_is_shrunk_and_reported() {
 
 #[test]
 fn a_failing_configuration_is_reported_in_a_few_lines() {
-    let harness = Harness::implementation(implementation::built_in().remove(0)).check(|| OneTerm);
+    // One election is enough for this failure, so the steps are equally short for any seed.
+    let harness = Harness::implementation(implementation::built_in().remove(0)).check(|| NoCommitFromTerm(1));
     let mut runner = runner(8);
     runner = TestRunner::new_with_rng(
         ProptestConfig { max_shrink_iters: 10, ..runner.config().clone() },
