@@ -6,7 +6,7 @@
 //!
 //! After the faults, each member gets a *prober*: a client that writes a key of its own through that
 //! member, and then reads the other keys. So a lost write is found even if no other client reads it. A
-//! prober whose answers tell it nothing new slows down, so a stalled cluster costs few requests.
+//! prober that keeps getting the same answers backs off, so a stalled cluster costs few requests.
 
 use std::{collections::BTreeSet, mem};
 
@@ -37,10 +37,10 @@ const ONCE: &str = "once";
 /// The keys of probers begin with this.
 const PROBE: &str = "probe";
 
-/// After more than this many answers without news, a prober pauses for an election timeout.
-const QUICK_ANSWERS: u64 = 20;
+/// After more than this many repeated answers, a prober backs off for an election timeout.
+const REPEATS_BEFORE_BACK_OFF: u64 = 20;
 
-/// The pause is divided by this if the recovery waits for the prober, so that it soon notices a recovery.
+/// The back-off is divided by this while the recovery waits for the prober, which must notice progress soon.
 const AWAITED_DIVISOR: u64 = 4;
 
 /// See the [module documentation](self).
@@ -81,12 +81,12 @@ struct Seen {
     has_called: bool,
     has_finished: bool,
     /// The number of its reads and own operations since the last new value or first success.
-    answers_without_news: u64,
+    repeated_answers: u64,
 }
 
 impl Seen {
-    fn count_answer(&mut self, is_news: bool) {
-        self.answers_without_news = if is_news { 0 } else { self.answers_without_news + 1 };
+    fn count_answer(&mut self, is_new: bool) {
+        self.repeated_answers = if is_new { 0 } else { self.repeated_answers + 1 };
     }
 }
 
@@ -468,10 +468,10 @@ impl Recorder for Clients {
         is_final.then(|| Span::from_nanos(self.declared.timeout_of(FINAL)))
     }
 
-    fn extra_pause(&self, client: ClientId) -> Span {
-        let has_no_news =
-            self.seen.get(&client).is_some_and(|seen| QUICK_ANSWERS < seen.answers_without_news);
-        if !has_no_news || !self.probers.contains(&client) {
+    fn back_off(&self, client: ClientId) -> Span {
+        let is_stalled =
+            self.seen.get(&client).is_some_and(|seen| REPEATS_BEFORE_BACK_OFF < seen.repeated_answers);
+        if !is_stalled || !self.probers.contains(&client) {
             return Span::ZERO;
         }
         let has_to_read = self.keys().any(|key| self.reread(client, key, &self.probers).is_some());

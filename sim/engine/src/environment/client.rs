@@ -299,7 +299,7 @@ impl Client {
                 self.waiting_since = None;
                 self.status = Some(Status::Done(bytes));
                 self.rest(now, choices);
-                self.rested_at = self.rested_at.map(|usual| usual + recorder.extra_pause(self.id));
+                self.rested_at = self.rested_at.map(|usual| usual + recorder.back_off(self.id));
             }
             Outcome::Refused { leader } => {
                 let open = self.open.insert(open);

@@ -138,9 +138,9 @@ pub trait Recorder {
         None
     }
 
-    /// Returns how much longer than usual a client pauses after the answer that it has just got.
+    /// Returns the back-off that a client adds to its usual pause after its latest answer.
     #[doc(hidden)] // Internal.
-    fn extra_pause(&self, _client: ClientId) -> Span {
+    fn back_off(&self, _client: ClientId) -> Span {
         Span::ZERO
     }
 
