@@ -83,6 +83,12 @@ impl<'a> Cursor<'a> {
         true
     }
 
+    /// Passes over this quoted key and its colon.
+    fn key(&mut self, quoted: &str) -> Option<()> {
+        self.word(quoted).then_some(())?;
+        self.sign(b':')
+    }
+
     /// Reads a string without escapes.
     fn string(&mut self) -> Option<&'a [u8]> {
         let [b'"', text @ ..] = self.rest else { return None };
@@ -153,10 +159,17 @@ impl<'a> Cursor<'a> {
 
     /// Reads the fields in the order of the protocol's description.
     fn usual_outgoing(&mut self) -> Option<Outgoing<'a>> {
-        self.word(r#"{"to":"#).then_some(())?;
+        self.sign(b'{')?;
+        self.key(r#""to""#)?;
         let to = NodeId::new(self.number()?)?;
-        let early = self.word(r#","early":"#) && self.boolean()?;
-        self.word(r#","message":"#).then_some(())?;
+        self.sign(b',')?;
+        let mut early = false;
+        if self.word(r#""early""#) {
+            self.sign(b':')?;
+            early = self.boolean()?;
+            self.sign(b',')?;
+        }
+        self.key(r#""message""#)?;
         let start = self.position();
         self.flat_object()?;
         let message = &self.line[start..self.position()];
@@ -195,11 +208,12 @@ mod tests {
 
     const MEMBERS: &str = r#"{"voters":[1,2]}"#;
 
-    const USUAL: [&str; 5] = [
+    const USUAL: [&str; 6] = [
         r#"{"role":"leader","term":10,"vote":1,"leader":null,"commit":0,"members":{"voters":[1,2]},"ticks":2}"#,
         "{\"commit\": 18446744073709551615, \"role\": \"pre-candidate\", \"term\": 1, \"members\": null}\n",
         r#"{"role":"follower","term":1,"commit":1,"send":[{"to":2,"message":{"é":"\"}"}}],"store":{"a":null}}"#,
         r#"{"role":"candidate","term":1,"commit":1,"log":{"after":0,"entries":[]},"reads":[{"read":1}]}"#,
+        r#"{"role": "leader", "term": 1, "commit": 1, "send": [{"to": 2, "early": true, "message": {"a": 1}}]}"#,
         concat!(
             r#"{"role":"leader","term":1,"commit":1,"send":[{"to":2,"early":true,"message":{"type":"A","term":10}},"#,
             r#"{"to":3,"message":{"ok":false}},{"to":3,"message":{"a":[]}}]}"#,
