@@ -217,7 +217,7 @@ impl Gate {
                 ));
                 let faults = needs::find(signature, &occurrences.first_seeds, &injected, run);
                 if faults.is_empty() {
-                    announce("found no single fault without which this failure is gone");
+                    announce("the failure still occurs when any one kind of fault is disabled");
                 }
                 seen.needs.insert(signature.clone(), faults);
             }

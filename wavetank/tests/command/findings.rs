@@ -60,9 +60,13 @@ fn the_summary_of_an_exam_has_its_failed_and_its_unasked_questions() {
         .exited(1);
     assert!(!told.stdout.contains("ordinary election"), "{told:?}");
     let summary = sandbox.read("exam.md");
-    for part in
-        ["1 new, 0 known", "in 1 question", "second-vote-in-a-term --trace", "- random runs", "only left out"]
-    {
+    for part in [
+        "1 new, 0 known",
+        "in question second",
+        "second-vote-in-a-term --trace",
+        "- random runs",
+        "only left out",
+    ] {
         assert!(summary.contains(part), "{part}: {summary}");
     }
 }

@@ -281,3 +281,27 @@ fn the_recovery_phase_leaves_out_faults_that_are_turned_off() {
     assert!(sandbox.read("run.ron").contains(r#""reorder""#));
     sandbox.wavetank(&["replay", "run.ron"]).exited(0);
 }
+
+#[test]
+#[ignore = "needs python3"]
+fn accepting_names_the_fault_that_a_frequent_failure_needs() {
+    let accept = |name: &str, edit: (&str, &str)| {
+        let sandbox = Sandbox::with_python(name);
+        let program = sandbox.raft("raft.py", &[edit]);
+        // These faults restart servers too.
+        let without = "--without=failing_disk,full_disk,rotten_disk";
+        let explore = ["explore", &program, "--seeds=16", without, "--accept"];
+        let told = with_known(&sandbox, &[&explore]).exited(0);
+        (told, sandbox.read("known.ron"))
+    };
+
+    let (told, file) = accept("known-needs", (r#"start["vote"]"#, r#"start["vote"] and 1 // 0"#));
+    assert!(file.contains(r#"needs: ["crash", "power_loss"]"#), "{file}");
+    assert!(told.unwrapped().contains("also run with `--without crash,power_loss`"), "{told:?}");
+
+    // The log grows with and without faults.
+    let long_log = ("return len(self.log) - 1", "return len(self.log) - 1 if len(self.log) < 30 else 1 // 0");
+    let (told, file) = accept("known-no-needs", long_log);
+    assert!(!file.contains("needs:"), "{file}");
+    told.complains("still occurs when any one kind of fault is disabled");
+}
