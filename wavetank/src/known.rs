@@ -215,7 +215,9 @@ impl Gate {
                     "looking for the fault that a frequent failure needs: {}",
                     signature.check
                 ));
-                let faults = needs::find(signature, &occurrences.first_seeds, &injected, run);
+                let Some(faults) = needs::find(signature, &occurrences.first_seeds, &injected, run) else {
+                    return;
+                };
                 if faults.is_empty() {
                     announce("the failure still occurs when any one kind of fault is disabled");
                 }

@@ -32,25 +32,48 @@ pub(super) fn is_frequent(hits: u64, runs: u64) -> bool {
     ends_many(hits, runs) && LEAST_HITS <= hits
 }
 
-/// Returns the names of faults without which the failure does not occur, or nothing. The seeds that have
-/// `failed` are tried first.
+/// Returns the names of faults without which the failure does not occur. The list is empty if there are no such
+/// faults, and `None` if the search was interrupted. The seeds that have `failed` are tried first.
 pub(super) fn find(
     signature: &StableSignature,
     failed: &[u64],
     injected: &[String],
     run: RunWithout<'_>,
-) -> Vec<String> {
+) -> Option<Vec<String>> {
     let others = (0..).filter(|seed| !failed.contains(seed));
     let seeds = failed.iter().copied().chain(others).take(TRIED_SEEDS).collect::<Vec<_>>();
     // Either fault of a pair may cause the same failure, so also try disabling both.
     let pairs = [[FaultKind::Crash, FaultKind::PowerLoss], [FaultKind::Partition, FaultKind::OneWayCut]];
     let pairs = pairs.map(|pair| pair.map(|kind| kind.name().to_owned()).to_vec());
     let pairs = pairs.into_iter().filter(|pair| pair.iter().all(|name| injected.contains(name)));
-    let is_needed = |faults: &Vec<String>| {
-        seeds.par_iter().all(|seed| match run(faults, *seed) {
-            Some(Verdict::Fail(violation)) => !signature.covers(&StableSignature::of(&violation)),
-            verdict => verdict.is_some(),
-        })
+    let recurs = |faults: &[String], seed: u64| {
+        let verdict = run(faults, seed)?;
+        Some(verdict.violation().is_some_and(|violation| signature.covers(&StableSignature::of(violation))))
     };
-    injected.iter().map(|name| vec![name.clone()]).chain(pairs).find(is_needed).unwrap_or_default()
+    for faults in injected.iter().map(|name| vec![name.clone()]).chain(pairs) {
+        // One run that still fails, or that was interrupted, makes the others unnecessary.
+        let decisive = seeds.par_iter().map(|seed| recurs(&faults, *seed)).find_any(|it| *it != Some(false));
+        let has_recurred = decisive.unwrap_or(Some(false))?;
+        if !has_recurred {
+            return Some(faults);
+        }
+    }
+    Some(Vec::new())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::checks::Violation;
+
+    #[test]
+    fn an_interrupted_search_has_no_result() {
+        let violation = Violation::new("Votes", 1, String::new());
+        let signature = StableSignature::of(&violation);
+        let injected = ["loss".to_owned()];
+        let find_with = |verdict: Option<Verdict>| find(&signature, &[], &injected, &|_, _| verdict.clone());
+        assert_eq!(find_with(Some(Verdict::Pass)), Some(injected.to_vec()));
+        assert_eq!(find_with(Some(Verdict::Fail(violation))), Some(Vec::new()));
+        assert_eq!(find_with(None), None);
+    }
 }

@@ -290,7 +290,7 @@ fn accepting_names_the_fault_that_a_frequent_failure_needs() {
         let program = sandbox.raft("raft.py", &[edit]);
         // These faults restart servers too.
         let without = "--without=failing_disk,full_disk,rotten_disk";
-        let explore = ["explore", &program, "--seeds=16", without, "--accept"];
+        let explore = ["explore", &program, "--seeds=32", without, "--accept"];
         let told = with_known(&sandbox, &[&explore]).exited(0);
         (told, sandbox.read("known.ron"))
     };
