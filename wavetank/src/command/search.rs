@@ -322,8 +322,7 @@ impl Observer for Terminal<'_> {
         let mut bar = locked(&self.bar);
         let bar = bar.get_or_insert_with(|| Bar::of(new(all, unit)));
         let failures = match summary.failed.first() {
-            // The summary omits the runs that have ended in a known failure.
-            None if self.search.gate.has_file() => "no new failures".to_owned(),
+            None if 0 < summary.known => count(summary.known, "known failure"),
             None => "no failures".to_owned(),
             Some(first) => {
                 format!("{}, first at seed {}", count(summary.failed.len() as u64, "failure"), first.seed)

@@ -42,7 +42,12 @@ struct Notes<'a> {
 
 impl Observer for Notes<'_> {
     fn seeds_ended(&mut self, Runs { summary, .. }: &Runs) {
-        self.pace.show(format_args!(": ran {} seeds, {} failed", summary.runs(), summary.failed.len()));
+        let known = if summary.known == 0 { String::new() } else { format!(", {} known", summary.known) };
+        self.pace.show(format_args!(
+            ": ran {} seeds, {} failed{known}",
+            summary.runs(),
+            summary.failed.len()
+        ));
     }
 
     fn wants_more_seeds(&self, summary: &Summary, gaps: &[Gap]) -> bool {
