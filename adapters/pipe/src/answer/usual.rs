@@ -245,6 +245,15 @@ mod tests {
     }
 
     #[test]
+    fn a_flat_message_needs_no_serde_with_or_without_spaces() {
+        for line in
+            [r#"{"to":2,"early":true,"message":{"a":1}}"#, r#"{"to": 2, "early": true, "message": {"a": 1}}"#]
+        {
+            assert!(Cursor { line, rest: line.as_bytes() }.usual_outgoing().is_some(), "{line}");
+        }
+    }
+
+    #[test]
     fn only_members_with_another_text_are_parsed() {
         for (known, is_parsed) in [(MEMBERS, false), (r#"{"voters":[1]}"#, true), ("", true)] {
             let answer = read(USUAL[0], known).unwrap();
