@@ -36,10 +36,10 @@ const RATES: [&str; 16] = [
     "waiting_request",
 ];
 
-/// The implementation has nothing that could reach the branches `lacks`.
+/// `lacks` names the branches that the implementation cannot reach, and the faults that cannot affect it.
 pub(crate) fn assert_ensemble(summary: &Summary, lacks: &[&str]) {
     assert_rich(summary);
-    assert_faults_strike(summary);
+    assert_faults_strike(summary, lacks);
     assert_checks_decide(summary);
     assert_branches_reached(summary, lacks);
 }
@@ -71,7 +71,7 @@ fn assert_rich(summary: &Summary) {
     assert!(runs <= 3 * lossy, "only {lossy} runs have a lossy crash");
 }
 
-fn assert_faults_strike(summary: &Summary) {
+fn assert_faults_strike(summary: &Summary, lacks: &[&str]) {
     let core = implementation::built_in().remove(0);
     let kinds = FaultKind::ALL.iter().filter(|kind| kind.applies_to(&*core));
     let faults = kinds
@@ -84,6 +84,10 @@ fn assert_faults_strike(summary: &Summary) {
     let struck = struck.filter(|name| !RARE.contains(name));
     assert_eq!(struck.collect::<BTreeSet<_>>(), faults);
     for (name, counters) in summary.faults.iter().filter(|(name, _)| !RARE.contains(&name.as_str())) {
+        if lacks.contains(&name.as_str()) {
+            assert_eq!(counters.effective, 0, "{name} took effect after all");
+            continue;
+        }
         assert!(0 < counters.armed, "{name} was never meant to strike: {counters:?}");
         assert!(0 < counters.fired, "{name} never struck: {counters:?}");
         assert!(0 < counters.effective, "{name} never made a difference: {counters:?}");
