@@ -72,7 +72,7 @@ fn the_real_ovsdb_fails_on_its_dump_and_wireshark_reads_its_json() {
     let follow = format!("follow,tcp,ascii,{}", streams.lines().next().unwrap());
     assert_contains(
         &ovsdb.tshark(&["-qz", &follow]),
-        &[r#""method":"add_server_request""#, r#""method":"add_server_reply""#],
+        &[r#""method":"add_server_request""#, r#""method":"install_snapshot_request""#],
     );
 }
 
