@@ -121,6 +121,12 @@ impl Explained {
         })
     }
 
+    /// Returns the events of the original run up to this point.
+    #[doc(hidden)] // Internal.
+    pub fn events_until(&self, point: Point) -> &[Event] {
+        &self.trace[..point.told.min(self.trace.len())]
+    }
+
     /// The place to try next: the middle of the interval in which the share rises most. `None` if
     /// no interval can be divided any more.
     fn next_place(&self) -> Option<usize> {

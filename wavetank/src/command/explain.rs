@@ -5,6 +5,7 @@ use std::{ops::ControlFlow, time::Duration};
 
 use clap::Args;
 use wavetank_sim::{
+    cluster::event::Event,
     failure::explain::{
         self, Explained, Jump, Point,
         mended::{self, Frequency},
@@ -168,11 +169,11 @@ fn print(explained: &Explained, unit: &str, is_interrupted: bool, output: &mut O
         let heading =
             format!("from {unit} {first} to {last}, the failure rate rises from {from} % to {to} %:");
         output.styled(HEADING, heading, "");
-        let events = events
-            .iter()
-            .filter(|event| event.what.has_line() && !event.what.is_chatter())
-            .cloned()
-            .collect::<Vec<_>>();
+        let mut events = visible(events);
+        if events.is_empty() {
+            output.line("the trace has no line for this range. These events come just before it:");
+            events = visible(explained.events_until(before));
+        }
         render::trace(output, &events[events.len().saturating_sub(MAX_EVENTS)..]);
     }
     output.line("");
@@ -184,6 +185,10 @@ fn print(explained: &Explained, unit: &str, is_interrupted: bool, output: &mut O
         output.line("only the start and end of the run were tried: increase --runs to find the event");
     }
     output.line(format_args!("{} tried", count(explained.runs, "run")));
+}
+
+fn visible(events: &[Event]) -> Vec<Event> {
+    events.iter().filter(|event| event.what.has_line() && !event.what.is_chatter()).cloned().collect()
 }
 
 /// The points that the chart shows. If there are too many, those are dropped that differ least from
