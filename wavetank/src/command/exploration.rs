@@ -59,6 +59,8 @@ pub(super) struct Exploration<'a> {
     pub(super) middle_seed: u64,
     /// The number of seeds that were requested; `None` if only time limited it.
     pub(super) wanted: Option<u64>,
+    /// The number of shards into which `--seeds` was split. These results are those of one.
+    pub(super) shards: u64,
     /// Whether all counters are shown.
     pub(super) is_verbose: bool,
     /// Whether the findings are written to files, which explain every failure.
@@ -89,6 +91,7 @@ impl<'a> Exploration<'a> {
             stamp,
             middle_seed: summary.first_seed.saturating_add(summary.runs().div_ceil(2)),
             wanted: None,
+            shards: 1,
             is_verbose: false,
             has_report_files: false,
             questions: None,

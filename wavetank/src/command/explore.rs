@@ -186,6 +186,7 @@ pub(super) fn explore(arguments: &Arguments, output: &mut Output) -> Result<Exit
     }
     let exploration = Exploration {
         wanted,
+        shards: arguments.shard.map_or(1, |(_, of)| of),
         is_verbose: arguments.verbose,
         has_report_files,
         ..Exploration::of(tested.name(), Some(tested), &found, &code, Stamp::of([&build]))

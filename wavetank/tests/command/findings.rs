@@ -18,6 +18,19 @@ fn a_passing_summary_is_short_and_verbose_explains_its_names() {
 }
 
 #[test]
+fn a_shard_suggests_more_seeds_than_all_shards_have() {
+    let told = wavetank(&["explore", "--seeds=16", "--shard=3/16"]).exited(0);
+    assert!(told.unwrapped().contains("try --seeds 160"), "{told:?}");
+}
+
+#[test]
+fn explain_shows_events_for_each_rise_of_the_failure_rate() {
+    let told = wavetank(&["explain", "../scenarios/violations/stale_read.ron"]).exited(1);
+    let rise = told.stdout.split("\n\n").find(|paragraph| paragraph.contains("the failure rate rises from"));
+    assert!(rise.is_some_and(|rise| rise.contains(" → ")), "{told:?}");
+}
+
+#[test]
 fn seeds_can_be_a_range() {
     let hash = |seeds: &[&str]| {
         wavetank(&[&["explore", "--json"], seeds].concat()).exited(0).last_json()["hash"].clone()

@@ -43,7 +43,9 @@ impl Gaps {
             _ if found.runs.is_interrupted => "this exploration was interrupted".to_owned(),
             _ if summary.passed == 0 => "no run has passed".to_owned(),
             None => "try a longer --until".to_owned(),
-            Some(_) => format!("try --seeds {}", summary.runs().saturating_mul(10)),
+            Some(_) => {
+                format!("try --seeds {}", summary.runs().saturating_mul(found.shards).saturating_mul(10))
+            }
         };
         let mut listed = found.found.gaps.clone();
         let mut warnings = Vec::new();
