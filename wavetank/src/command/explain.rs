@@ -171,8 +171,9 @@ fn print(explained: &Explained, unit: &str, is_interrupted: bool, output: &mut O
         output.styled(HEADING, heading, "");
         let mut events = visible(events);
         if events.is_empty() {
-            output.line("the trace has no line for this range. These events come just before it:");
             events = visible(explained.events_until(before));
+            let earlier = if events.is_empty() { "" } else { ". These come just before it:" };
+            output.line(format_args!("this range has no notable events{earlier}"));
         }
         render::trace(output, &events[events.len().saturating_sub(MAX_EVENTS)..]);
     }

@@ -59,7 +59,7 @@ pub(super) struct Exploration<'a> {
     pub(super) middle_seed: u64,
     /// The number of seeds that were requested; `None` if only time limited it.
     pub(super) wanted: Option<u64>,
-    /// The number of shards into which `--seeds` was split. These results are those of one.
+    /// These results cover about one in this many seeds of `--seeds`. The rest belong to other shards.
     pub(super) shards: u64,
     /// Whether all counters are shown.
     pub(super) is_verbose: bool,

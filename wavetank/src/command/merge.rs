@@ -79,6 +79,8 @@ pub(super) fn merge(arguments: &Arguments, output: &mut Output) -> Result<Exit, 
         stretches.extend(kept.into_iter().map(|stretch| (folder, stretch)));
     }
     stretches.sort_by_key(|(_, stretch)| stretch.summary.first_seed);
+    let present = stretches.iter().filter_map(|(_, stretch)| stretch.shard).collect::<BTreeSet<_>>();
+    let shards = present.first().map_or(1, |(_, of)| of.div_ceil(present.len() as u64));
     let Stretch { implementation: explored, without, search, .. } = &stretches[0].1;
     // Disable the same faults, so that the failing seeds reproduce their runs.
     implementations::turn_off(without);
@@ -132,6 +134,7 @@ pub(super) fn merge(arguments: &Arguments, output: &mut Output) -> Result<Exit, 
     };
     let exploration = Exploration {
         wanted,
+        shards,
         is_verbose: arguments.verbose,
         has_report_files,
         middle_seed,

@@ -19,15 +19,18 @@ fn a_passing_summary_is_short_and_verbose_explains_its_names() {
 
 #[test]
 fn a_shard_suggests_more_seeds_than_all_shards_have() {
-    let told = wavetank(&["explore", "--seeds=16", "--shard=3/16"]).exited(0);
-    assert!(told.unwrapped().contains("try --seeds 160"), "{told:?}");
+    let sandbox = Sandbox::new("shard-advice");
+    for command in [&["explore", "--seeds=16", "--shard=3/16", "--output=s3"][..], &["merge", "s3"]] {
+        let told = sandbox.wavetank(command);
+        assert!(told.unwrapped().contains("try --seeds 160"), "{told:?}");
+    }
 }
 
 #[test]
-fn explain_shows_events_for_each_rise_of_the_failure_rate() {
+fn explain_shows_earlier_events_for_a_rise_that_has_none() {
     let told = wavetank(&["explain", "../scenarios/violations/stale_read.ron"]).exited(1);
-    let rise = told.stdout.split("\n\n").find(|paragraph| paragraph.contains("the failure rate rises from"));
-    assert!(rise.is_some_and(|rise| rise.contains(" → ")), "{told:?}");
+    let earlier = told.stdout.split_once("These come just before it:");
+    assert!(earlier.is_some_and(|(_, events)| events.contains(" → ")), "{told:?}");
 }
 
 #[test]
