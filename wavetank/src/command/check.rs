@@ -263,7 +263,7 @@ impl Task<'_> {
     fn judge(&self, subject: Subject, output: &mut Output) -> Result<Exit, Mistake> {
         let read = |taken: &Taken| recorded::read(self.format, subject, &self.texts, taken);
         let taken = Taken::of(self.arguments);
-        let recorded = &*read(&taken).map_err(|error| self.mistake(&error))?;
+        let recorded = &*read(&taken).map_err(|error| self.mistake(&error, subject))?;
         let nodes = self.arguments.budget.unwrap_or(Budget::default().nodes);
         let budget = |nodes| Budget { nodes, ..Budget::default() };
         let (report, otherwise) = self.within_time(|| {
@@ -304,7 +304,7 @@ impl Task<'_> {
         }
     }
 
-    fn mistake(&self, error: &ReadError) -> Mistake {
+    fn mistake(&self, error: &ReadError, subject: Subject) -> Mistake {
         let problem = format!("{}: {error}", self.path.display());
         if error.text.is_empty() {
             // This is about the whole file.
@@ -316,12 +316,31 @@ impl Task<'_> {
         let page = manual::page("histories.md");
         let advice = if invisible_in(&error.text).is_some() {
             "remove that character or replace it with a space, unless it is inside a string".to_owned()
+        } else if self.format == Format::JsonLines && error.problem.may_be_disorder() {
+            "check the `op` and `client` of this event. If the lines are only out of order, give each a `time_ns`"
+                .to_owned()
         } else if !is_certain && error.line == 1 {
             format!("if the file is in a different format, use --format; see {page} for the line syntax")
-        } else {
+        } else if self.format == Format::Etcd {
             format!("see {page} for the supported requests and their responses")
+        } else {
+            let object = described(subject);
+            format!(
+                "the whole file is read as a history of {object}; see {page} for the supported requests and \
+                 their responses"
+            )
         };
         Mistake::with_advice(problem, advice)
+    }
+}
+
+fn described(subject: Subject) -> &'static str {
+    match subject {
+        Subject::Map => "keys and values",
+        Subject::Locks => "locks",
+        Subject::Leases => "locks with leases",
+        Subject::Set => "a set",
+        Subject::Queues => "queues",
     }
 }
 

@@ -467,3 +467,20 @@ fn a_history_without_a_successful_operation_says_that_nothing_was_checked() {
     assert_eq!((&line["completed_operations"], &line["nothing_checked"]), (&1.into(), &false.into()));
     assert_eq!(line.get("remarks"), None);
 }
+
+#[test]
+fn an_answer_before_its_request_is_sorted_or_explained() {
+    let answer = r#"{"event":"complete","op":1,"time_ns":20,"output":{"value":"1"}}"#;
+    let request = r#"{"event":"invoke","op":1,"client":1,"time_ns":10,"input":{"get":{"key":"x"}}}"#;
+    let check = |name, text: String| wavetank(&["check", &file(name, &text)]);
+    check("reversed.jsonl", format!("{answer}\n{request}\n")).exited(1).says("sorted by time");
+    check("unasked.jsonl", format!("{answer}\n")).exited(2).complains("give each a `time_ns`");
+}
+
+#[test]
+fn a_request_of_a_second_model_names_the_first() {
+    let text = r#"{"event":"invoke","op":1,"client":1,"input":{"add":"x"}}
+                  {"event":"invoke","op":2,"client":2,"input":{"get":{"key":"x"}}}
+    "#;
+    wavetank(&["check", &file("two-models.jsonl", text)]).exited(2).complains("as a history of a set");
+}
