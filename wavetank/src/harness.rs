@@ -94,7 +94,8 @@
 //! - A check was never *exercised*, meaning that nothing happened that it could have rejected, or
 //!   an enabled fault never took effect. Use [`allow_idle`](Harness::allow_idle) to accept this for
 //!   a specific check or fault. If the check or fault requires a feature that the implementation
-//!   lacks, such as snapshots, the test detects this automatically and prints a one-line note.
+//!   lacks, such as snapshots, the test detects this automatically and prints a one-line note. It
+//!   does the same if no link was busy enough for the fault `full_queue`.
 //! - [Known failures](Harness::known_failures) end nine in ten runs before their first successful
 //!   operation, or one of them has become far more frequent.
 //! - The same seed produces two different runs. This means that the implementation depends on

@@ -31,9 +31,7 @@ impl Harness {
         } else {
             self.allow_idle(names::LINEARIZABILITY)
         };
-        // A Raft that waits for the response to each RPC seldom fills a link, which says nothing about the
-        // application.
-        harness.allow_idle("full_queue").workload(commands)
+        harness.workload(commands)
     }
 
     /// Replaces the clients' workload. The implementation must accept its operations.

@@ -32,6 +32,10 @@ use crate::{
 /// The most lines of a violation's message in the overview of failures.
 const MESSAGE_LINES: usize = 3;
 
+/// A correct Raft that waits for the response to each request seldom fills a link. So a test only gets
+/// a note if this fault is idle.
+const FULL_QUEUE: &str = "full_queue";
+
 /// Prints the progress of a test's search.
 struct Notes<'a> {
     harness: &'a Harness,
@@ -215,14 +219,13 @@ impl Harness {
         gaps.retain(|gap| !self.idle.contains(&gap.name));
         // If known failures end most runs, there is little room for anything else to happen.
         let is_cut_short = summary.runs() < 2 * summary.known;
+        let is_excused = |gap: &Gap| is_cut_short || gap.name == FULL_QUEUE;
+        let excuse = if is_cut_short { "known failures ended runs early" } else { "no link was busy enough" };
         let (idle, mut noted): (Vec<_>, Vec<_>) =
-            gaps.into_iter().partition(|gap| self.objects_to(gap) && !is_cut_short);
+            gaps.into_iter().partition(|gap| self.objects_to(gap) && !is_excused(gap));
         noted.retain(|gap| gap.is_of_implementation() || self.objects_to(gap));
         for alike in gaps::by_reason(&noted) {
-            self.announce(&format!(
-                "not tested in {name}: {}",
-                alike.text("known failures ended runs early")
-            ));
+            self.announce(&format!("not tested in {name}: {}", alike.text(excuse)));
         }
         if idle.is_empty() {
             return Ok(());

@@ -428,6 +428,20 @@ fn idle_checks_and_faults_fail_unless_they_are_allowed() {
 }
 
 #[test]
+fn a_link_that_never_fills_fails_no_test() {
+    let model = FaultModel { storm_events: few(), ..FaultModel::without_faults() };
+    let model = FaultModel { link_capacity: Amount::exactly(10_000), ..model };
+    let harness = || harness(Wrong::Nothing).faults(model.clone()).seeds(0..2);
+    let Err(Failure::Idle { checks, faults, .. }) = harness().try_run() else {
+        panic!("some checks need faults")
+    };
+    assert!(!faults.contains(&"full_queue".to_owned()), "{faults:?}");
+    let summary =
+        checks.iter().chain(&faults).fold(harness(), |harness, name| harness.allow_idle(name)).run();
+    assert!(summary.idle_faults().contains(&"full_queue"));
+}
+
+#[test]
 fn a_misspelt_name_in_allow_idle_gets_a_warning() {
     let (passed, told) = this_test_with("a_test_allows_an_unknown_check_to_be_idle", &[]);
     assert!(passed, "{told}");

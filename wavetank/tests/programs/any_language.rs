@@ -98,8 +98,7 @@ fn a_program_shows_what_conditions_need_unless_it_omits_its_leader() {
 fn a_raft_in_python_passes() {
     let harness = Harness::implementation(implementation::piped(&python("raft.py", &examples::python(&[]))));
     // It has neither, and a dozen runs do not show everything.
-    let idle =
-        ["ConfigurationSafety", "SnapshotDurability", "PreVoteQuorum", "transfer", "CatchUp", "full_queue"];
+    let idle = ["ConfigurationSafety", "SnapshotDurability", "PreVoteQuorum", "transfer", "CatchUp"];
     idle.into_iter().fold(harness, Harness::allow_idle).seeds(0..12).run();
 }
 
@@ -253,7 +252,7 @@ fn etcds_own_raft_passes_with_members_that_change_and_snapshots() {
     let program = etcd_raft();
     // A couple of dozen runs do not show everything.
     let harness = with_etcds_known_failures(&program).seeds(10..34);
-    let summary = ["transfer", "full_queue"].into_iter().fold(harness, Harness::allow_idle).run();
+    let summary = harness.allow_idle("transfer").run();
     let reached = [
         "joint_entered",
         "joint_left_on_request",
@@ -277,7 +276,7 @@ fn snapshots_need_no_changes_of_members() {
     fs::write(&script, format!("{program} | sed -u '{answers}'")).expect("there is room");
     let program = format!("sh {}", script.display());
     let harness = with_etcds_known_failures(&program).seeds(0..12);
-    let idle = ["ConfigurationSafety", "transfer", "full_queue", "torn_sector"];
+    let idle = ["ConfigurationSafety", "transfer", "torn_sector"];
     let summary = idle.into_iter().fold(harness, Harness::allow_idle).run();
     assert_eq!(summary.changes, 0);
     assert!(summary.branches.contains_key("snapshot_installed"), "{:?}", summary.branches);
