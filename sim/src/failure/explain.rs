@@ -115,15 +115,15 @@ impl Explained {
         let rising = self.points.windows(2).filter(|pair| MIN_RISE <= rise([&pair[0], &pair[1]]));
         rising.map(|pair| {
             let (before, after) = (pair[0], pair[1]);
-            // A program may log more in one play than in the one that the trace is of.
-            let end = after.told.min(self.trace.len());
-            Jump { before, after, events: &self.trace[before.told.min(end)..end] }
+            let events = self.events_until(after).get(before.told..).unwrap_or_default();
+            Jump { before, after, events }
         })
     }
 
     /// Returns the events of the original run up to this point.
     #[doc(hidden)] // Internal.
     pub fn events_until(&self, point: Point) -> &[Event] {
+        // A program may log more in one play than in the one that the trace is of.
         &self.trace[..point.told.min(self.trace.len())]
     }
 

@@ -169,13 +169,13 @@ fn print(explained: &Explained, unit: &str, is_interrupted: bool, output: &mut O
         let heading =
             format!("from {unit} {first} to {last}, the failure rate rises from {from} % to {to} %:");
         output.styled(HEADING, heading, "");
-        let mut events = visible(events);
+        let mut events = last_visible(events);
         if events.is_empty() {
-            events = visible(explained.events_until(before));
+            events = last_visible(explained.events_until(before));
             let earlier = if events.is_empty() { "" } else { ". These come just before it:" };
             output.line(format_args!("this range has no notable events{earlier}"));
         }
-        render::trace(output, &events[events.len().saturating_sub(MAX_EVENTS)..]);
+        render::trace(output, &events);
     }
     output.line("");
     if is_interrupted {
@@ -188,8 +188,12 @@ fn print(explained: &Explained, unit: &str, is_interrupted: bool, output: &mut O
     output.line(format_args!("{} tried", count(explained.runs, "run")));
 }
 
-fn visible(events: &[Event]) -> Vec<Event> {
-    events.iter().filter(|event| event.what.has_line() && !event.what.is_chatter()).cloned().collect()
+/// Returns the last few events that are worth a line.
+fn last_visible(events: &[Event]) -> Vec<Event> {
+    let visible = events.iter().filter(|event| event.what.has_line() && !event.what.is_chatter());
+    let mut last = visible.rev().take(MAX_EVENTS).cloned().collect::<Vec<_>>();
+    last.reverse();
+    last
 }
 
 /// The points that the chart shows. If there are too many, those are dropped that differ least from

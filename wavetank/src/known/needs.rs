@@ -23,6 +23,12 @@ const LEAST_HITS: u64 = 5;
 /// Runs a seed without the faults of these names. Returns `None` if the run was interrupted.
 pub(crate) type RunWithout<'a> = &'a (dyn Fn(&[String], u64) -> Option<Verdict> + Sync);
 
+/// Why the remaining seeds need not be run without a fault.
+enum Stopped {
+    Recurred,
+    Interrupted,
+}
+
 pub(super) fn ends_many(hits: u64, runs: u64) -> bool {
     0 < hits && runs <= FREQUENT * hits
 }
@@ -46,16 +52,18 @@ pub(super) fn find(
     let pairs = [[FaultKind::Crash, FaultKind::PowerLoss], [FaultKind::Partition, FaultKind::OneWayCut]];
     let pairs = pairs.map(|pair| pair.map(|kind| kind.name().to_owned()).to_vec());
     let pairs = pairs.into_iter().filter(|pair| pair.iter().all(|name| injected.contains(name)));
-    let recurs = |faults: &[String], seed: u64| {
-        let verdict = run(faults, seed)?;
-        Some(verdict.violation().is_some_and(|violation| signature.covers(&StableSignature::of(violation))))
+    let passes_without = |faults: &[String], seed: u64| {
+        let verdict = run(faults, seed).ok_or(Stopped::Interrupted)?;
+        match verdict.violation() {
+            Some(violation) if signature.covers(&StableSignature::of(violation)) => Err(Stopped::Recurred),
+            _ => Ok(()),
+        }
     };
     for faults in injected.iter().map(|name| vec![name.clone()]).chain(pairs) {
-        // One run that still fails, or that was interrupted, makes the others unnecessary.
-        let decisive = seeds.par_iter().map(|seed| recurs(&faults, *seed)).find_any(|it| *it != Some(false));
-        let has_recurred = decisive.unwrap_or(Some(false))?;
-        if !has_recurred {
-            return Some(faults);
+        match seeds.par_iter().try_for_each(|seed| passes_without(&faults, *seed)) {
+            Ok(()) => return Some(faults),
+            Err(Stopped::Recurred) => {}
+            Err(Stopped::Interrupted) => return None,
         }
     }
     Some(Vec::new())
