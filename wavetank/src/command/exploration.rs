@@ -59,8 +59,8 @@ pub(super) struct Exploration<'a> {
     pub(super) middle_seed: u64,
     /// The number of seeds that were requested; `None` if only time limited it.
     pub(super) wanted: Option<u64>,
-    /// These results cover about one in this many seeds of `--seeds`. The rest belong to other shards.
-    pub(super) shards: u64,
+    /// About how many seeds `--seeds` needs for each run in these results. Other shards run the rest.
+    pub(super) seeds_per_run: u64,
     /// Whether all counters are shown.
     pub(super) is_verbose: bool,
     /// Whether the findings are written to files, which explain every failure.
@@ -91,7 +91,7 @@ impl<'a> Exploration<'a> {
             stamp,
             middle_seed: summary.first_seed.saturating_add(summary.runs().div_ceil(2)),
             wanted: None,
-            shards: 1,
+            seeds_per_run: 1,
             is_verbose: false,
             has_report_files: false,
             questions: None,

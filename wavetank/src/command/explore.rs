@@ -149,6 +149,8 @@ pub(super) fn explore(arguments: &Arguments, output: &mut Output) -> Result<Exit
     };
     let (journal, stretches) = folder.as_deref().map(open).transpose()?.unzip();
     let (runs, code) = stored::add_up(stretches.unwrap_or_default());
+    let is_resumed = (1..seeds.count()).contains(&runs.summary.runs());
+    let is_time_spent = is_resumed && until.is_some_and(|until| until <= runs.wall);
 
     let has_report_files = folder.is_some() || options.report_files.are_wanted();
     let shown = if *json { Shown::Json } else { Shown::Text };
@@ -186,12 +188,16 @@ pub(super) fn explore(arguments: &Arguments, output: &mut Output) -> Result<Exit
     }
     let exploration = Exploration {
         wanted,
-        shards: arguments.shard.map_or(1, |(_, of)| of),
+        seeds_per_run: arguments.shard.map_or(1, |(_, of)| of),
         is_verbose: arguments.verbose,
         has_report_files,
         ..Exploration::of(tested.name(), Some(tested), &found, &code, Stamp::of([&build]))
     };
     let (exit, findings) = exploration.print(for_scenarios, shrinking.effort, *json, output);
+    if is_time_spent && !json {
+        output
+            .hint("no new seeds were run, because earlier attempts have used up --until. Raise it to go on");
+    }
     let files = [Some(options.report_files.clone()), folder.as_deref().map(ReportFiles::in_folder)];
     let reported = files.iter().flatten().map(|files| files.write(&findings, &[]));
     Ok(output.written(exit, [stored, profiled].into_iter().chain(reported)))

@@ -79,8 +79,8 @@ pub(super) fn merge(arguments: &Arguments, output: &mut Output) -> Result<Exit, 
         stretches.extend(kept.into_iter().map(|stretch| (folder, stretch)));
     }
     stretches.sort_by_key(|(_, stretch)| stretch.summary.first_seed);
-    let present = stretches.iter().filter_map(|(_, stretch)| stretch.shard).collect::<BTreeSet<_>>();
-    let shards = present.first().map_or(1, |(_, of)| of.div_ceil(present.len() as u64));
+    let shards = stretches.iter().filter_map(|(_, stretch)| stretch.shard).collect::<BTreeSet<_>>();
+    let seeds_per_run = shards.first().map_or(1, |(_, of)| of.div_ceil(shards.len() as u64));
     let Stretch { implementation: explored, without, search, .. } = &stretches[0].1;
     // Disable the same faults, so that the failing seeds reproduce their runs.
     implementations::turn_off(without);
@@ -109,7 +109,7 @@ pub(super) fn merge(arguments: &Arguments, output: &mut Output) -> Result<Exit, 
     }
     let implementation = &arguments.implementation.as_ref().unwrap_or(explored).clone();
     let builds = builds(&stretches);
-    let caveats = caveats(implementation, &builds, &stretches);
+    let caveats = caveats(implementation, &builds, &shards, &stretches);
     let middle_seed = middle_seed(&stretches);
     let (mut runs, code) = stored::add_up(stretches.into_iter().map(|(_, stretch)| stretch));
     runs.is_interrupted = wanted.is_some_and(|wanted| runs.summary.runs() < wanted);
@@ -134,7 +134,7 @@ pub(super) fn merge(arguments: &Arguments, output: &mut Output) -> Result<Exit, 
     };
     let exploration = Exploration {
         wanted,
-        shards,
+        seeds_per_run,
         is_verbose: arguments.verbose,
         has_report_files,
         middle_seed,
@@ -176,6 +176,7 @@ fn middle_seed(stretches: &[(&PathBuf, Stretch)]) -> u64 {
 fn caveats(
     implementation: &str,
     builds: &[(Build, &PathBuf)],
+    shards: &BTreeSet<(u64, u64)>,
     stretches: &[(&PathBuf, Stretch)],
 ) -> Vec<String> {
     let mut caveats = Vec::new();
@@ -195,7 +196,6 @@ fn caveats(
             "these results are those of {explored}. {implementation} has only replayed the failures"
         ));
     }
-    let shards = stretches.iter().filter_map(|(_, stretch)| stretch.shard).collect::<BTreeSet<_>>();
     let missing = shards
         .first()
         .and_then(|&(_, of)| (1..=of).map(|number| (number, of)).find(|shard| !shards.contains(shard)));

@@ -262,6 +262,19 @@ impl Terminal<'_> {
     }
 }
 
+/// Describes the new and the known failures for a line of progress.
+fn failures_so_far(summary: &Summary) -> String {
+    let new = summary.failed.first().map(|first| {
+        format!("{}, first at seed {}", count(summary.failed.len() as u64, "failure"), first.seed)
+    });
+    let known = (0 < summary.known).then(|| count(summary.known, "known failure"));
+    match (new, known) {
+        (Some(new), Some(known)) => format!("{new}, {known}"),
+        (Some(only), None) | (None, Some(only)) => only,
+        (None, None) => "no failures".to_owned(),
+    }
+}
+
 impl Observer for Terminal<'_> {
     fn question_ended(&self, question: &Question) {
         let mut bar = locked(&self.bar);
@@ -321,13 +334,7 @@ impl Observer for Terminal<'_> {
         let new = if matches!(seeds.enough, Enough::Events(_)) { Progress::up_to } else { Progress::new };
         let mut bar = locked(&self.bar);
         let bar = bar.get_or_insert_with(|| Bar::of(new(all, unit)));
-        let failures = match summary.failed.first() {
-            None if 0 < summary.known => count(summary.known, "known failure"),
-            None => "no failures".to_owned(),
-            Some(first) => {
-                format!("{}, first at seed {}", count(summary.failed.len() as u64, "failure"), first.seed)
-            }
-        };
+        let failures = failures_so_far(summary);
         let rate = render::number(render::rate(summary.events, *wall));
         bar.progress.update(done, &format!("{failures}, {rate} events/s"), *wall);
         bar.progress.aside(|| self.printed.print_news(summary, self.watch.shown, self.output));

@@ -196,3 +196,12 @@ fn a_result_names_its_builds() {
     }
     sandbox.wavetank(&["exam", &raft, "--only=no-write"]).says(&format!("build {other}, wavetank"));
 }
+
+#[test]
+fn an_exploration_says_when_its_time_was_already_used() {
+    const HINT: &str = "no new seeds were run";
+    let sandbox = Sandbox::new("findings-spent-time");
+    let explore = |until| sandbox.wavetank(&["explore", "--until", until, "--output", "night"]).exited(0);
+    assert!(!explore("2s").stdout.contains(HINT));
+    explore("1s").says(HINT);
+}

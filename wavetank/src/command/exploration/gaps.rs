@@ -44,7 +44,8 @@ impl Gaps {
             _ if summary.passed == 0 => "no run has passed".to_owned(),
             None => "try a longer --until".to_owned(),
             Some(_) => {
-                format!("try --seeds {}", summary.runs().saturating_mul(found.shards).saturating_mul(10))
+                let seeds = summary.runs().saturating_mul(found.seeds_per_run);
+                format!("try --seeds {}", seeds.saturating_mul(10))
             }
         };
         let mut listed = found.found.gaps.clone();

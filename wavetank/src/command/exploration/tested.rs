@@ -49,7 +49,7 @@ pub(super) fn faults(summary: &Summary) -> Section {
     let legend = "effective: how often it took effect, such as a partition that stopped a message. \
                   A rate is planned once per run, and can strike many times";
     let lines = [legend].into_iter().chain(nothing_lost(summary)).map(str::to_owned).collect();
-    table("kinds of faults that took effect", &["fault", "planned", "injected", "effective"], rows, lines)
+    table("planned faults that took effect", &["fault", "planned", "injected", "effective"], rows, lines)
 }
 
 fn table(title: &str, columns: &'static [&'static str], rows: Vec<Counted>, lines: Vec<String>) -> Section {
