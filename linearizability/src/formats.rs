@@ -50,12 +50,6 @@ impl ReadProblem {
     fn expected(what: &str) -> Self {
         Self::Syntax { expected: what.to_owned() }
     }
-
-    /// Whether the line may be right, and only in the wrong place.
-    #[doc(hidden)] // Internal.
-    pub fn may_be_disorder(&self) -> bool {
-        matches!(self, Self::Record(RecordError::UnknownOperation(_) | RecordError::ClientBusy { .. }))
-    }
 }
 
 /// Statistics about a history file, including a count of everything that the parser skipped.

@@ -15,8 +15,7 @@
 //! - `op` identifies an operation. Each `invoke` must use a different value.
 //! - `client` identifies the client and can be any number.
 //! - `time_ns` is optional and informational, because only the order of the lines matters. If the
-//!   lines are out of order, they can be [sorted](Recording::by_time) by these timestamps. That
-//!   happens automatically if their order is impossible, as when a `complete` precedes its `invoke`.
+//!   lines are out of order, they can be [sorted](Recording::by_time) by these timestamps.
 //! - `input` and `output` are the [commands](crate::specifications::key_value::Command) and
 //!   [replies](crate::specifications::key_value::Reply) of a key-value map, or any other types that
 //!   serde can deserialize.
@@ -37,7 +36,6 @@ use serde_json::Value;
 use super::{
     Contents, ReadError, ReadProblem, Recording, Subject,
     json::{JsonValues, is_json},
-    order::{self, Stamp},
 };
 use crate::{
     hash::Lookup,
@@ -83,17 +81,6 @@ enum EventLine<I, O> {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         ends: Option<String>,
     },
-}
-
-impl<I, O> EventLine<I, O> {
-    fn stamp(&self) -> Stamp {
-        match *self {
-            Self::Invoke { op, time_ns, .. } => Stamp::Request { op, time_ns },
-            Self::Complete { op, time_ns, .. } => Stamp::Answer { op, time_ns },
-            Self::Fail { op, .. } | Self::Abandon { op, .. } => Stamp::NoAnswer { op },
-            Self::Note { time_ns, .. } => Stamp::Note { time_ns },
-        }
-    }
 }
 
 /// A whole number. `1.0` and `"1"`, as spreadsheets write it, are accepted.
@@ -187,36 +174,8 @@ where
 {
     let (mut history, mut contents) = (History::default(), Contents::of(text));
     let mut names = Lookup::default();
-    let in_file_order = JsonValues::read(text, &mut contents, |_, _, event| {
-        record(&mut history, &mut names, &can_have, event)
-    });
-    match in_file_order {
-        Ok(()) => Recording::new(history, contents),
-        Err(error) if error.problem.may_be_disorder() => read_by_time(text, &can_have).ok_or(error),
-        Err(error) => Err(error),
-    }
-}
-
-/// Reads the events in the order of their timestamps. Returns `None` if that is no history either.
-fn read_by_time<I, O>(text: &str, can_have: &impl Fn(&I, &O) -> bool) -> Option<Recording<I, O>>
-where
-    I: DeserializeOwned,
-    O: DeserializeOwned,
-{
-    let (mut events, mut contents) = (Vec::new(), Contents::of(text));
-    let collected = JsonValues::read(text, &mut contents, |_, _, event: EventLine<I, O>| {
-        events.push(event);
-        Ok(())
-    });
-    collected.ok()?;
-    let stamps = events.iter().map(EventLine::stamp).collect::<Vec<_>>();
-    let mut events = events.into_iter().map(Some).collect::<Vec<_>>();
-    let (mut history, mut names) = (History::default(), Lookup::default());
-    for place in order::possible_order(&stamps)? {
-        record(&mut history, &mut names, can_have, events[place].take()?).ok()?;
-    }
-    // This lets simultaneous operations overlap.
-    Recording::new(history, contents).and_then(Recording::by_time).ok()
+    JsonValues::read(text, &mut contents, |_, _, event| record(&mut history, &mut names, &can_have, event))?;
+    Recording::new(history, contents)
 }
 
 /// Returns `true` if `text` starts like a file in this format. The file may still contain errors.
@@ -364,55 +323,6 @@ mod tests {
         let history: KvHistory = read(text).unwrap();
         assert_eq!(history.counts(), OutcomeCounts { open: 1, completed: 1, failed: 0, abandoned: 0 });
         assert_eq!(history.events()[2].operation, OperationId(1));
-    }
-
-    /// Two clients. The first sends its second request at the moment of its first answer.
-    const TIMED: [&str; 7] = [
-        r#"{"event":"invoke","op":9,"client":1,"time_ns":10,"input":{"put":{"key":"x","value":"1"}}}"#,
-        r#"{"event":"invoke","op":2,"client":2,"time_ns":15,"input":{"put":{"key":"x","value":"2"}}}"#,
-        r#"{"event":"abandon","op":2}"#,
-        r#"{"event":"complete","op":9,"time_ns":20,"output":"written"}"#,
-        r#"{"event":"invoke","op":3,"client":1,"time_ns":20,"input":{"get":{"key":"x"}}}"#,
-        r#"{"event":"note","time_ns":25,"text":"n2 leads"}"#,
-        r#"{"event":"complete","op":3,"time_ns":30,"output":{"value":"1"}}"#,
-    ];
-
-    fn recording(lines: &[&str]) -> Result<Recording<Command, Reply>, ReadError> {
-        read_all(&(lines.join("\n") + "\n"), |_, _| true)
-    }
-
-    #[test]
-    fn lines_in_an_impossible_order_are_sorted_by_their_times() {
-        let expected = recording(&TIMED).unwrap().history;
-        let orders = (1..=TIMED.len()).product::<usize>();
-        let mut sorted = 0;
-        for mut number in 0..orders {
-            let (mut rest, mut lines) = (TIMED.to_vec(), Vec::new());
-            for left in (1..=TIMED.len()).rev() {
-                lines.push(rest.remove(number % left));
-                number /= left;
-            }
-            let read = recording(&lines).unwrap();
-            if read.order == order::Order::Time {
-                sorted += 1;
-                assert_eq!(read.history, expected, "{lines:#?}");
-            }
-        }
-        // The four events of one client have 2 possible orders out of 24, and those of the other 1 out of 2.
-        assert_eq!(sorted, orders - orders / 24);
-    }
-
-    #[test]
-    fn an_impossible_order_needs_times_that_are_possible() {
-        let [request, _, _, answer, ..] = TIMED;
-        assert_eq!(recording(&[answer, request]).unwrap().order, order::Order::Time);
-        let untimed = request.replace(r#""time_ns":10,"#, "");
-        let late = request.replace("10", "21");
-        for lines in [[&answer.replace(r#""time_ns":20,"#, ""), &*untimed], [answer, &late]] {
-            assert_eq!(recording(&lines).unwrap_err().line, 1, "{lines:?}");
-        }
-        let overlapping = TIMED[4].replace("20", "19");
-        assert_eq!(recording(&[request, &overlapping, answer, TIMED[6]]).unwrap_err().line, 2);
     }
 
     /// The error of a file that consists of [`example`] and this line.

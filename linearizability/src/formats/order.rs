@@ -30,43 +30,6 @@ pub enum Order {
     Time,
 }
 
-/// What a line says about the time of its event. A missing time is 0.
-#[derive(Clone, Copy, Debug)]
-pub(super) enum Stamp {
-    Request { op: u64, time_ns: u64 },
-    Answer { op: u64, time_ns: u64 },
-    NoAnswer { op: u64 },
-    Note { time_ns: u64 },
-}
-
-/// Returns the places of these events in an order in which they can be recorded, if their times allow
-/// one. Returns `None` if an operation has no request.
-pub(super) fn possible_order(stamps: &[Stamp]) -> Option<Vec<usize>> {
-    let (mut requested, mut answered) = (Lookup::default(), Lookup::default());
-    for stamp in stamps {
-        match *stamp {
-            Stamp::Request { op, time_ns } => requested.insert(op, time_ns),
-            Stamp::Answer { op, time_ns } => answered.insert(op, time_ns),
-            Stamp::NoAnswer { .. } | Stamp::Note { .. } => None,
-        };
-    }
-    let key = |stamp: &Stamp| {
-        let (op, time, is_end) = match *stamp {
-            Stamp::Request { op, time_ns } => (op, time_ns, false),
-            Stamp::Answer { op, time_ns } => (op, time_ns, true),
-            // When a client gave up changes no verdict.
-            Stamp::NoAnswer { op } => (op, *requested.get(&op)?, true),
-            Stamp::Note { time_ns } => return Some((time_ns, None)),
-        };
-        let start = *requested.get(&op)?;
-        let end = answered.get(&op).copied().unwrap_or(start);
-        // At the same time, the earlier operation of a client must end before its next one begins.
-        Some((time, Some((start, end, op, is_end))))
-    };
-    let keys = stamps.iter().map(key).collect::<Option<Vec<_>>>()?;
-    Some(sort::places_by_comparing(keys.len(), &|one, other| keys[one].cmp(&keys[other])))
-}
-
 /// When each event happened.
 #[derive(Debug)]
 pub(super) struct Times {

@@ -14,7 +14,7 @@ use std::{
 use clap::{Args, ValueEnum};
 use linearizability::{
     Budget,
-    formats::{ReadError, Subject, invisible_in, jepsen, json_lines},
+    formats::{ReadError, ReadProblem, Subject, invisible_in, jepsen, json_lines},
     printable::printable,
 };
 use wavetank_sim::limits::stopwatch::Stopwatch;
@@ -316,8 +316,10 @@ impl Task<'_> {
         let page = manual::page("histories.md");
         let advice = if invisible_in(&error.text).is_some() {
             "remove that character or replace it with a space, unless it is inside a string".to_owned()
-        } else if self.format == Format::JsonLines && error.problem.may_be_disorder() {
-            "check the `op` and `client` of this event. If the lines are only out of order, give each a `time_ns`"
+        } else if self.format == Format::JsonLines && matches!(error.problem, ReadProblem::Record(_)) {
+            // Timestamps cannot repair this: they may be equal, and a client's clock may be set back.
+            "each `op` needs one `invoke`, and then at most one end, before its client's next `invoke`. This also \
+             holds with --by-time, which only changes the order between clients"
                 .to_owned()
         } else if !is_certain && error.line == 1 {
             format!("if the file is in a different format, use --format; see {page} for the line syntax")

@@ -469,12 +469,12 @@ fn a_history_without_a_successful_operation_says_that_nothing_was_checked() {
 }
 
 #[test]
-fn an_answer_before_its_request_is_sorted_or_explained() {
+fn an_answer_before_its_request_is_explained() {
     let answer = r#"{"event":"complete","op":1,"time_ns":20,"output":{"value":"1"}}"#;
     let request = r#"{"event":"invoke","op":1,"client":1,"time_ns":10,"input":{"get":{"key":"x"}}}"#;
-    let check = |name, text: String| wavetank(&["check", &file(name, &text)]);
-    check("reversed.jsonl", format!("{answer}\n{request}\n")).exited(1).says("sorted by time");
-    check("unasked.jsonl", format!("{answer}\n")).exited(2).complains("give each a `time_ns`");
+    let reversed = file("reversed.jsonl", &format!("{answer}\n{request}\n"));
+    let told = wavetank(&["check", &reversed, "--by-time"]).exited(2);
+    told.complains("line 1").complains("each `op` needs one `invoke`");
 }
 
 #[test]
