@@ -12,6 +12,12 @@ use wavetank_sim::{
 
 use crate::{tested::Tested, warning::blind_spot::BlindSpots};
 
+/// A service gets this fault only if it declares `failing_syncs`.
+const FORGOTTEN_WRITE: &str = "forgotten_write";
+
+/// This is a part of the distribution of latencies. It has no counter that could show a gap.
+const SLOW_MESSAGE: &str = "slow_message";
+
 /// A fault or a check that has tested nothing.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct Gap {
@@ -109,12 +115,15 @@ pub(super) fn counted(summary: &Summary) -> impl Iterator<Item = Gap> {
 /// Returns all gaps. Once the current cutoff is due, no more features are tried.
 pub(super) fn of(summary: &Summary, tested: &Tested, blind_spots: &BlindSpots) -> Vec<Gap> {
     let turned_off = tested.model.absent_faults();
+    let syncs_never_fail = tested.program.declaration().service.is_some_and(|service| !service.failing_syncs);
     let is_unplanned = |name: &&str| summary.faults.get(*name).is_none_or(|it| it.armed + it.effective == 0);
     let unplanned = FaultModel::reported_names().into_iter().filter(is_unplanned).filter_map(|name| {
         let reason = match FaultModel::is_offered(name, &*tested.program) {
             _ if tested.model.turned_off.iter().any(|off| off == name) => Reason::TurnedOff,
             Some(false) => Reason::NotOffered,
             Some(true) if turned_off.contains(&name) => Reason::TurnedOff,
+            Some(true) if name == FORGOTTEN_WRITE && syncs_never_fail => Reason::NotOffered,
+            Some(true) if name == SLOW_MESSAGE => return None,
             Some(true) => Reason::NotDrawn,
             None => return None,
         };

@@ -150,6 +150,8 @@ fn a_gap_has_the_reason_that_was_observed() {
     let without = reasons(&["--seeds=3", "--without=change"]);
     assert_eq!([&without["change"], &without["ConfigurationSafety"]], ["turned_off"; 2]);
     assert_eq!(without["preemption"], "not_offered");
+    assert_eq!(without.get("slow_message"), None);
+    assert_eq!(reasons(&["--seeds=1", "--without=slow_message"])["slow_message"], "turned_off");
     let mut single_seeds = (0..20).map(|seed| reasons(&["--seeds=1", &format!("--first-seed={seed}")]));
     assert!(single_seeds.any(|reasons| reasons.get("partition").is_some_and(|reason| reason == "not_drawn")));
 }

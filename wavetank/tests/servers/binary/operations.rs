@@ -147,3 +147,14 @@ fn the_summary_claims_nothing_from_failed_runs() {
         .search_for(&["--without=power_loss,stop"], is_mixed)
         .lists(&[], &["snapshots (none was restored"]);
 }
+
+#[test]
+fn a_failed_sync_is_offered_only_by_a_declaration() {
+    let is_offered = |declared: bool| {
+        let fields = format!(r#"requests: [], operations: ["audit"], failing_syncs: {declared}"#);
+        let report = serving("void run(void) { pause(); }", "", &fields).explore_with(1, &[]);
+        let mut gaps = report.field("not_tested").as_array().unwrap().iter();
+        !gaps.any(|gap| gap["name"] == "forgotten_write" && gap["reason"] == "not_offered")
+    };
+    assert_eq!([is_offered(false), is_offered(true)], [false, true]);
+}
