@@ -195,8 +195,9 @@ pub(super) fn explore(arguments: &Arguments, output: &mut Output) -> Result<Exit
     };
     let (exit, findings) = exploration.print(for_scenarios, shrinking.effort, *json, output);
     if is_time_spent && !json {
-        output
-            .hint("no new seeds were run, because earlier attempts have used up --until. Raise it to go on");
+        output.hint(
+            "no new seeds were run, because the time limit was already reached. Increase --until to continue",
+        );
     }
     let files = [Some(options.report_files.clone()), folder.as_deref().map(ReportFiles::in_folder)];
     let reported = files.iter().flatten().map(|files| files.write(&findings, &[]));
