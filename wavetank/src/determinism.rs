@@ -21,25 +21,31 @@ hash map order. Failures cannot be reproduced or shrunk until it depends only on
 /// The verdict and the trace of one run.
 pub(crate) type Traced = (Verdict, Vec<Event>);
 
-/// Returns the violation for a run that differed when it was repeated. `run` runs it again with a trace.
-pub(crate) fn unrepeatable(title: &str, run: impl Fn() -> Option<Traced>) -> Violation {
-    let message = format!("{title} is not deterministic\n{CAUSES}{}", evidence(run));
+/// Returns the violation for a run that differed when it was repeated. `seen` is a violation that one of its
+/// executions had, which may never occur again. `run` runs it again with a trace.
+pub(crate) fn unrepeatable(
+    title: &str,
+    seen: Option<&Violation>,
+    run: impl Fn() -> Option<Traced>,
+) -> Violation {
+    let mut message = format!("{title} is not deterministic\n{CAUSES}");
+    let (verdict, difference) = compare(run).unzip();
+    message.extend(difference.flatten().map(|found| format!("\n{found}")));
+    if let Some(violation) = seen.or(verdict.as_ref().and_then(Verdict::violation)) {
+        message +=
+            &format!("\nThe run also violates {}: {}", violation.check, violation.finding().trim_end());
+    }
     Violation::new(names::DETERMINISM, 0, message)
 }
 
-/// Calls `run` twice, and describes what the runs show. Each finding begins with a line break.
-pub(crate) fn evidence(run: impl Fn() -> Option<Traced>) -> String {
-    let Some(((verdict, first), (_, second))) = run().zip(run()) else { return String::new() };
+/// Calls `run` twice. Returns the first verdict, and a description of where the runs differ.
+fn compare(run: impl Fn() -> Option<Traced>) -> Option<(Verdict, Option<String>)> {
+    let ((verdict, first), (_, second)) = run().zip(run())?;
     let in_hidden_data = || {
         let ((_, first), (_, second)) = with_digests(|| run().zip(run()))?;
         first_difference(&first, &second)
     };
-    let difference = first_difference(&first, &second).or_else(in_hidden_data);
-    let mut text = difference.map(|found| format!("\n{found}")).unwrap_or_default();
-    if let Verdict::Fail(violation) = verdict {
-        text += &format!("\nThe run also violates {}: {}", violation.check, violation.finding().trim_end());
-    }
-    text
+    Some((verdict, first_difference(&first, &second).or_else(in_hidden_data)))
 }
 
 /// Describes the first event in which two traces differ.

@@ -11,13 +11,13 @@
 //! What a signature excuses depends on where the violation occurs:
 //!
 //! - In a random run or a scenario, the signature is enough.
-//! - In a question of the exam, the entry must also list the question. A question that passed before
-//!   therefore cannot hide behind the signature of another bug.
+//! - In a question of the exam, the entry must also list the question, and its case if it has several. A case
+//!   that passed before therefore cannot hide behind the signature of another bug.
 //! - A failed expectation of a scenario must be listed too, because many scenarios have the same one.
 //!
 //! Listing the questions would break every file when an update of wavetank adds or edits a
 //! question. So the file records a fingerprint of the questions. If the fingerprint is out of date,
-//! the signature alone also excuses a question.
+//! a question with a known signature that is not listed makes the exam inconclusive, and does not fail it.
 
 mod rate;
 mod needs;
@@ -54,7 +54,8 @@ pub(crate) const ACCEPT: &str = "WAVETANK_ACCEPT";
 /// Where a violation occurred.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Source<'a> {
-    Question(&'a str),
+    /// A question, and the name of its case if it has several.
+    Question(&'a str, Option<&'a str>),
     /// A scenario, by its file name without the extension.
     Scenario(&'a str),
     Seed(u64),
@@ -117,7 +118,10 @@ impl Gate {
             violation.message.lines().next().unwrap_or_default().clone_into(&mut occurrences.example);
         }
         match source {
-            Source::Question(name) => _ = occurrences.questions.insert(name.to_owned()),
+            Source::Question(name, case) => {
+                occurrences.questions.insert(name.to_owned());
+                occurrences.cases.extend(case.map(|case| (name.to_owned(), case.to_owned())));
+            }
             Source::Scenario(name) => _ = occurrences.scenarios.insert(name.to_owned()),
             Source::Seed(seed) => {
                 occurrences.seeds += 1;
@@ -129,10 +133,13 @@ impl Gate {
         true
     }
 
-    /// Records that a question or a scenario has passed.
+    /// Records that a question, one of its cases or a scenario has passed.
     pub(crate) fn note_clean(&self, source: Source<'_>) {
         match source {
-            Source::Question(name) => _ = self.seen().clean_questions.insert(name.to_owned()),
+            Source::Question(name, None) => _ = self.seen().clean_questions.insert(name.to_owned()),
+            Source::Question(name, Some(case)) => {
+                self.seen().clean_cases.insert((name.to_owned(), case.to_owned()));
+            }
             Source::Scenario(name) => _ = self.seen().clean_scenarios.insert(name.to_owned()),
             Source::Seed(_) => (),
         }
@@ -231,7 +238,8 @@ impl Gate {
     }
 }
 
-/// Returns `true` if this environment variable is set, and is neither empty nor 0.
+/// Returns `true` if this environment variable says yes. Any other value, such as `false`, must not accept failures.
 pub(crate) fn is_enabled(variable: &str) -> bool {
-    env::var_os(variable).is_some_and(|value| !value.is_empty() && value != "0")
+    env::var(variable)
+        .is_ok_and(|value| ["1", "true", "yes", "on"].iter().any(|yes| value.eq_ignore_ascii_case(yes)))
 }

@@ -13,6 +13,7 @@ pub(crate) mod gaps;
 mod earlier;
 pub(crate) mod groups;
 pub(crate) mod seeds;
+mod verdict;
 
 use std::{ops::ControlFlow, time::Duration};
 
@@ -28,10 +29,10 @@ use wavetank_sim::{
 };
 
 use crate::{
-    exam::{Answer, ExamLimits, SearchOutcome, UnderTest, catalogue::Question},
+    exam::{Answer, ExamLimits, UnderTest, catalogue::Question},
     files::mistake::Mistake,
     hangs::Hangs,
-    known::{Conclusion, Gate, Objection},
+    known::{Conclusion, Gate},
     minimize::Effort,
     tested::Tested,
     warning::{self, Warning, blind_spot::BlindSpots},
@@ -118,6 +119,10 @@ pub(crate) struct Findings {
     pub(crate) gaps: Vec<Gap>,
     /// Whether a time limit or a signal has cut off the trials for warnings, blind spots and gaps.
     pub(crate) lacks_trials: bool,
+    /// Why the search is inconclusive even if nothing has failed. Each is a sentence for the user.
+    pub(crate) doubts: Vec<String>,
+    /// A sentence about each feature that the implementation declares, but always refuses.
+    pub(crate) refused_features: Vec<String>,
     pub(crate) known: Conclusion,
     /// Why the file of known failures could not be updated.
     pub(crate) unaccepted: Option<Mistake>,
@@ -135,6 +140,7 @@ impl Search<'_> {
         if has_runs {
             let mut runs = self.run_seeds(stored.unwrap_or_default(), observer);
             self.examine(&mut runs.summary, &mut found, observer);
+            found.doubts = self.doubts(&runs.summary);
             found.runs = Some(runs);
         }
         let proves_nothing = |runs: &Runs| {
@@ -238,10 +244,9 @@ impl Findings {
     pub(crate) fn of_stored(mut runs: Runs, gate: &Gate) -> Option<Self> {
         gate.set_aside(&mut runs.summary);
         let gaps = gaps::counted(&runs.summary).collect();
-        runs.summary
-            .failed
-            .is_empty()
-            .then(|| Self { runs: Some(runs), gaps, ..Self::default() }.concluded(gate))
+        let doubts = Vec::from_iter(verdict::nothing_verified(&runs.summary));
+        let has_failed = !runs.summary.failed.is_empty();
+        (!has_failed).then(|| Self { runs: Some(runs), gaps, doubts, ..Self::default() }.concluded(gate))
     }
 
     /// Updates the file of known failures, if the results are accepted.
@@ -249,22 +254,6 @@ impl Findings {
         match gate.finish() {
             Ok(known) => Self { known, ..self },
             Err(mistake) => Self { unaccepted: Some(mistake), ..self },
-        }
-    }
-
-    pub(crate) fn outcome_of_runs(&self) -> SearchOutcome {
-        let Some(Runs { summary, is_interrupted, .. }) = &self.runs else { return SearchOutcome::Passed };
-        let objection = &self.known.objection;
-        if !summary.failed.is_empty() || matches!(objection, Some(Objection::TooFrequent(_))) {
-            SearchOutcome::Failed
-        } else if objection.is_some()
-            || !summary.inconclusive.is_empty()
-            || *is_interrupted
-            || summary.runs() == 0
-        {
-            SearchOutcome::Inconclusive
-        } else {
-            SearchOutcome::Passed
         }
     }
 }

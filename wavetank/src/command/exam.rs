@@ -43,8 +43,8 @@ use crate::{
 /// The work of the random runs. A Raft behind the pipe does it in half a minute on two cores.
 const EVENTS: u64 = 600_000;
 
-/// How long that work may take.
-const TIME: Duration = Duration::from_secs(60);
+/// How long that work may take. This is enough for a Raft in Python on one core of a slow machine.
+const TIME: Duration = Duration::from_secs(300);
 
 const RUNS_BEGIN: &str = "starting random runs to find bugs that the questions do not cover:";
 
@@ -74,7 +74,7 @@ pub(super) struct Arguments {
     #[arg(long, requires = "only", conflicts_with = "json")]
     trace: bool,
     /// Time to spend on random runs after the questions (e.g. 90s, 30m, 1h30m), or 0 to skip them
-    /// [default: stop after 600,000 events, the first failure or 1m; skipped if a question fails,
+    /// [default: stop after 600,000 events, the first failure or 5m; skipped if a question fails,
     /// unless --verbose or --json is given]
     #[arg(long, value_name = "TIME", value_parser = parse_limit)]
     until: Option<Duration>,
@@ -193,9 +193,8 @@ pub(super) fn exam(arguments: &Arguments, output: &mut Output) -> Result<Exit, M
 
     let Asked { answers, warnings, .. } = &found.asked;
     let table = Table::of(answers, &*tested.program, arguments.detail(), &ask_again);
-    let outcome = if is_service { SearchOutcome::Passed } else { SearchOutcome::of(answers) };
-    let questions = Questions { outcome, counts: table.counts() };
-    let mut exit = Exit::from(outcome.max(found.outcome_of_runs()));
+    let questions = Questions { counts: table.counts() };
+    let mut exit = Exit::from(found.outcome());
     let mut unwritten = Vec::from_iter(found.unaccepted.clone().map(Mistake::Known));
     let mut warnings = warnings.clone();
     let mut findings = FindingsText::default();
@@ -211,7 +210,8 @@ pub(super) fn exam(arguments: &Arguments, output: &mut Output) -> Result<Exit, M
         if shown == Shown::Row {
             let failures = exploration.save(FOLDER.as_ref(), shrinking.effort);
             findings = summary::findings(exploration, &failures);
-            runs = Some(runs::summarize(exploration, &failures, outcome != SearchOutcome::Failed, work_left));
+            let has_cause = SearchOutcome::of(answers) == SearchOutcome::Failed;
+            runs = Some(runs::summarize(exploration, &failures, !has_cause, work_left));
             unwritten.extend(failures.into_iter().filter_map(|failure| failure.unwritten));
             let is_new = |new: &&Warning| found.asked.warnings.iter().all(|known| known.rule() != new.rule());
             warnings.extend(found.warnings.iter().filter(is_new).cloned());
@@ -236,9 +236,8 @@ pub(super) fn exam(arguments: &Arguments, output: &mut Output) -> Result<Exit, M
         table: &table,
         under_test: &UnderTest { tested, gate },
         warnings: &warnings,
-        blind_spots: &found.blind_spots,
+        found: &found,
         runs: runs.as_ref(),
-        known: &found.known,
         scenario_file: None,
     };
     let stamp = Stamp::of([&build]);
@@ -252,10 +251,8 @@ pub(super) fn exam(arguments: &Arguments, output: &mut Output) -> Result<Exit, M
             } else if runs.is_none() {
                 // Otherwise the summary of the random runs is also that of the exam.
                 let summary = Object::default().with("implementation", tested.name()).with("origin", &stamp);
-                output.json(&questions.add_to(
-                    summary.with_known(&found.known).with("blind_spots", &found.blind_spots),
-                    &found,
-                ));
+                let summary = summary.with_known(&found.known).with_objection(&found);
+                output.json(&questions.add_to(summary.with("blind_spots", &found.blind_spots), &found));
             }
         });
     }

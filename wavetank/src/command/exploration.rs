@@ -29,14 +29,13 @@ use crate::{
 /// What the questions of an exam have found, for the summary of its random runs.
 #[derive(Clone, Copy)]
 pub(super) struct Questions {
-    pub(super) outcome: SearchOutcome,
     pub(super) counts: Counts,
 }
 
 impl Questions {
     /// Adds the counts to a summary, and the verdict of the whole exam.
     pub(super) fn add_to(self, summary: Object, found: &Findings) -> Object {
-        let verdict = match self.outcome.max(found.outcome_of_runs()) {
+        let verdict = match found.outcome() {
             SearchOutcome::Passed => "pass",
             SearchOutcome::Failed => "fail",
             SearchOutcome::Inconclusive => "inconclusive",

@@ -60,6 +60,11 @@ impl Object {
             .with_any("known_objection", known.objection.as_ref().map(|objection| objection.text()))
     }
 
+    /// Adds why a search has not passed, if no question or run shows that.
+    pub(super) fn with_objection(self, found: &crate::search::Findings) -> Self {
+        self.with_any("objection", found.objection().map(|(_, reason)| reason))
+    }
+
     /// Adds the fields of a verdict.
     pub(super) fn with_verdict(self, verdict: &Verdict) -> Self {
         match verdict {

@@ -43,7 +43,7 @@ use crate::{
     search::{
         Asked, Findings, Observer, Search,
         groups::{Group, Shrinking},
-        seeds::{Enough, REPEATED_SEEDS, Runs, Seeds},
+        seeds::{Enough, Runs, Seeds},
     },
     tested::Tested,
 };
@@ -93,7 +93,7 @@ impl SearchOptions {
 pub(super) fn seeds(tested: &Tested, range: std::ops::RangeInclusive<u64>, until: Option<Duration>) -> Seeds {
     // The tests of wavetank show that its own implementations are deterministic.
     let known = implementations::known();
-    let repeated = if known.is_program && known.has(tested.name()) { 0 } else { REPEATED_SEEDS };
+    let is_built_in = known.is_program && known.has(tested.name());
     let name = "explore".to_owned();
     Seeds {
         name,
@@ -102,7 +102,7 @@ pub(super) fn seeds(tested: &Tested, range: std::ops::RangeInclusive<u64>, until
         enough: Enough::Never,
         prefers_short_terms: false,
         may_double: false,
-        repeated,
+        samples_determinism: !is_built_in,
     }
 }
 

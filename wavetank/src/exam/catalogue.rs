@@ -64,6 +64,11 @@ impl Question {
         self.with_variant(self.rule())
     }
 
+    /// Tells this case apart from the others of its question.
+    pub(crate) fn case_name(&self) -> &str {
+        self.scenario.variant.as_deref().unwrap_or("the first case")
+    }
+
     fn with_variant(&self, text: &str) -> String {
         match &self.scenario.variant {
             Some(variant) => format!("{text} ({variant})"),

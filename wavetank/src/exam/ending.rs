@@ -13,10 +13,10 @@ use super::{
 };
 use crate::{
     determinism,
-    known::Conclusion,
     minimize::Account,
     report::{self, Line, Tone},
-    warning::{Warning, blind_spot::BlindSpots},
+    search::Findings,
+    warning::Warning,
 };
 
 /// A failure in full.
@@ -37,7 +37,6 @@ impl Explanation {
 
 /// What the random runs after the questions have found.
 pub(crate) struct RandomRuns {
-    pub(crate) outcome: SearchOutcome,
     /// Their line in the table.
     pub(crate) row: Line,
     /// How many have failed, for the verdict.
@@ -55,19 +54,13 @@ pub(crate) struct Ending<'a> {
     pub(crate) table: &'a Table<'a>,
     pub(crate) under_test: &'a UnderTest<'a>,
     pub(crate) warnings: &'a [Warning],
-    pub(crate) blind_spots: &'a BlindSpots,
+    pub(crate) found: &'a Findings,
     pub(crate) runs: Option<&'a RandomRuns>,
-    pub(crate) known: &'a Conclusion,
     /// The file to which the explained question was written, if any.
     pub(crate) scenario_file: Option<String>,
 }
 
 impl Ending<'_> {
-    pub(crate) fn outcome(&self) -> SearchOutcome {
-        SearchOutcome::of(self.table.answers)
-            .max(self.runs.map_or(SearchOutcome::Passed, |runs| runs.outcome))
-    }
-
     /// The lines after those of the table. `origin` names the build.
     pub(crate) fn lines(&self, origin: Option<String>) -> Vec<Line> {
         let mut last_row = self.runs.map(|runs| report::fitting(&runs.row)).unwrap_or_default();
@@ -82,7 +75,7 @@ impl Ending<'_> {
             Detail::Verbose => self.everything_else(),
             Detail::Chapters | Detail::Questions => self.lists(),
         };
-        [last_row, self.known.lines(), lists, last_screen].concat()
+        [last_row, self.found.known.lines(), lists, last_screen].concat()
     }
 
     /// The table, and a report for every question that has failed by its own bug or in a new way.
@@ -127,7 +120,7 @@ impl Ending<'_> {
         lines.extend(
             self.scenario_file.iter().map(|file| Line::plain(format!("saved as a scenario: {file}"))),
         );
-        if self.outcome() != SearchOutcome::Passed {
+        if self.found.outcome() != SearchOutcome::Passed {
             lines.push(Line::EMPTY);
         }
         lines.extend(remarks);
@@ -214,11 +207,12 @@ impl Ending<'_> {
             };
             lines.extend(details.lines().map(Line::plain));
         }
-        lines.iter().flat_map(report::fitting).collect()
+        let objection = self.found.objection().map(|(_, reason)| reason).unwrap_or_default();
+        lines.iter().flat_map(report::fitting).chain(objection.lines().flat_map(report::paragraph)).collect()
     }
 
     pub(crate) fn verdict(&self) -> Line {
-        let (tone, word) = self.outcome().words();
+        let (tone, word) = self.found.outcome().words();
         let questions = match self.table.answers.len() {
             1 => "1 question".to_owned(),
             count => format!("{count} questions"),
@@ -292,7 +286,7 @@ impl Ending<'_> {
     }
 
     fn whole_warnings(&self) -> Vec<Line> {
-        let mut lines = self.blind_spots.lines();
+        let mut lines = self.found.blind_spots.lines();
         lines.extend(self.warnings.iter().flat_map(Warning::lines));
         lines
     }

@@ -189,8 +189,7 @@ impl Answer {
     pub(crate) fn untested_cases(&self) -> Vec<String> {
         let untested = |case: &Self| {
             let Grade::Open(open, why) = &case.grade else { return None };
-            let name = case.question.scenario.variant.as_deref().unwrap_or("the first case");
-            Some(format!("{name}: {}: {why}", open.words()))
+            Some(format!("{}: {}: {why}", case.question.case_name(), open.words()))
         };
         let has_result = !matches!(self.grade, Grade::Open(..));
         self.others.iter().filter(|_| has_result).filter_map(untested).collect()
@@ -207,8 +206,9 @@ impl Answer {
     }
 
     /// Marks a failure that the gate knows.
-    fn pass_through(&mut self, gate: &Gate) {
-        let source = Source::Question(self.question.name());
+    fn pass_through(&mut self, gate: &Gate, has_variants: bool) {
+        let case = has_variants.then(|| self.question.case_name());
+        let source = Source::Question(self.question.name(), case);
         self.is_listed = gate.lists_question(self.question.name());
         // A gate that accepted these could not test anything else.
         let is_acceptable = !self.is_unrepeatable && !self.ends_exam();
@@ -223,6 +223,7 @@ impl Answer {
                     self.grade = Grade::Known(violation);
                 }
             }
+            Grade::Passed if has_variants => gate.note_clean(source),
             Grade::Passed | Grade::Failed(_) | Grade::Known(_) | Grade::Open(..) => (),
         }
     }
@@ -364,7 +365,9 @@ impl UnderTest<'_> {
         } else {
             answers.par_extend(others.par_iter().map(answer));
         }
-        let answers = Vec::from_iter(answers.into_iter().map(|answer| self.report_to_gate(answer)));
+        let answers =
+            questions.iter().zip(answers).map(|(question, answer)| self.report_to_gate(question, answer));
+        let answers = Vec::from_iter(answers);
         let was_asked = |answer: &&Answer| answer.reason(Open::NotAsked).is_none();
         if answers.iter().filter(was_asked).count() == catalogue::names().len() {
             self.gate.note_whole_exam();
@@ -373,15 +376,16 @@ impl UnderTest<'_> {
     }
 
     /// Reports the result of a question to the gate. A known failure of one case does not hide the others.
-    fn report_to_gate(&self, mut answer: Answer) -> Answer {
+    fn report_to_gate(&self, question: &Question, mut answer: Answer) -> Answer {
         let others = std::mem::take(&mut answer.others);
         let mut cases = Vec::from_iter([answer].into_iter().chain(others));
-        cases.iter_mut().for_each(|case| case.pass_through(self.gate));
+        let has_variants = 1 < question.scenario.cases().len();
+        cases.iter_mut().for_each(|case| case.pass_through(self.gate, has_variants));
         let answer = Answer::of_cases(cases);
         // A question that was not reached does not show that its bug is gone. Some designs never reach some
         // of its cases, and an entry that is kept for that reason would hide the bug's return.
         if answer.grade == Grade::Passed {
-            self.gate.note_clean(Source::Question(answer.question.name()));
+            self.gate.note_clean(Source::Question(answer.question.name(), None));
         }
         answer
     }
@@ -438,19 +442,23 @@ impl UnderTest<'_> {
         let mut answer = answer?;
         answer.has_hung = has_hung;
         let fails = answer.violation().is_some();
+        let mut other_violation = None;
         if !has_hung && (fails || is_repeated) {
             if is_repeated {
                 // What a program draws when it starts differs only in another process.
                 wavetank_pipe::end_programs();
             }
-            answer.is_unrepeatable = play().is_some_and(|again| again.hash != answer.hash);
+            let other = play().filter(|again| again.hash != answer.hash);
+            answer.is_unrepeatable = other.is_some();
+            other_violation = other.and_then(|other| other.violation().cloned());
         }
         if answer.is_unrepeatable && !fails {
             let traced = || {
                 wavetank_pipe::end_programs();
                 play().map(|again| (again.verdict(), again.trace))
             };
-            answer.grade = Grade::Failed(determinism::unrepeatable(question.name(), traced));
+            answer.grade =
+                Grade::Failed(determinism::unrepeatable(question.name(), other_violation.as_ref(), traced));
         }
         Some(answer)
     }

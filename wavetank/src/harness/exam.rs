@@ -7,7 +7,7 @@ use crate::{
     exam::{Detail, Ending, SearchOutcome, Table, UnderTest, catalogue},
     files::output::OutputKind,
     report::Line,
-    search::{Asked, Findings},
+    search::Asked,
 };
 
 impl Harness {
@@ -31,8 +31,8 @@ impl Harness {
         }
         let gate = &self.open_gate()?;
         let tested = &self.supported();
-        let Findings { asked: Asked { answers, warnings, .. }, blind_spots, known, .. } =
-            &self.search(tested, gate, &catalogue::questions(&[]), None, place)?;
+        let found = &self.search(tested, gate, &catalogue::questions(&[]), None, place)?;
+        let Asked { answers, warnings, .. } = &found.asked;
         // Only the command can ask a single question.
         let ask_again = |options: &str| {
             let command = place.subcommand(&format!("exam {options}"));
@@ -40,22 +40,14 @@ impl Harness {
         };
         let table = Table::of(answers, &*self.tested.program, Detail::Chapters, &ask_again);
         let under_test = &UnderTest { tested, gate };
-        let ending = Ending {
-            table: &table,
-            under_test,
-            warnings,
-            blind_spots,
-            runs: None,
-            known,
-            scenario_file: None,
-        };
+        let ending = Ending { table: &table, under_test, warnings, found, runs: None, scenario_file: None };
         let verbose = Table::of(answers, &*self.tested.program, Detail::Verbose, &ask_again);
         let reports = Ending { table: &verbose, scenario_file: None, ..ending }.all_reports();
         let path = self.folder().join(place.script_file_name()).with_extension("exam.txt");
         let file = WrittenFile::write(OutputKind::Answers, path, &text(&reports));
         let printed = text(&[table.lines(), ending.lines(None)].concat()) + &file.line("all results");
         self.print_result(printed.trim_end());
-        match ending.outcome() {
+        match found.outcome() {
             SearchOutcome::Passed => Ok(()),
             SearchOutcome::Inconclusive | SearchOutcome::Failed => {
                 Err(Failure::Command { words: "exam".to_owned() })

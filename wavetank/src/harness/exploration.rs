@@ -16,15 +16,15 @@ use wavetank_sim::{
 use super::{Failure, Harness, Origin, Place, directions, notes::Pace};
 use crate::{
     determinism,
-    exam::catalogue::Question,
+    exam::{SearchOutcome, catalogue::Question},
     files::mistake,
-    known::{Gate, Objection},
+    known::Gate,
     report::{self, Line},
     search::{
         Findings, Observer, Search,
         gaps::{self, Gap, Reason},
         groups::{Group, Shrinking},
-        seeds::{Enough, REPEATED_SEEDS, Runs, Seeds},
+        seeds::{Enough, Runs, Seeds},
     },
     tested::Tested,
 };
@@ -116,6 +116,7 @@ impl Harness {
             Shrinking { effort: directions::shrink_effort()?, has_warnings: true, ..Shrinking::default() };
         let search = Search { tested, gate, questions, seeds, shrinking, interrupt: Cutoff::current() };
         let mut found = search.run(None, &mut Notes { harness: self, tested, place, pace: Pace::of(self) });
+        found.doubts.retain(|doubt| !self.inconclusive.iter().any(|words| doubt.contains(words)));
         found.unaccepted.take().map_or(Ok(found), |mistake| Err(Failure::KnownFailures(Box::new(mistake))))
     }
 
@@ -137,10 +138,11 @@ impl Harness {
             enough: Enough::Failure,
             prefers_short_terms: false,
             may_double: true,
-            repeated: REPEATED_SEEDS,
+            samples_determinism: true,
         };
-        let Findings { runs, groups, warnings, blind_spots, gaps, known, .. } =
-            self.search(tested, gate, &[], Some(seeds), &place)?;
+        let found = self.search(tested, gate, &[], Some(seeds), &place)?;
+        let objection = found.objection();
+        let Findings { runs, groups, warnings, blind_spots, gaps, known, .. } = found;
         let Runs { summary, unrepeatable, .. } = runs.unwrap_or_default();
         // One of these may be why the runs fail.
         self.announce_lines(&blind_spots.lines());
@@ -152,12 +154,13 @@ impl Harness {
         let cause =
             groups.into_iter().next().map(|group| (group.outcomes[0].clone(), group.shrunk, group.traced));
         let unjudged = || Some((self.first_unjudged(&summary)?.clone(), None, None));
-        if let Some((Outcome { seed, hash, .. }, shrunk, traced)) = cause.or_else(unjudged) {
+        if let Some((Outcome { seed, hash, verdict, .. }, shrunk, traced)) = cause.or_else(unjudged) {
             let report = traced.unwrap_or_else(|| tested.run(seed, Keep { trace: true, ..Keep::default() }));
             if report.hash != hash {
                 let again = || Some(tested.run(seed, Keep { trace: true, ..Keep::default() }));
                 let traced = || again().map(|again| (again.verdict, again.trace));
-                eprintln!("{}", determinism::unrepeatable(&format!("seed {seed}"), traced).message);
+                let found = determinism::unrepeatable(&format!("seed {seed}"), verdict.violation(), traced);
+                eprintln!("{}", found.message);
                 return Err(Failure::NotRepeatable { seed, first: hash, second: report.hash });
             }
             let origin = Origin::Explored {
@@ -175,11 +178,9 @@ impl Harness {
             return Err(Failure::NothingJudged { runs: summary.runs() });
         }
         self.announce_lines(&known.lines());
-        match known.objection {
-            Some(Objection::TooFrequent(reason)) => return Err(Failure::TooFrequent { reason }),
-            Some(Objection::NothingTested(reason) | Objection::MissingRate(reason)) => {
-                return Err(Failure::NothingTested { reason });
-            }
+        match objection {
+            Some((SearchOutcome::Failed, reason)) => return Err(Failure::Objection { reason }),
+            Some((_, reason)) => return Err(Failure::NothingTested { reason }),
             None => (),
         }
         warnings.iter().for_each(|warning| self.announce_lines(&warning.lines()));
@@ -240,9 +241,6 @@ impl Harness {
     fn announce_evidence(&self, summary: &Summary) {
         let name = self.tested.name();
         self.unknown_names(summary).iter().for_each(|warning| self.announce(warning));
-        if summary.passed == 0 {
-            self.announce(&format!("warning: no run of {name} passed: each ended early"));
-        }
         if self.idle.contains(names::LINEARIZABILITY)
             && summary.idle_checks().contains(&names::LINEARIZABILITY)
         {

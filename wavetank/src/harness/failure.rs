@@ -156,17 +156,18 @@ pub enum Failure {
     /// The file of [known failures](super::Harness::known_failures) is invalid, or cannot be written.
     #[error("{0}")]
     KnownFailures(Box<Mistake>),
-    /// Known failures ended nearly all runs before their first successful operation, or one lacks a rate that
-    /// `WAVETANK_REQUIRE_RATES` requires.
+    /// Nothing has failed, but the runs have not tested the essentials. For example, known failures ended all of
+    /// them.
     #[error("inconclusive: {reason}")]
     NothingTested {
         /// What happened, and what to do next.
         reason: String,
     },
-    /// A known failure is far more frequent than it was when it was accepted.
+    /// No run has a new failure, but a known one has become far more frequent, or the implementation always
+    /// refuses a feature that it declares.
     #[error("{reason}")]
-    TooFrequent {
-        /// The failure, both rates, and what to do next.
+    Objection {
+        /// What happened, and what to do next.
         reason: String,
     },
 }

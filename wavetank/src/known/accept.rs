@@ -99,6 +99,7 @@ fn apply(file: &mut KnownFile, seen: &Seen) -> Change {
             continue;
         }
         entry.questions.retain(|name| !seen.clean_questions.contains(name));
+        remove_clean_cases(&mut entry, seen);
         entry.scenarios.retain(|name| !seen.clean_scenarios.contains(name));
         file.entries.push(entry);
     }
@@ -113,6 +114,7 @@ fn apply(file: &mut KnownFile, seen: &Seen) -> Change {
             file.entries[position].needs.clone_from(needs);
         }
         file.entries[position].questions.extend(occurrences.questions.iter().cloned());
+        file.entries[position].cases.extend(occurrences.cases.iter().cloned());
         file.entries[position].scenarios.extend(occurrences.scenarios.iter().cloned());
     }
 
@@ -129,6 +131,18 @@ fn apply(file: &mut KnownFile, seen: &Seen) -> Change {
         file.exam = Some(file.questions.fingerprint.clone());
     }
     Change { added: file.entries.len() - kept, removed }
+}
+
+/// Removes the cases that have passed. A question goes with its last case, or the entry would match all the others.
+fn remove_clean_cases(entry: &mut Entry, seen: &Seen) {
+    let has_cases = |entry: &Entry, name: &String| entry.cases.iter().any(|(question, _)| question == name);
+    let before = entry.clone();
+    entry.cases.retain(|case| entry.questions.contains(&case.0) && !seen.clean_cases.contains(case));
+    for name in &before.questions {
+        if has_cases(&before, name) && !has_cases(entry, name) {
+            entry.questions.remove(name);
+        }
+    }
 }
 
 /// Returns the entry for a new signature. It takes over the reason of a broader entry.

@@ -24,12 +24,10 @@ const SHOWN_ABSORBED: usize = 8;
 /// Why runs do not pass although all their failures are known. Each has the text for the user.
 #[derive(Clone, Debug)]
 pub(crate) enum Objection {
-    /// The result is inconclusive.
-    NothingTested(String),
     /// The result is a failure.
     TooFrequent(String),
-    /// The result is inconclusive.
-    MissingRate(String),
+    /// Known failures have left nothing tested, or the file is too old to tell them from new ones.
+    Inconclusive(String),
 }
 
 impl Objection {
@@ -37,7 +35,7 @@ impl Objection {
         if seen.has_tested_nothing() {
             let Seen { unserved, runs, .. } = seen;
             let unchanged = if accepts { ", and the file was not updated" } else { "" };
-            return Some(Self::NothingTested(format!(
+            return Some(Self::Inconclusive(format!(
                 "known failures ended {unserved} of {runs} runs before their first successful operation, so \
                  almost nothing was tested{unchanged}. Run without the file of known failures to see the cause"
             )));
@@ -51,15 +49,20 @@ impl Objection {
                 increases.join("; ")
             )));
         }
-        if accepts || !is_enabled(REQUIRE_RATES) {
+        if accepts {
             return None;
         }
-        missing_rates(file, seen, &format!("and {REQUIRE_RATES} is set")).map(Self::MissingRate)
+        let required_rates = || {
+            missing_rates(file, seen, &format!("and {REQUIRE_RATES} is set"))
+                .filter(|_| is_enabled(REQUIRE_RATES))
+        };
+        let reason = required_rates().or_else(|| possible_increase(file, seen));
+        reason.or_else(|| unlisted_questions(file, seen)).map(Self::Inconclusive)
     }
 
     #[cfg(feature = "cli")]
     pub(crate) fn text(&self) -> &str {
-        let (Self::NothingTested(text) | Self::TooFrequent(text) | Self::MissingRate(text)) = self;
+        let (Self::TooFrequent(text) | Self::Inconclusive(text)) = self;
         text
     }
 }
@@ -80,6 +83,35 @@ fn increase(entry: &Entry, file: &KnownFile, seen: &Seen) -> Option<String> {
             entry.signature, now.hits, now.runs, recorded.hits, recorded.runs
         )
     })
+}
+
+/// Describes an increase over the rate of another search. A new bug may be its cause, or the other settings.
+fn possible_increase(file: &KnownFile, seen: &Seen) -> Option<String> {
+    let increase = unguarded(file, seen).into_iter().find_map(|entry| increase(entry, file, seen))?;
+    Some(format!(
+        "{increase}. That rate is from other settings or another version of wavetank, so this may or may not be \
+         a new bug. Run this search on code that you trust: there, {ACCEPT} records its rates"
+    ))
+}
+
+/// Describes the questions that have failed with a known signature, but that the file does not list.
+fn unlisted_questions(file: &KnownFile, seen: &Seen) -> Option<String> {
+    let mut unlisted = BTreeSet::new();
+    for (signature, Occurrences { questions, cases, .. }) in &seen.failures {
+        let alike = || file.entries.iter().filter(|entry| entry.signature.check == signature.check);
+        unlisted
+            .extend(questions.iter().filter(|name| !alike().any(|entry| entry.questions.contains(*name))));
+        let new_cases =
+            cases.iter().filter(|(name, case)| !alike().any(|entry| entry.lists(name, Some(case))));
+        unlisted.extend(new_cases.map(|(name, _)| name));
+    }
+    let first = unlisted.first()?;
+    Some(format!(
+        "{} was accepted for another version of the exam, and lacks {} with known signatures, such as {first}. A \
+         new bug may be the cause. Run the exam on code that you trust: there, {ACCEPT} updates the file",
+        file.path.display(),
+        report::counted(unlisted.len() as u64, "failing question")
+    ))
 }
 
 /// One entry of the file, and what became of it.
@@ -131,11 +163,10 @@ impl Conclusion {
         }
         if !accepts && file.has_other_questions() && !seen.clean_questions.is_empty() {
             remarks.push(format!(
-                "{path} was accepted for other questions than those of this version, so its entries match any \
-                 question: accept again to update it"
+                "{path} was accepted for other questions than those of this version: accept again to update it"
             ));
         }
-        warnings.extend(if accepts { Vec::new() } else { unguarded_rates(file, seen) });
+        warnings.extend(unguarded_rates(file, seen).filter(|_| !accepts));
         Self { entries, remarks, warnings, objection: Objection::of(file, seen, accepts) }
     }
 
@@ -250,13 +281,10 @@ fn missing_rates(file: &KnownFile, seen: &Seen, consequence: &str) -> Option<Str
     })
 }
 
-/// Warns about failures that have no recorded rate for this search, since an increase in them would
-/// not fail it.
-fn unguarded_rates(file: &KnownFile, seen: &Seen) -> Vec<String> {
-    let increases = unguarded(file, seen).into_iter().filter_map(|entry| increase(entry, file, seen));
-    let missing = missing_rates(file, seen, "so an increase does not fail");
+/// Warns about failures that have no recorded rate for this search.
+fn unguarded_rates(file: &KnownFile, seen: &Seen) -> Option<String> {
     // If rates are required, the objection reports this.
-    increases.chain(missing.filter(|_| !is_enabled(REQUIRE_RATES))).collect()
+    missing_rates(file, seen, "so an increase may go unnoticed").filter(|_| !is_enabled(REQUIRE_RATES))
 }
 
 /// An entry as HTML reports and Markdown summaries show it.

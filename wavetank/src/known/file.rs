@@ -2,13 +2,14 @@
 //!
 //! ```text
 //! KnownFailures(
-//!     version: 4,
+//!     version: 5,
 //!     exam: "5be1a9c07d3f4e21",
 //!     failures: [
 //!         (
 //!             signature: (check: "FreshAnswers", rule: "answer-confirmed"),
 //!             reason: "https://example.org/issues/12",
 //!             questions: ["read-confirmed-by-old-reply"],
+//!             cases: [("read-confirmed-by-old-reply", "the first case")],
 //!         ),
 //!     ],
 //! )
@@ -39,9 +40,15 @@ use crate::files::{
     mistake::{self, Mistake, Place},
 };
 
-/// Version 1 has no rates, needs or narrowing fields, version 2 no contexts, and the signatures of version 3
-/// name no version. All are read in the same way.
-const VERSION: u64 = 4;
+/// Version 1 has no rates, needs or narrowing fields, version 2 no contexts, the signatures of version 3
+/// name no version, and version 4 has no cases. All are read in the same way.
+const VERSION: u64 = 5;
+
+/// The version of the rules that produce the texts of a signature.
+const SIGNATURE_VERSION: u64 = 4;
+
+/// The names of a question and of one of its cases.
+pub(super) type Case = (String, String);
 
 /// A file for a Raft that fails every question has a hundredth of this size.
 const MAX_BYTES: u64 = 1 << 22;
@@ -76,6 +83,9 @@ pub(super) struct Entry {
     pub(super) reason: String,
     #[serde(default)]
     pub(super) questions: BTreeSet<String>,
+    /// The cases of those questions that fail. If a question has none here, all its cases may fail.
+    #[serde(default)]
+    pub(super) cases: BTreeSet<Case>,
     #[serde(default)]
     pub(super) scenarios: BTreeSet<String>,
     /// How often it occurred when it was accepted, for each search. The newest is last.
@@ -193,10 +203,10 @@ impl KnownFile {
         {
             return Some((rule, "there is no such rule: correct it, or remove the entry".to_owned()));
         }
-        if entry.signature.version.is_some_and(|version| version != VERSION) {
+        if entry.signature.version.is_some_and(|version| version != SIGNATURE_VERSION) {
             return Some((
                 "version",
-                format!("a signature has `version: {VERSION}`, or none: accept its failure again"),
+                format!("a signature has `version: {SIGNATURE_VERSION}`, or none: accept its failure again"),
             ));
         }
         if !entry.rates.iter().all(Rate::is_valid) {
@@ -221,14 +231,12 @@ impl KnownFile {
         match source {
             Source::Seed(_) => is_same,
             Source::Scenario(name) => is_same && (!is_expectation || entry.scenarios.contains(name)),
-            Source::Question(name) if !self.has_other_questions() => {
-                is_same && entry.questions.contains(name)
-            }
+            Source::Question(name, case) if !self.has_other_questions() => is_same && entry.lists(name, case),
             // The signature of an expectation is its step, which the update may have edited.
-            Source::Question(name) if is_expectation => {
+            Source::Question(name, _) if is_expectation => {
                 entry.signature.check == signature.check && entry.questions.contains(name)
             }
-            Source::Question(_) => is_same,
+            Source::Question(..) => is_same,
         }
     }
 
@@ -260,6 +268,7 @@ impl Entry {
             signature: signature.as_entry(),
             reason: String::new(),
             questions: BTreeSet::new(),
+            cases: BTreeSet::new(),
             scenarios: BTreeSet::new(),
             rates: Vec::new(),
             needs: Vec::new(),
@@ -271,6 +280,14 @@ impl Entry {
     /// Returns `true` if no narrower entry is needed for a violation with this signature.
     pub(super) fn fits(&self, signature: &StableSignature) -> bool {
         self.signature.covers(signature) && !self.signature.omits_fields_of(signature)
+    }
+
+    /// Returns `true` if this case of a question is known to fail.
+    pub(super) fn lists(&self, question: &str, case: Option<&str>) -> bool {
+        let mut listed =
+            self.cases.iter().filter(|(name, _)| name == question).map(|(_, case)| case).peekable();
+        let has_case = listed.peek().is_none() || listed.any(|listed| Some(listed.as_str()) == case);
+        self.questions.contains(question) && has_case
     }
 
     fn to_text(&self) -> String {
@@ -307,6 +324,7 @@ impl Entry {
         let lists = [
             ("rates", self.rates.iter().map(rate).collect()),
             ("questions", quoted(&self.questions)),
+            ("cases", self.cases.iter().map(|case| format!("{case:?}")).collect()),
             ("scenarios", quoted(&self.scenarios)),
         ];
         // One item on each line keeps diffs small.

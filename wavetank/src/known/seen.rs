@@ -5,7 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Serialize;
 use wavetank_sim::signature::StableSignature;
 
-use super::{file::Entry, rate::Rate};
+use super::{
+    file::{Case, Entry},
+    rate::Rate,
+};
 
 /// The minimum number of runs for concluding that nothing was tested. Fewer runs may all end early
 /// by chance, or because the user has chosen failing seeds.
@@ -21,6 +24,7 @@ pub(super) struct Seen {
     pub(super) needs: BTreeMap<StableSignature, Vec<String>>,
     /// The questions that passed.
     pub(super) clean_questions: BTreeSet<String>,
+    pub(super) clean_cases: BTreeSet<Case>,
     pub(super) clean_scenarios: BTreeSet<String>,
     /// Whether all questions of the exam have run.
     pub(super) has_whole_exam: bool,
@@ -38,6 +42,8 @@ pub(super) struct Seen {
 #[derive(Clone, Debug, Default, Serialize)]
 pub(super) struct Occurrences {
     pub(super) questions: BTreeSet<String>,
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) cases: BTreeSet<Case>,
     pub(super) scenarios: BTreeSet<String>,
     pub(super) seeds: u64,
     pub(super) first_seed: Option<u64>,
@@ -67,6 +73,7 @@ impl Seen {
         let mut sum = Occurrences::default();
         for (_, part) in self.covered_by(signature) {
             sum.questions.extend(part.questions.iter().cloned());
+            sum.cases.extend(part.cases.iter().cloned());
             sum.scenarios.extend(part.scenarios.iter().cloned());
             sum.seeds += part.seeds;
             sum.first_seed = sum.first_seed.into_iter().chain(part.first_seed).min();

@@ -22,8 +22,15 @@ use crate::{
     tested::Tested,
 };
 
-/// This many seeds are run twice at the beginning. So is every seed that fails.
-pub(crate) const REPEATED_SEEDS: usize = 3;
+/// A long search runs one in this many seeds twice, to see whether the runs are the same. So is every seed that fails.
+const REPEATED_SEEDS_APART: usize = 64;
+
+/// The positions in a search of further seeds that are run twice. Nondeterminism may depend on the size of the
+/// cluster or on a fault, so a short search needs more than a few.
+const EARLY_REPETITIONS: [usize; 9] = [0, 1, 2, 4, 7, 11, 17, 26, 40];
+
+/// A service gets only this many of them, since each of its runs takes seconds.
+const EARLY_REPETITIONS_OF_SERVICE: usize = 3;
 
 /// How many seeds each thread runs between two reports of progress.
 const BATCH_PER_THREAD: u64 = 8;
@@ -52,8 +59,8 @@ pub(crate) struct Seeds {
     pub(crate) prefers_short_terms: bool,
     /// Whether the [observer](Observer::wants_more_seeds) may ask for more seeds.
     pub(crate) may_double: bool,
-    /// How many of the first seeds are run twice.
-    pub(crate) repeated: usize,
+    /// Whether a sample of the seeds is run twice.
+    pub(crate) samples_determinism: bool,
 }
 
 /// What ends the runs before their last seed and their time limit.
@@ -117,6 +124,16 @@ impl Seeds {
         }
     }
 
+    /// Whether the run at this position of the search is made twice.
+    fn is_repeated(&self, position: usize, tested: &Tested) -> bool {
+        let early = match tested.program.offers(Capability::VisibleState) {
+            true => &EARLY_REPETITIONS[..],
+            false => &EARLY_REPETITIONS[..EARLY_REPETITIONS_OF_SERVICE],
+        };
+        self.samples_determinism
+            && (early.contains(&position) || position.is_multiple_of(REPEATED_SEEDS_APART))
+    }
+
     /// Adds the seeds that `runs` does not have yet.
     pub(super) fn run(&self, search: &Search<'_>, runs: &mut Runs, observer: &mut dyn Observer) {
         let tested = search.tested;
@@ -129,8 +146,8 @@ impl Seeds {
                 || seed % TIMED_SEEDS_APART == TIMED_SEEDS_APART - 1
                 || 0 < tested.options(*seed).faults.short_terms
         };
-        let repeated = Vec::from_iter(self.range.clone().filter(is_run).take(self.repeated));
-        let mut left = self.range.clone().skip(runs.summary.runs() as usize).filter(is_run).peekable();
+        let done = runs.summary.runs() as usize;
+        let mut left = (done..).zip(self.range.clone().skip(done).filter(is_run)).peekable();
         let hangs = Hangs::default();
         let in_time = search.cutoff(self.until.map(|until| until.saturating_sub(runs.wall)));
         // A test ends at its first new failure anyway, and must not pass with only some of its seeds.
@@ -152,8 +169,9 @@ impl Seeds {
                 if counts_events { usual_size.min(SEEDS_BETWEEN_COUNTS - since_count) } else { usual_size };
             let batch = Vec::from_iter(left.by_ref().take(size as usize));
             let stopwatch = Stopwatch::start();
-            let run =
-                |seed: &u64| run_seed(search, *seed, repeated.contains(seed), &cutoff, &hangs, observer);
+            let run = |&(position, seed): &(usize, u64)| {
+                run_seed(search, seed, self.is_repeated(position, tested), &cutoff, &hangs, observer)
+            };
             let batch = batch.par_iter().map(run).collect::<Vec<_>>();
             times.extend(batch.iter().map(|run| (run.seed, run.time, run.report.is_some())));
             let wall = stopwatch.elapsed();
@@ -237,14 +255,15 @@ fn run_seed(
             wavetank_pipe::end_programs();
         }
         let again = (is_repeated || is_new).then(run).flatten().filter(|again| !is_disturbed(again));
-        other_hash = again.map(|again| again.hash).filter(|hash| *hash != report.hash);
-        if other_hash.is_some() {
+        if let Some(other) = again.filter(|again| again.hash != report.hash) {
+            other_hash = Some(other.hash);
+            let seen = report.verdict.violation().or(other.verdict.violation());
             let traced = || {
                 wavetank_pipe::end_programs();
                 let again = cutoff.apply(|| tested.run(seed, Keep { trace: true, ..Keep::default() }))?;
                 Some((again.verdict, again.trace))
             };
-            report.verdict = Verdict::Fail(determinism::unrepeatable(&format!("seed {seed}"), traced));
+            report.verdict = Verdict::Fail(determinism::unrepeatable(&format!("seed {seed}"), seen, traced));
         }
     }
     SeedRun { seed, report, time, other_hash }

@@ -12,6 +12,7 @@ use crate::{
         render::{count, number},
     },
     exam::{Explanation, RandomRuns, SearchOutcome, row},
+    known::Objection,
     report::{self, Line, Tone},
 };
 
@@ -19,7 +20,6 @@ use crate::{
 pub(super) fn in_a_row(outcome: SearchOutcome, subject: &str) -> RandomRuns {
     let (tone, word) = outcome.words();
     RandomRuns {
-        outcome,
         row: row(tone, word, subject),
         failed: (outcome == SearchOutcome::Failed).then(|| "random runs failed".to_owned()),
         others: Vec::new(),
@@ -33,7 +33,7 @@ pub(super) fn in_a_row(outcome: SearchOutcome, subject: &str) -> RandomRuns {
 pub(super) fn work_left(found: &Exploration<'_>, enough: Option<u64>) -> Option<String> {
     let percent = 100 * found.summary.events / enough?;
     (found.found.outcome_of_runs() == SearchOutcome::Passed && percent < 100).then(|| {
-        format!("the random runs timed out when {percent}% complete: use --until 5m to allow more time")
+        format!("the random runs timed out when {percent}% complete: use --until 20m to allow more time")
     })
 }
 
@@ -48,11 +48,13 @@ pub(super) fn summarize(
     let (cause, others) = failures.split_at(failures.len().min(explains.into()));
     let other = |other: &Reported<'_>| other_failure(&other.group.outcomes, found.implementation);
     let plain = in_a_row(found.found.outcome_of_runs(), &format!("random runs: {}", counts(found)));
+    let is_too_frequent = matches!(found.found.known.objection, Some(Objection::TooFrequent(_)));
     RandomRuns {
-        failed: plain.failed.as_ref().map(|_| match summary.failed.len() as u64 {
-            0 => "a known failure has become far more frequent".to_owned(),
-            failed => format!("{} of {} failed", number(failed), count(summary.runs(), "seed")),
-        }),
+        failed: match summary.failed.len() as u64 {
+            0 if is_too_frequent => Some("a known failure has become far more frequent".to_owned()),
+            0 => None,
+            failed => Some(format!("{} of {} failed", number(failed), count(summary.runs(), "seed"))),
+        },
         others: others.iter().map(other).chain(inconclusive(summary)).collect(),
         remarks: work_left.map(Line::plain).into_iter().chain(remarks(found)).collect(),
         explanation: cause.first().map(explain),
@@ -123,8 +125,6 @@ fn remarks(found: &Exploration<'_>) -> Vec<Line> {
     let summary = found.summary;
     let mut remarks =
         Vec::from_iter(gaps::about_runs(found).iter().flat_map(|warning| report::warning(warning)));
-    remarks
-        .extend(found.found.known.objection.iter().flat_map(|objection| report::paragraph(objection.text())));
     if found.tested.is_some_and(|tested| matches!(tested.program.audit(), Audit::ByItself)) {
         remarks
             .push(Line::plain("disks were checked with your own reader, so bugs in that reader are missed"));

@@ -128,9 +128,6 @@ pub(in crate::command) fn about_runs(found: &Exploration<'_>) -> Vec<String> {
     if !without.is_empty() {
         warnings.push(format!("{}: turned off, and therefore not tested", without.join(", ")));
     }
-    if found.summary.passed == 0 && 0 < found.summary.known {
-        warnings.push("no run passed: each ended early, so these runs verify nothing".to_owned());
-    }
     warnings.extend_from_slice(&found.caveats);
     warnings
 }

@@ -44,6 +44,7 @@ pub(super) fn print_json(found: &Exploration<'_>, failures: &[Reported<'_>], out
         .with("failed", summary.failed.len())
         .with("known", summary.known)
         .with_known(&found.found.known)
+        .with_objection(found.found)
         .with("inconclusive", summary.inconclusive.len())
         .with("events", summary.events)
         // Explorations of earlier versions have none.
@@ -93,7 +94,7 @@ pub(in crate::command) fn findings(found: &Exploration<'_>, failures: &[Reported
     let mut findings = FindingsText {
         title: format!("Exploration of {implementation}"),
         verdict: verdict(found),
-        objection: found.found.known.objection.as_ref().map(|objection| objection.text().to_owned()),
+        objection: found.found.objection().map(|(_, reason)| reason),
         figures: figures(found),
         notices: Vec::from_iter(inconclusive(found)),
         untested: gaps.untested(summary),
@@ -209,7 +210,6 @@ fn verdict(found: &Exploration<'_>) -> Line {
     }
     let (failed, inconclusive) = (summary.failed.len() as u64, summary.inconclusive.len() as u64);
     let (tone, word) = match found.found.outcome_of_runs() {
-        SearchOutcome::Passed if summary.passed == 0 => (Tone::Open, "nothing verified"),
         SearchOutcome::Passed => (Tone::Passed, "passed"),
         SearchOutcome::Failed => (Tone::Failed, "FAILED"),
         _ if found.runs.is_interrupted => (Tone::Open, "interrupted"),

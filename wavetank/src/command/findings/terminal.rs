@@ -62,8 +62,8 @@ impl FindingsText {
         for figure in &self.figures {
             output.line(figure);
         }
-        if let Some(objection) = &self.objection {
-            output.report(&report::paragraph(objection));
+        for reason in self.objection.iter().flat_map(|objection| objection.lines()) {
+            output.report(&report::paragraph(reason));
         }
         output.report(std::slice::from_ref(&self.verdict));
     }

@@ -1,0 +1,87 @@
+//! Decides whether a search has passed. `Harness` and every subcommand take their verdict from here.
+//!
+//! A search without failures can still fail to pass, because it has not tested the essentials.
+
+use wavetank_sim::random::explore::Summary;
+
+use super::{
+    Findings, Search,
+    seeds::{Enough, Runs},
+};
+use crate::{exam::SearchOutcome, known::Objection};
+
+/// If the time limit ends a search before it has done this share of its work, it is inconclusive.
+const LEAST_WORK_PERCENT: u64 = 50;
+
+impl Search<'_> {
+    /// Returns the reasons why these runs would be inconclusive even without a failure.
+    pub(super) fn doubts(&self, summary: &Summary) -> Vec<String> {
+        let mut doubts = Vec::from_iter(nothing_verified(summary));
+        doubts.extend(self.work_undone(summary));
+        doubts
+    }
+
+    fn work_undone(&self, summary: &Summary) -> Option<String> {
+        let Enough::Events(wanted) = self.seeds.as_ref()?.enough else { return None };
+        let percent = 100 * summary.events / wanted;
+        // Failures and signals end a search early too, and have their own reports.
+        let has_timed_out = summary.failed.is_empty() && !self.interrupt.is_due();
+        (has_timed_out && percent < LEAST_WORK_PERCENT).then(|| {
+            format!(
+                "the random runs timed out when {percent}% complete. Choose their time with --until, or skip \
+                 them with --until 0"
+            )
+        })
+    }
+}
+
+pub(super) fn nothing_verified(summary: &Summary) -> Option<String> {
+    (summary.passed == 0 && 0 < summary.known).then(|| {
+        "no run passed: each ended early, so these runs verify nothing. Run more seeds, or leave out the fault \
+         that the known failure needs"
+            .to_owned()
+    })
+}
+
+impl Findings {
+    /// The verdict of the whole search.
+    pub(crate) fn outcome(&self) -> SearchOutcome {
+        let answers = &self.asked.answers;
+        let of_questions =
+            if answers.is_empty() { SearchOutcome::Passed } else { SearchOutcome::of(answers) };
+        of_questions.max(self.outcome_of_runs())
+    }
+
+    /// The verdict without the results of the questions.
+    pub(crate) fn outcome_of_runs(&self) -> SearchOutcome {
+        let of_runs = self.runs.as_ref().map_or(SearchOutcome::Passed, Runs::outcome);
+        self.objection().map_or(of_runs, |(outcome, _)| outcome.max(of_runs))
+    }
+
+    /// Why the search does not pass even if no question and no run has failed, and the verdict that follows.
+    pub(crate) fn objection(&self) -> Option<(SearchOutcome, String)> {
+        let has_failed = self.runs.as_ref().is_some_and(|runs| !runs.summary.failed.is_empty());
+        if !self.refused_features.is_empty() {
+            return Some((SearchOutcome::Failed, self.refused_features.join("\n")));
+        }
+        match &self.known.objection {
+            Some(Objection::TooFrequent(reason)) => Some((SearchOutcome::Failed, reason.clone())),
+            Some(Objection::Inconclusive(reason)) => Some((SearchOutcome::Inconclusive, reason.clone())),
+            // Failures end runs early, so what these have not tested is no news.
+            None if has_failed || self.doubts.is_empty() => None,
+            None => Some((SearchOutcome::Inconclusive, self.doubts.join("\n"))),
+        }
+    }
+}
+
+impl Runs {
+    fn outcome(&self) -> SearchOutcome {
+        if !self.summary.failed.is_empty() {
+            SearchOutcome::Failed
+        } else if !self.summary.inconclusive.is_empty() || self.is_interrupted || self.summary.runs() == 0 {
+            SearchOutcome::Inconclusive
+        } else {
+            SearchOutcome::Passed
+        }
+    }
+}
