@@ -6,11 +6,13 @@
 //! - [`trial`]: detects which features an implementation supports.
 
 pub mod explore;
-pub mod trial;
 #[cfg(feature = "proptest")]
 pub mod strategies;
 
-pub use wavetank_engine::random::{fault_injector, model, run, swarm};
+pub use wavetank_engine::{
+    cluster::trial,
+    random::{fault_injector, model, run, swarm},
+};
 
 #[doc(hidden)]
 pub use crate::compat::random::*;

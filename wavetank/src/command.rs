@@ -32,6 +32,7 @@ mod go_module;
 mod lab;
 mod duration;
 mod binaries;
+mod rules;
 mod implementations;
 mod usage;
 mod files;
@@ -110,6 +111,8 @@ struct Arguments {
     /// Kinds of faults to leave out of random runs (e.g. power_loss,pause), or all
     #[arg(long, global = true, display_order = 99, value_name = "FAULTS", value_delimiter = ',', value_parser = input::parse_fault)]
     without: Vec<String>,
+    #[command(flatten)]
+    rules: rules::RuleFlags,
 }
 
 /// The subcommands that `--help` lists first, in this order.
@@ -214,8 +217,9 @@ fn usage_mistake(error: &clap::Error) -> Object {
 }
 
 /// Runs a subcommand. With `json`, it writes its results as JSON.
-fn answer(Arguments { subcommand, threads, without }: &Arguments, json: bool) -> ExitCode {
+fn answer(Arguments { subcommand, threads, without, rules }: &Arguments, json: bool) -> ExitCode {
     implementations::turn_off(without);
+    implementations::set_rules(rules);
     let mut output = Output::stdout();
     let result = limit_threads(*threads).and_then(|()| do_as_asked(subcommand, json, &mut output));
     let exit = result.unwrap_or_else(|mistake| {

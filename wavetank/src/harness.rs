@@ -589,7 +589,7 @@ impl Harness {
             Verdict::Fail(violation) => violation,
             accepted if self.is_accepted(&accepted, tally.is_over_budget) => {
                 gate.note_clean(Source::Scenario(&name));
-                self.warn_briefly(tally.warnings, &scenario.cluster().cluster_options());
+                self.warn_briefly(&tally.warnings);
                 return Ok(());
             }
             unjudged => {
@@ -634,7 +634,6 @@ impl Harness {
         println!("seed {seed} of {}: {}, {} events", self.tested.name(), report.verdict, report.events);
         let mut summary = Summary::default();
         summary.add(seed, report.clone());
-        warning::keep_those_of_design(&mut summary, tested);
         let warnings = warning::explain(&summary, tested, directions::shrink_effort()?, &Cutoff::NEVER);
         warnings.iter().for_each(|warning| self.announce_lines(&warning.lines()));
         Ok((report, summary))

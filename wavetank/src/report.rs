@@ -232,13 +232,12 @@ pub(crate) fn message_lines(message: &str, longest: usize) -> Vec<Line> {
 /// The name of the rule that the violation breaks, how to declare a deviation from it, and what that gives up.
 /// Raft's safety properties are no rules, so they never get this advice.
 fn rule(violation: &Violation, trace: &[Event]) -> Vec<Line> {
-    let rule = violation.about.rule.as_ref().and_then(|rule| invariants::find(rule).ok());
-    let Some(rule) = rule else { return Vec::new() };
+    // The signature of a wrong refusal has no rule, so that is its detail.
+    let name = violation.about.rule.as_deref().or(violation.about.detail.as_deref());
+    let Some(rule) = name.and_then(|rule| invariants::find(rule).ok()) else { return Vec::new() };
     let named = format!("the broken invariant is named `{}`", rule.name);
     let can_declare = |backdrop: &&Backdrop| backdrop.vocabulary.declarations != DeclarationSyntax::None;
-    // A rule with a declaration applies only to a Raft that has asked for it.
-    let backdrop = Event::backdrop(trace).filter(|_| invariants::declaration(rule.name).is_none());
-    let Some(backdrop) = backdrop.filter(can_declare) else { return paragraph(&named) };
+    let Some(backdrop) = Event::backdrop(trace).filter(can_declare) else { return paragraph(&named) };
     let declaration = service_report::to_allow(rule.name, trace)
         .unwrap_or_else(|| to_allow(rule.name, backdrop.is_program, backdrop.vocabulary.declarations));
     let advice =

@@ -29,7 +29,10 @@ use wavetank_sim::{
 };
 
 use crate::{
-    exam::{Answer, ExamLimits, UnderTest, catalogue::Question},
+    exam::{
+        Answer, ExamLimits, UnderTest,
+        catalogue::{self, Question},
+    },
     files::mistake::Mistake,
     hangs::Hangs,
     known::{Conclusion, Gate},
@@ -41,7 +44,7 @@ use gaps::Gap;
 use groups::{Group, Shrinking, TIME_WITHOUT_SHRINKING};
 use seeds::{Enough, Runs, Seeds};
 
-/// How long after a time limit or a signal trials may continue. Without them, some warnings are left out.
+/// How long after a time limit or a signal trials may continue. Without them, blind spots and gaps may be missed.
 const TIME_FOR_TRIALS: Duration = Duration::from_secs(1);
 
 pub(crate) struct Search<'a> {
@@ -117,7 +120,7 @@ pub(crate) struct Findings {
     pub(crate) blind_spots: BlindSpots,
     /// The faults and checks that have tested nothing in the runs.
     pub(crate) gaps: Vec<Gap>,
-    /// Whether a time limit or a signal has cut off the trials for warnings, blind spots and gaps.
+    /// Whether a time limit or a signal has cut off the trials for blind spots and gaps.
     pub(crate) lacks_trials: bool,
     /// Why the search is inconclusive even if nothing has failed. Each is a sentence for the user.
     pub(crate) doubts: Vec<String>,
@@ -138,11 +141,12 @@ impl Search<'_> {
             has_runs &= observer.questions_ended(&found.asked).is_continue();
         }
         if has_runs {
-            let mut runs = self.run_seeds(stored.unwrap_or_default(), observer);
-            self.examine(&mut runs.summary, &mut found, observer);
+            let runs = self.run_seeds(stored.unwrap_or_default(), observer);
+            self.examine(&runs.summary, &mut found, observer);
             found.doubts = self.doubts(&runs.summary);
             found.runs = Some(runs);
         }
+        found.refused_features = self.refused_features(&found);
         let proves_nothing = |runs: &Runs| {
             runs.unrepeatable.is_some() || runs.summary.inconclusive.len() as u64 == runs.summary.runs()
         };
@@ -163,10 +167,13 @@ impl Search<'_> {
         let progress = &|question: &Question| observer.question_ended(question);
         let limits = ExamLimits { cutoff: self.interrupt.clone(), hangs: Hangs::default(), progress };
         let answers = under_test.answer(self.questions, &limits);
-        let warnings = limits.end().enter(|| under_test.warnings(&answers));
+        let warnings = Answer::warnings(&answers, &*self.tested.program);
         found.blind_spots = limits.end().apply(|| under_test.blind_spots(&answers)).unwrap_or_default();
         let is_hopeless = limits.hangs.are_too_many()
             || answers.iter().any(|answer| answer.is_unrepeatable || answer.ends_exam());
+        if !is_hopeless && self.questions.len() == catalogue::names().len() {
+            found.gaps.extend(limits.end().enter(|| gaps::unsplit_batches(self.tested)));
+        }
         found.asked = Asked { answers, warnings, is_hopeless };
     }
 
@@ -204,7 +211,7 @@ impl Search<'_> {
     }
 
     /// Explains the failures and warnings of the runs, and finds out what they have not tested.
-    fn examine(&self, summary: &mut Summary, found: &mut Findings, observer: &mut dyn Observer) {
+    fn examine(&self, summary: &Summary, found: &mut Findings, observer: &mut dyn Observer) {
         let Shrinking { effort, is_of_all, has_warnings, .. } = self.shrinking;
         let stopwatch = Stopwatch::start();
         // A failed question shows its bug more directly than a run does.
@@ -225,7 +232,6 @@ impl Search<'_> {
         }
         let for_gaps = if has_worked { trials.clone() } else { Cutoff::after(Duration::ZERO) };
         found.gaps = for_gaps.enter(|| gaps::of(summary, self.tested, &found.blind_spots));
-        trials.enter(|| warning::keep_those_of_design(summary, self.tested));
         found.lacks_trials = has_worked && trials.is_due();
 
         let has_steps = has_warnings && (is_of_all || found.groups.is_empty());

@@ -71,6 +71,11 @@ impl Tested {
     /// Whether the implementation has declared that it lacks a feature, or refuses it in a trial.
     pub(crate) fn lacks(&self, feature: Feature) -> bool {
         let is_declared = feature == Feature::MembershipChanges && !self.program.declared().members_change;
-        is_declared || feature.is_in(self.subject(), &self.options(0).tank) == Some(false)
+        is_declared || self.has(feature) == Some(false)
+    }
+
+    /// Whether a trial shows a feature. `None` if its cluster does not work well enough to tell.
+    pub(crate) fn has(&self, feature: Feature) -> Option<bool> {
+        feature.is_in(self.subject(), &self.options(0).tank)
     }
 }

@@ -1,5 +1,4 @@
-//! Warnings about runs that pass, but break a rule that is only enforced with a
-//! [declaration](invariants::declaration).
+//! Warnings about runs that pass, but break a rule that [some correct designs break](invariants::Level::Warns).
 //!
 //! A warning from a random run is explained in the same way as a failure: the seed is rerun with
 //! the rule enforced, and the resulting failure is shrunk.
@@ -9,14 +8,17 @@
 
 pub(crate) mod blind_spot;
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::sync::Arc;
 
 use serde::Serialize;
 use wavetank_process::DeclarationSyntax;
 use wavetank_sim::{
-    checking::{checks::Violation, invariants},
+    checking::{
+        checks::{RuleWarning, Violation},
+        invariants,
+    },
     cluster::{
-        ClusterOptions, Keep, Subject,
+        Keep,
         event::What,
         implementation::{self, Implementation},
     },
@@ -24,11 +26,12 @@ use wavetank_sim::{
     random::{
         explore::{Summary, Warned},
         run::{self, Report},
-        trial,
+        trial::Feature,
     },
 };
 
 use crate::{
+    exam::catalogue::Question,
     minimize::{self, Effort, Limit, ShrunkFailure},
     report::{self, Line, Tone},
     tested::Tested,
@@ -46,13 +49,19 @@ pub(crate) struct Warning {
     /// The first question of the exam that has broken it.
     #[serde(skip_serializing_if = "Option::is_none")]
     question: Option<String>,
+    /// Each case of a question that has broken it.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    cases: Vec<String>,
+    /// The event at which the first of these runs has broken it. Explorations of earlier versions have none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    event: Option<u64>,
     /// The seed or the file that names the run, if a command has played several.
     #[serde(skip)]
     run: Option<String>,
     /// Whether that question has failed, which it did for another reason.
     #[serde(skip)]
     has_failed: bool,
-    /// What happened in that run. The text of the rule, if the run was not repeated.
+    /// What happened at that event, or else the text of the rule.
     message: String,
     /// The steps that lead to it, if the run was shrunk to a scenario.
     steps: Vec<String>,
@@ -63,7 +72,7 @@ pub(crate) struct Warning {
     /// Whether the reader is able to follow that advice.
     #[serde(skip)]
     can_declare: bool,
-    /// The field of `Semantics` that demands this rule and related ones, if there is one.
+    /// The field of `Semantics` with which a stricter form of this rule applies, if there is one.
     declaration: Option<&'static str>,
     #[serde(skip)]
     implementation: String,
@@ -73,15 +82,17 @@ pub(crate) struct Warning {
 }
 
 impl Warning {
-    /// The warnings for the rules that a single run has broken, without steps. `like` are its options.
-    pub(crate) fn of_run<'a>(
-        rules: impl Iterator<Item = &'static str>,
-        subject: impl Fn() -> Subject<'a>,
-        like: &ClusterOptions,
+    /// The warnings of a single run, without steps.
+    pub(crate) fn of_run<'w>(
+        warnings: impl IntoIterator<Item = &'w RuleWarning>,
+        implementation: &dyn Implementation,
     ) -> Vec<Self> {
-        let mut broken = rules.map(|rule| (rule.to_owned(), ())).collect::<BTreeMap<_, _>>();
-        trial::keep_warnings(&mut broken, |feature| feature.is_in(subject(), like));
-        broken.keys().filter_map(|rule| Self::of_rule(rule, &*subject().programs[0])).collect()
+        let described = |RuleWarning { rule, event, message }: &RuleWarning| {
+            let mut warning = Self::of_rule(rule, implementation)?;
+            warning.describe(*event, message);
+            Some(warning)
+        };
+        warnings.into_iter().filter_map(described).collect()
     }
 
     /// `None` for a rule that this version does not know, from the summary of a later one.
@@ -104,7 +115,6 @@ impl Warning {
             can_declare: syntax != DeclarationSyntax::None,
             declaration: invariants::declaration(rule),
             implementation: implementation.name().to_owned(),
-            report: report::indented(&format!("Rule: {text}")),
             ..Self::default()
         })
     }
@@ -113,11 +123,12 @@ impl Warning {
         &self.rule
     }
 
-    /// The same warning about these questions of the exam.
-    pub(crate) fn in_questions(self, questions: &[&str]) -> Self {
+    /// The same warning about these cases of the exam. It must describe the first one.
+    pub(crate) fn in_cases(self, cases: &[&Question]) -> Self {
         Self {
-            runs: questions.len() as u64,
-            question: questions.first().map(|first| (*first).to_owned()),
+            runs: cases.len() as u64,
+            question: cases.first().map(|first| first.name().to_owned()),
+            cases: cases.iter().map(|case| case.title()).collect(),
             ..self
         }
     }
@@ -150,13 +161,13 @@ impl Warning {
         Self { report: report::indented(&format!("{}{hint}", self.message)), ..self.clone() }
     }
 
-    fn describe(&mut self, violation: &Violation) {
-        violation.message.lines().next().unwrap_or_default().clone_into(&mut self.message);
+    fn describe(&mut self, event: u64, message: &str) {
+        self.event = Some(event);
+        message.lines().next().unwrap_or_default().clone_into(&mut self.message);
         self.report = report::indented(&self.message);
     }
 
     fn add_steps(&mut self, mut shrunk_failure: ShrunkFailure) {
-        self.describe(&shrunk_failure.account.violation);
         for event in &shrunk_failure.account.trace {
             if let What::Step { words } = &event.what {
                 self.steps.push(words.clone());
@@ -169,9 +180,9 @@ impl Warning {
 
     /// The first run that has broken the rule.
     fn first_run(&self) -> String {
-        match (self.seed, &self.question) {
+        match (self.seed, self.cases.first()) {
             (Some(seed), _) => format!("seed {seed}"),
-            (None, Some(question)) => format!("question {question}"),
+            (None, Some(case)) => format!("question {case}"),
             (None, None) => self.run.as_deref().unwrap_or("this run").to_owned(),
         }
     }
@@ -184,7 +195,8 @@ impl Warning {
             1 => " (1 other run does too)".to_owned(),
             others => format!(" ({others} other runs do too)"),
         };
-        format!("{run} of {} breaks the rule {}{others}", self.implementation, self.rule)
+        let event = self.event.map(|event| format!(" at event {event}")).unwrap_or_default();
+        format!("{run} of {} breaks the rule {}{event}{others}", self.implementation, self.rule)
     }
 
     /// What happened, what to do next, and an empty line.
@@ -194,29 +206,22 @@ impl Warning {
             true => "The question failed by another check. This rule alone would not fail it",
             false => "Breaking this rule does not fail a run",
         };
-        if !self.can_declare {
-            let advice = report::paragraph(&format!("{verdict}, because some correct Rafts break it."));
-            return [&[headline], &self.report[..], &advice, &[Line::EMPTY]].concat();
+        let mut lines = vec![headline];
+        lines.extend_from_slice(&self.report);
+        lines.extend(self.cases.iter().skip(1).flat_map(|case| report::indented(&format!("also in {case}"))));
+        lines.extend(
+            invariants::find(&self.rule)
+                .iter()
+                .flat_map(|rule| report::paragraph(&format!("rule: {}", rule.text))),
+        );
+        lines.extend(report::paragraph(&format!("{verdict}, because some correct Rafts break it.")));
+        if self.can_declare {
+            lines.push(Line::plain(format!("to make it a failure: {}", self.to_fail)));
+            lines.push(Line::plain(format!("to allow it:          {}", self.to_allow)));
         }
-        let reason = match self.declaration {
-            Some(field) => format!("the semantics do not declare `{field}`"),
-            None => "the rule is not enforced".to_owned(),
-        };
-        let verdict = report::paragraph(&format!("{verdict}, because {reason}."));
-        let advice = [
-            format!("to make it a failure: {}", self.to_fail),
-            format!("to allow it:          {}", self.to_allow),
-        ];
-        [&[headline], &self.report[..], &verdict, &advice.map(Line::plain), &[Line::EMPTY]].concat()
+        lines.push(Line::EMPTY);
+        lines
     }
-}
-
-/// Removes the warnings about rules that do not apply to the design of the implementation.
-pub(crate) fn keep_those_of_design(summary: &mut Summary, tested: &Tested) {
-    let seed = summary.first_seed;
-    trial::keep_warnings(&mut summary.warnings, |feature| {
-        feature.is_in(tested.subject(), &tested.options(seed).tank)
-    });
 }
 
 /// Explains the warnings of a summary. They share this effort, and end at the cutoff.
@@ -224,8 +229,16 @@ pub(crate) fn explain(summary: &Summary, tested: &Tested, effort: Effort, cutoff
     let share = effort.share(summary.warnings.len());
     let warning = |(rule, warned): (&String, &Warned)| {
         let mut warning = Warning::of_rule(rule, &*tested.program)?;
+        // Earlier versions have also stored the rules that are for another design.
+        let has = |feature: Feature| tested.has(feature);
+        if warned.first.is_none() && !invariants::find(rule).ok()?.applies(has) {
+            return None;
+        }
         warning.runs = warned.runs;
         warning.seed = warned.seeds.first().copied();
+        if let Some((event, message)) = &warned.first {
+            warning.describe(*event, message);
+        }
         add_details(&mut warning, tested, &warned.seeds, &share.minor_limit(cutoff));
         Some(warning)
     };
@@ -246,7 +259,7 @@ fn add_details(warning: &mut Warning, tested: &Tested, seeds: &[u64], limit: &Li
     let soonest = seeds.iter().filter_map(failure).min_by_key(|(_, whole, _)| whole.events);
     let Some((seed, whole, violation)) = &soonest else { return };
     warning.seed = Some(*seed);
-    warning.describe(violation);
+    warning.describe(violation.event, &violation.message);
     let options = &tested.options(*seed);
     if let Some(shrunk) = minimize::of_report(whole, options, subject, None, None, limit, &mut |_| ()) {
         warning.add_steps(shrunk);

@@ -160,6 +160,8 @@ impl ProgramDeclaration {
         declaration.common.untold_settings = declaration.untold_settings();
         declaration.common.is_preemptible = declaration.supports(Extra::Preempt);
         declaration.common.is_asked_only_as_leader = !declaration.supports(Extra::AnyRole);
+        declaration.common.claims_snapshots =
+            declaration.own_snapshots && declaration.supports(Extra::TakeSnapshot);
         // The module for Go chooses one of the other two.
         if declaration.common.vocabulary.declarations != DeclarationSyntax::Json {
             declaration.common.integration = Integration::GoLibrary;

@@ -7,6 +7,7 @@
 pub mod names;
 pub mod members;
 pub mod audit;
+pub(crate) mod design;
 pub(crate) mod rules;
 pub mod checks;
 pub(crate) mod refusals;

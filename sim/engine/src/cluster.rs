@@ -60,6 +60,8 @@ mod clients;
 mod demand;
 mod raft_view;
 mod black_box;
+pub mod trial;
+mod design;
 mod creation;
 mod digests;
 mod queries;
@@ -256,8 +258,8 @@ impl Cluster {
     }
 
     /// The cluster as a whole has broken a rule. Returns whether the run fails.
-    pub(crate) fn breaks(&mut self, rule: &str) -> bool {
-        self.world.checker.breaks(rule, self.world.observed.at(0))
+    pub(crate) fn breaks(&mut self, rule: &str, message: &str) -> bool {
+        self.world.breaks(rule, self.world.observed.at(0).id, message)
     }
 
     /// Tells reports which time limit the violation rests on, if there is a violation.

@@ -289,7 +289,7 @@ fn build_steps<'t>(violation: &Violation, trace: &'t [Event], selected: Selected
             what @ What::Done { .. } if !has_steps => {
                 show(what.to_string(), event, ShownAs::Step);
             }
-            What::Violation { .. } => (),
+            What::Violation { .. } | What::Warning { .. } => (),
             what @ What::Message(message)
                 if message.known_kind() == MessageKind::Reply && answered.contains(&event.event) =>
             {

@@ -10,7 +10,10 @@ use std::{
 use rayon::prelude::*;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
 use wavetank_engine::{
-    checking::{checks::CheckCounters, invariants},
+    checking::{
+        checks::{CheckCounters, RuleWarning},
+        invariants,
+    },
     cluster::{
         Keep,
         event::Fingerprint,
@@ -120,9 +123,7 @@ pub struct Summary {
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub allowed: BTreeMap<String, u64>,
     /// The runs that produced a warning, keyed by rule. A run produces a warning if it breaks a
-    /// rule that [requires a declaration](crate::invariants::declaration) and the implementation
-    /// has not made that declaration. Use [`trial::keep_warnings`](crate::trial::keep_warnings) to
-    /// remove rules that do not apply to the implementation's design.
+    /// rule that [only warns](crate::invariants::Level::Warns).
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub warnings: BTreeMap<String, Warned>,
     /// The number of membership changes that took effect.
@@ -171,6 +172,9 @@ pub struct Warned {
     pub runs: u64,
     /// The seeds of the first few runs.
     pub seeds: Vec<u64>,
+    /// For a rule: the event at which the first of these runs has broken it, and what happened.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub first: Option<(u64, String)>,
 }
 
 impl Warned {
@@ -178,6 +182,9 @@ impl Warned {
     const SEEDS: usize = 6;
 
     fn append(&mut self, later: Self) {
+        if self.runs == 0 {
+            self.first = later.first;
+        }
         self.runs += later.runs;
         self.seeds.extend(later.seeds);
         self.seeds.truncate(Self::SEEDS);
@@ -399,7 +406,11 @@ impl Summary {
             writes: service_branches::WRITES_SUCCEEDED.into_iter().map(count).sum(),
             snapshots: count(service_branches::SNAPSHOT_TAKEN),
         };
-        let warning = |rule: &str| (rule.to_owned(), Warned { runs: 1, seeds: vec![seed] });
+        let warning = |text: &str| (text.to_owned(), Warned { runs: 1, seeds: vec![seed], first: None });
+        let of_rule = |RuleWarning { rule, event, message }: &RuleWarning| {
+            let first = Some((*event, message.clone()));
+            ((*rule).to_owned(), Warned { runs: 1, seeds: vec![seed], first })
+        };
         let mut summary = Self {
             first_seed: seed,
             first_hash: hash,
@@ -409,7 +420,7 @@ impl Summary {
             faults: report.faults,
             checks: report.checks,
             allowed: report.allowed,
-            warnings: tally.warnings.rules().map(warning).collect(),
+            warnings: tally.warnings.all().iter().map(of_rule).collect(),
             changes: tally.changes,
             over_budget: tally.is_over_budget.then_some(seed).into_iter().collect(),
             has_state_changed: tally.has_state_changed,

@@ -255,7 +255,7 @@ impl TracedRun {
 
     fn warnings(&self) -> Vec<Warning> {
         let Some((target, broken)) = &self.played else { return Vec::new() };
-        target.warnings(*broken).into_iter().map(|warning| warning.in_run(&target.name)).collect()
+        target.warnings(broken).into_iter().map(|warning| warning.in_run(&target.name)).collect()
     }
 
     /// Whether some server shows the entries of its log.

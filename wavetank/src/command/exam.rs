@@ -7,7 +7,7 @@ mod runs;
 use std::{io::Write as _, path::Path, time::Duration};
 
 use clap::{Args, builder::PossibleValuesParser};
-use wavetank_sim::cluster::implementation::Capability;
+use wavetank_sim::cluster::implementation::{Capability, Implementation};
 
 use super::{
     build::{Build, Stamp},
@@ -107,7 +107,11 @@ impl Arguments {
             0 => String::new(),
             seed => format!(" --timer-seed {seed}"),
         };
-        format!("{command} exam {}{seed} {options}", quoted(implementation))
+        format!(
+            "{command} exam {}{}{seed} {options}",
+            quoted(implementation),
+            implementations::rules().words()
+        )
     }
 
     fn detail(&self) -> Detail {
@@ -175,7 +179,8 @@ pub(super) fn exam(arguments: &Arguments, output: &mut Output) -> Result<Exit, M
     let on_answers = &|asked: &Asked, output: &mut Output| {
         print_answers(
             arguments,
-            asked,
+            &asked.answers,
+            &*tested.program,
             &Table::of(&asked.answers, &*tested.program, arguments.detail(), &ask_again),
             output,
         );
@@ -285,7 +290,8 @@ fn save_cause(ending: &mut Ending<'_>) -> Result<(), Mistake> {
 /// Prints what is known before the random runs begin.
 fn print_answers(
     arguments: &Arguments,
-    Asked { answers, warnings, .. }: &Asked,
+    answers: &[Answer],
+    program: &dyn Implementation,
     table: &Table<'_>,
     output: &mut Output,
 ) {
@@ -295,18 +301,16 @@ fn print_answers(
         output.line("");
     }
     if arguments.json {
-        answers.iter().for_each(|answer| output.json(&json_line(answer, table.result(answer), warnings)));
+        answers.iter().for_each(|answer| output.json(&json_line(answer, table.result(answer), program)));
     } else {
         output.report(&table.lines());
     }
     output.flush();
 }
 
-/// The line of JSON for an answer, with those of these warnings that are about its question.
-fn json_line(answer: &Answer, result: &str, warnings: &[Warning]) -> Object {
+/// The line of JSON for an answer.
+fn json_line(answer: &Answer, result: &str, program: &dyn Implementation) -> Object {
     let question = &answer.question;
-    let own = warnings.iter().filter(|warning| answer.breaks(warning.rule()));
-    let own = own.map(|warning| warning.clone().in_questions(&[question.name()])).collect::<Vec<_>>();
     Object::default()
         .with("question", question.name())
         .with("chapter", question.chapter)
@@ -316,7 +320,7 @@ fn json_line(answer: &Answer, result: &str, warnings: &[Warning]) -> Object {
         .with_verdict(&answer.verdict())
         .with_any("known", answer.is_known().then_some(true))
         .with_any("deterministic", answer.is_unrepeatable.then_some(false))
-        .with_list("warnings", &own)
+        .with_list("warnings", &Answer::warnings(std::slice::from_ref(answer), program))
         .with_any("variant", question.scenario.variant.as_ref())
         .with_list("deviations", &answer.deviations())
         .with_list("untested_cases", &answer.untested_cases())

@@ -76,7 +76,7 @@ pub(super) fn explain(arguments: &Arguments, output: &mut Output) -> Result<Exit
     let Some(target) = cutoff.apply(|| target.listed()).transpose()? else { return cut_off() };
     let Some(explained) = cutoff.enter(|| find_jumps(arguments, &target)) else {
         let Some(whole) = target.record(&cutoff)? else { return cut_off() };
-        let warnings = cutoff.enter(|| target.warnings(whole.tally.warnings));
+        let warnings = cutoff.enter(|| target.warnings(&whole.tally.warnings));
         return Ok(render::no_failure("explain", &title, &whole.verdict, &warnings, arguments.json, output));
     };
     if !arguments.json {

@@ -20,6 +20,7 @@ use super::{
     lab,
     mistake::Mistake,
     programs::{self, Obstacle},
+    rules::RuleFlags,
     shell::quoted,
 };
 use crate::{minimize::Effort, tested::Tested};
@@ -37,6 +38,8 @@ pub(crate) struct Implementations {
     pub(crate) known_failures: Option<std::path::PathBuf>,
     /// The default for `--shrink`, which a test takes from its environment.
     pub(crate) effort: Effort,
+    /// The rules that the command line allows and enforces.
+    pub(crate) rules: RuleFlags,
     /// Whether this process is the command itself, and not a test that runs a subcommand.
     pub(crate) is_program: bool,
 }
@@ -55,6 +58,7 @@ thread_local! {
         usual: Tested::new(implementation::built_in().remove(0), KvWorkload::default()),
         known_failures: None,
         effort: Effort::Usual,
+        rules: RuleFlags::default(),
         is_program: true,
     });
 }
@@ -89,8 +93,21 @@ pub(super) fn turned_off() -> Vec<String> {
     KNOWN.with_borrow(|known| known.usual.model.turned_off.clone())
 }
 
-/// The argument that turns the same faults off again, after a space. Empty if all are on.
-pub(super) fn without_flag() -> String {
+/// Allows and enforces these rules for the rest of the command.
+pub(super) fn set_rules(rules: &RuleFlags) {
+    KNOWN.with_borrow_mut(|known| known.rules.extend(rules));
+}
+
+pub(super) fn rules() -> RuleFlags {
+    KNOWN.with_borrow(|known| known.rules.clone())
+}
+
+/// The arguments that choose the same rules and faults again, each after a space.
+pub(super) fn option_flags() -> String {
+    rules().words() + &without_flag()
+}
+
+fn without_flag() -> String {
     match turned_off() {
         faults if faults.is_empty() => String::new(),
         faults if faults.len() == all_faults().len() => format!(" --without {ALL_FAULTS}"),
@@ -109,7 +126,7 @@ pub(super) fn tested(name: &str) -> Result<Tested, Mistake> {
 
 /// The arguments that select an implementation, and give its seeds the same runs as in this command.
 pub(super) fn flag(implementation: &str) -> String {
-    format!("--implementation {}{}", quoted(implementation), without_flag())
+    format!("--implementation {}{}", quoted(implementation), option_flags())
 }
 
 /// The command that replays a seed, event by event.
@@ -121,7 +138,7 @@ pub(super) fn to_replay(seed: u64, implementation: &str) -> String {
 pub(super) fn to_play(subcommand: &str, file: &str, implementation: &str) -> String {
     let is_needed =
         implementation::is_piped(implementation) && !known().can_play(Path::new(file), implementation);
-    let flag = if is_needed { format!(" {}", flag(implementation)) } else { String::new() };
+    let flag = if is_needed { format!(" {}", flag(implementation)) } else { rules().words() };
     format!("{} {subcommand} {}{flag} --trace", command(), quoted(file))
 }
 
@@ -258,6 +275,6 @@ impl Implementations {
                 })?;
             }
         }
-        Ok(programs)
+        programs.into_iter().map(|program| self.rules.apply(program).map_err(Mistake::new)).collect()
     }
 }

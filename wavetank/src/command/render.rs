@@ -131,6 +131,7 @@ pub(super) fn trace(output: &mut Output, events: &[Event]) {
         match event.what {
             What::Step { .. } => output.styled(HEADING, line, ""),
             What::Violation { .. } => output.styled_lines(FAILED, line),
+            What::Warning { .. } => output.styled(OPEN, line, ""),
             What::Logged { .. } => output.styled(LOGGED, line, ""),
             _ => output.line(line),
         }

@@ -121,7 +121,7 @@ pub(super) fn replay(arguments: &Arguments, output: &mut Output) -> Result<Exit,
     let written = arguments.history.as_ref().map(|path| files::write(OutputKind::History, path, history));
     let verdict = verdict_of(&target, &report, difference.as_ref());
     // Before signals are watched, since its trials have no cutoff.
-    let warnings = target.warnings(report.tally.warnings);
+    let warnings = target.warnings(&report.tally.warnings);
     let diagnosed_seed = target.seed().filter(|_| difference.is_none());
     let diagnosis = diagnosed_seed.and_then(|seed| Diagnosis::of(&target.tested, seed, &report));
     match &diagnosis {

@@ -336,7 +336,7 @@ impl PlayedFile {
                     (Outcome { verdict, passed_over: Vec::new(), trace, events, hash }, tally)
                 }
             };
-            let warnings = target.warnings(tally.warnings);
+            let warnings = target.warnings(&tally.warnings);
             Ok((Some(target), outcome, warnings))
         });
         let (target, outcome, warnings) = played.unwrap_or_else(|mistake| {

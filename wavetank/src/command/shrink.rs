@@ -135,7 +135,7 @@ pub(super) fn shrink(arguments: &Arguments, output: &mut Output) -> Result<Exit,
         return Ok(render::cut_off("shrink", &title, interrupt.reason(), arguments.json, output));
     };
     let Verdict::Fail(violation) = &whole.verdict else {
-        let warnings = cutoff.enter(|| target.warnings(whole.tally.warnings));
+        let warnings = cutoff.enter(|| target.warnings(&whole.tally.warnings));
         return Ok(render::no_failure(
             "shrink",
             &target.title(),

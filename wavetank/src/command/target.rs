@@ -69,7 +69,7 @@ impl GivenRun {
     pub(super) fn command(&self, subcommand: &str) -> String {
         let Self { target, implementation } = self;
         let flag = |name: &str| format!(" {}", implementations::flag(name));
-        let flag = implementation.given().map_or_else(implementations::without_flag, flag);
+        let flag = implementation.given().map_or_else(implementations::option_flags, flag);
         format!("{} {subcommand} {target}{flag}", invocation::command())
     }
 }
@@ -287,8 +287,8 @@ impl Target {
     }
 
     /// The warnings for the rules that this run has broken.
-    pub(super) fn warnings(&self, broken: Warnings) -> Vec<Warning> {
-        Warning::of_run(broken.rules(), || self.subject(), &self.options.tank)
+    pub(super) fn warnings(&self, broken: &Warnings) -> Vec<Warning> {
+        Warning::of_run(broken.all(), &*self.programs[0])
     }
 
     pub(super) fn implementation(&self) -> String {

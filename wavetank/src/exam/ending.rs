@@ -15,7 +15,7 @@ use crate::{
     determinism,
     minimize::Account,
     report::{self, Line, Tone},
-    search::Findings,
+    search::{Findings, gaps},
     warning::Warning,
 };
 
@@ -245,6 +245,9 @@ impl Ending<'_> {
                 self.deviations().into_iter().map(|rule| Line::plain(format!("not checked: {rule}"))),
             );
         }
+        let gaps = gaps::by_reason(&self.found.gaps);
+        let batches = gaps.iter().filter(|alike| alike.first.name == gaps::PARTIAL_BATCH);
+        lines.extend(batches.map(|alike| Line::plain(format!("not tested: {}", alike.text("")))));
         lines.extend(self.runs.iter().flat_map(|runs| runs.remarks.clone()));
         let others = self.other_failures();
         if !others.is_empty() {

@@ -1,6 +1,6 @@
 //! Runs the exam's questions against an implementation and grades the results.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rayon::prelude::*;
 use wavetank_process::RemovedServer;
@@ -228,12 +228,21 @@ impl Answer {
         }
     }
 
-    pub(crate) fn breaks(&self, rule: &str) -> bool {
-        self.broken_rules().any(|broken| broken == rule)
-    }
-
-    fn broken_rules(&self) -> impl Iterator<Item = &'static str> {
-        self.cases().flat_map(|case| case.warnings.rules())
+    /// A warning for each rule that these questions have broken, which lists their cases.
+    pub(crate) fn warnings(answers: &[Self], program: &dyn Implementation) -> Vec<Warning> {
+        let mut by_rule = BTreeMap::<_, Vec<_>>::new();
+        for case in answers.iter().flat_map(Self::cases) {
+            for warning in case.warnings.all() {
+                by_rule.entry(warning.rule).or_default().push((case, warning));
+            }
+        }
+        let of_rule = |broken: Vec<(&Self, _)>| {
+            let (first, warning) = broken[0];
+            let cases = Vec::from_iter(broken.iter().map(|(case, _)| &case.question));
+            let has_failed = matches!(first.verdict(), Verdict::Fail(_));
+            Some(Warning::of_run([warning], program).pop()?.in_cases(&cases).with_failure(has_failed))
+        };
+        by_rule.into_values().filter_map(of_rule).collect()
     }
 }
 
@@ -537,20 +546,6 @@ impl UnderTest<'_> {
             return BlindSpots::default();
         }
         BlindSpots::of(self.tested, &ClusterOptions::default())
-    }
-
-    /// The rules that were broken without failing a question.
-    pub(crate) fn warnings(&self, answers: &[Answer]) -> Vec<Warning> {
-        let rules = answers.iter().flat_map(Answer::broken_rules);
-        let with_questions = |warning: Warning| {
-            let broken = answers.iter().filter(|answer| answer.breaks(warning.rule()));
-            let has_failed =
-                broken.clone().next().is_some_and(|first| matches!(first.verdict(), Verdict::Fail(_)));
-            let questions = broken.map(|answer| answer.question.name()).collect::<Vec<_>>();
-            warning.in_questions(&questions).with_failure(has_failed)
-        };
-        let warnings = Warning::of_run(rules, || self.tested.subject(), &ClusterOptions::default());
-        warnings.into_iter().map(with_questions).collect()
     }
 }
 

@@ -298,6 +298,7 @@ impl Listener {
             | What::Refused { .. }
             | What::Preempted { .. }
             | What::Reported { .. }
+            | What::Warning { .. }
             | What::GaveUp { .. } => (),
         }
     }

@@ -204,7 +204,7 @@ impl TestCluster {
             self.played_again();
         }
         let cluster = self.player.cluster();
-        self.harness.warn_briefly(cluster.tally().warnings, cluster.options());
+        self.harness.warn_briefly(&cluster.tally().warnings);
         self
     }
 

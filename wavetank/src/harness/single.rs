@@ -7,7 +7,7 @@ use std::{cell::RefCell, collections::BTreeSet, ops::Range, path::Path};
 
 use wavetank_sim::{
     checking::{checks::Violation, invariants::Warnings},
-    cluster::{ClusterOptions, Keep},
+    cluster::Keep,
     random::{
         run::{self, Report, Verdict},
         swarm::RunOptions,
@@ -177,7 +177,7 @@ impl Harness {
         }
         let report = run::run(&options, self.tested.subject(), seed, Keep::default());
         if self.is_accepted(&report.verdict, report.tally.is_over_budget) {
-            self.warn_briefly(report.tally.warnings, &options.tank);
+            self.warn_briefly(&report.tally.warnings);
             return Ok(report);
         }
         let traced = run::run(&options, self.tested.subject(), seed, Keep { trace: true, ..Keep::default() });
@@ -230,7 +230,7 @@ impl Harness {
                 Err(self.broken(&scenario, script.skipping, account, place))
             }
             accepted if self.is_accepted(&accepted, report.tally.is_over_budget) => {
-                self.warn_briefly(report.tally.warnings, &scenario.cluster().cluster_options());
+                self.warn_briefly(&report.tally.warnings);
                 if script.skipping == Skipping::Impossible
                     && let Some(warning) = skipped::count(self.tested.name(), &scenario, &skipped)
                 {
@@ -274,13 +274,10 @@ impl Harness {
     }
 
     /// Prints the warnings of a run that is not shrunk, each only once in a test.
-    pub(super) fn warn_briefly(&self, warnings: Warnings, like: &ClusterOptions) {
-        Warning::of_run(
-            warnings.rules().filter(|rule| self.is_first_time(rule)),
-            || self.tested.subject(),
-            like,
-        )
-        .iter()
-        .for_each(|warning| self.announce_lines(&warning.lines()));
+    pub(super) fn warn_briefly(&self, warnings: &Warnings) {
+        let new = warnings.all().iter().filter(|warning| self.is_first_time(warning.rule));
+        for warning in Warning::of_run(new, &*self.tested.program) {
+            self.announce_lines(&warning.lines());
+        }
     }
 }

@@ -21,6 +21,7 @@ impl Harness {
     #[cfg(feature = "cli")]
     fn implementations(&self, is_program: bool) -> crate::command::Implementations {
         crate::command::Implementations {
+            rules: Default::default(),
             programs: std::iter::once(&self.tested.program).chain(&self.others).cloned().collect(),
             usual: self.supported(),
             known_failures: self.known_failures.clone(),

@@ -18,6 +18,9 @@ const FORGOTTEN_WRITE: &str = "forgotten_write";
 /// This is a part of the distribution of latencies. It has no counter that could show a gap.
 const SLOW_MESSAGE: &str = "slow_message";
 
+/// The name of the gap for a follower that never receives only a part of the entries that it lacks.
+pub(crate) const PARTIAL_BATCH: &str = "partial_batch";
+
 /// A fault or a check that has tested nothing.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct Gap {
@@ -142,5 +145,16 @@ pub(super) fn of(summary: &Summary, tested: &Tested, blind_spots: &BlindSpots) -
         };
         Gap { reason, ..gap }
     };
-    counted(summary).chain(unplanned).map(explained).collect()
+    counted(summary).chain(unplanned).map(explained).chain(unsplit_batches(tested)).collect()
+}
+
+/// Some bugs stay hidden if a leader always sends its whole log.
+pub(super) fn unsplit_batches(tested: &Tested) -> Option<Gap> {
+    let feature = Feature::SmallBatches;
+    let is_lacking = Cutoff::current().apply(|| tested.lacks(feature))?;
+    is_lacking.then(|| Gap {
+        name: PARTIAL_BATCH.to_owned(),
+        is_check: false,
+        reason: Reason::Refused(feature),
+    })
 }

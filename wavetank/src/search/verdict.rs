@@ -2,23 +2,67 @@
 //!
 //! A search without failures can still fail to pass, because it has not tested the essentials.
 
-use wavetank_sim::random::explore::Summary;
+use wavetank_sim::random::{explore::Summary, trial::Feature};
 
 use super::{
     Findings, Search,
     seeds::{Enough, Runs},
 };
-use crate::{exam::SearchOutcome, known::Objection};
+use crate::{
+    exam::{SearchOutcome, catalogue},
+    known::Objection,
+};
 
 /// If the time limit ends a search before it has done this share of its work, it is inconclusive.
 const LEAST_WORK_PERCENT: u64 = 50;
 
+/// A Raft may refuse or lose many membership changes in a run with faults, but not this many in a row.
+const MANY_CHANGES: u64 = 50;
+
 impl Search<'_> {
+    /// Describes each feature that the implementation declares, and refuses in a cluster without faults.
+    pub(super) fn refused_features(&self, found: &Findings) -> Vec<String> {
+        // A few questions that were asked by name are not about the other features, and a failure says more.
+        let is_whole = found.runs.is_some() || self.questions.len() == catalogue::names().len();
+        if !is_whole || found.outcome() == SearchOutcome::Failed || found.asked.is_hopeless {
+            return Vec::new();
+        }
+        let declared = self.tested.program.declared();
+        let claims = [
+            (Feature::MembershipChanges, declared.claims_changes()),
+            (Feature::Snapshots, declared.claims_snapshots),
+        ];
+        let is_refused = |feature| self.interrupt.apply(|| self.tested.has(feature)) == Some(Some(false));
+        let refused = claims.into_iter().filter(|(feature, is_claimed)| *is_claimed && is_refused(*feature));
+        let describe = |(feature, _)| {
+            format!(
+                "{} declares {feature}, but its leader refuses every request for one in a cluster without \
+                 faults. Fix the refusal, or remove the declaration",
+                self.tested.name()
+            )
+        };
+        refused.map(describe).collect()
+    }
+
     /// Returns the reasons why these runs would be inconclusive even without a failure.
     pub(super) fn doubts(&self, summary: &Summary) -> Vec<String> {
         let mut doubts = Vec::from_iter(nothing_verified(summary));
         doubts.extend(self.work_undone(summary));
+        doubts.extend(self.changes_without_effect(summary));
         doubts
+    }
+
+    /// A trial misses a Raft that accepts each change at first, and refuses or drops it later.
+    fn changes_without_effect(&self, summary: &Summary) -> Option<String> {
+        let requested = summary.faults.get("change")?.fired;
+        let is_untested = summary.changes == 0 && MANY_CHANGES <= requested;
+        (is_untested && self.tested.program.declared().claims_changes()).then(|| {
+            format!(
+                "{} declares membership changes, but none of the {requested} requested ones took effect. Check \
+                 that it appends them to its log, or remove the declaration",
+                self.tested.name()
+            )
+        })
     }
 
     fn work_undone(&self, summary: &Summary) -> Option<String> {

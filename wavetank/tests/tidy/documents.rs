@@ -2,7 +2,7 @@
 
 use std::{env, fs, path::Path};
 
-use wavetank::invariants::{self, RULES};
+use wavetank::invariants::{self, Level, RULES};
 
 use crate::tree::File;
 
@@ -117,7 +117,7 @@ pub(crate) fn other_addresses(files: &[File]) -> Vec<String> {
 }
 
 const TABLE_OF_CHECKS: &str = "| check | invariant |\n|---|---|\n";
-const TABLE_OF_RULES: &str = "| check | rule | meaning |\n|---|---|---|\n";
+const TABLE_OF_RULES: &str = "| check | rule | level | meaning |\n|---|---|---|---|\n";
 
 /// The page that lists the checks, unless it says of each what the check says of itself. `UPDATE_GOLDEN=1` rewrites it.
 pub(crate) fn unlisted_checks(files: &[File]) -> Vec<String> {
@@ -128,7 +128,17 @@ pub(crate) fn unlisted_checks(files: &[File]) -> Vec<String> {
         let invariant = invariants::of(check).expect("it is built in");
         checks.push(format!("| `{check}` | {}{} |", invariant[..1].to_uppercase(), &invariant[1..]));
         for rule in RULES.iter().filter(|rule| rule.check == check) {
-            rules.push(format!("| `{check}` | `{}` | {} |", rule.name, rule.text));
+            let level = if rule.level == Level::Fails { "fails" } else { "warns" };
+            let condition = match rule.condition {
+                Some((feature, true)) => format!(", with {feature}"),
+                Some((feature, false)) => format!(", without {feature}"),
+                None => String::new(),
+            };
+            let twin = rule
+                .twin
+                .map(|twin| format!(" A deviation from `{twin}` allows it too."))
+                .unwrap_or_default();
+            rules.push(format!("| `{check}` | `{}` | {level}{condition} | {}{twin} |", rule.name, rule.text));
         }
     }
     let with_checks = with_rows(&page.text, TABLE_OF_CHECKS, &checks);

@@ -294,7 +294,7 @@ impl Audit<'_> {
         for Property { check, rule, counter, claim, lack } in PROPERTIES {
             self.evidence.explained_checks.push((*check).to_owned());
             let is_required = rule.is_none_or(|rule| {
-                Consequence::of(rule, &semantics, &BTreeSet::new()) == Consequence::Failure
+                Consequence::of(rule, &semantics, &BTreeSet::new(), |_| None) == Consequence::Failure
             });
             self.property(
                 claim,

@@ -53,6 +53,7 @@ mod snapshots;
 mod catch_up;
 mod step_down;
 mod fresh_answers;
+mod warnings;
 mod set;
 pub(crate) mod reported;
 
@@ -99,6 +100,7 @@ pub use step_down::StepDown;
 pub use term_origin::TermOrigin;
 pub(crate) use unwritten::with_unwritten_changes;
 pub use votes::Votes;
+pub use warnings::{RuleWarning, Warnings};
 
 #[doc(hidden)]
 pub use crate::compat::checks::*;
@@ -269,7 +271,7 @@ impl Finding {
         self.about(|about| about.terms(terms))
     }
 
-    /// Attributes the violation to a [rule](RULES) that a correct Raft may deliberately break.
+    /// Attributes the violation to a [rule](RULES), which an implementation may be allowed to break.
     #[must_use]
     pub fn breaks(self, rule: &str) -> Self {
         debug_assert!(RULES.iter().any(|known| known.name == rule), "unknown rule {rule}");

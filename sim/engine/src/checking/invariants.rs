@@ -3,8 +3,9 @@
 //! "Paper" refers to "In Search of an Understandable Consensus Algorithm (Extended Version)", and
 //! "dissertation" refers to "Consensus: Bridging Theory and Practice".
 
+pub use super::checks::{RuleWarning, Warnings};
 use super::checks::{Violation, built_in};
-pub use super::rules::{RULES, Rule, Warnings, declaration, depends_on_design, find, is_for_scenarios};
+pub use super::rules::{Level, RULES, Rule, declaration, depends_on_design, find, is_for_scenarios};
 use crate::checking::names;
 
 /// The invariants that the simulator itself checks, without a [`Check`](crate::checks::Check).

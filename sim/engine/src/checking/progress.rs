@@ -262,7 +262,10 @@ impl Progress {
             return None;
         }
         let Broken { rule, message, about } = match &obligation.duty {
-            Duty::Commit(index) => self.late_commit(step, *index, obligation.began)?,
+            Duty::Commit(index, None) => self.late_commit(step, *index, obligation.began)?,
+            Duty::Commit(index, Some(holders)) => {
+                leader::uncommitted("acknowledged-committed", step, *index, holders)
+            }
             Duty::StepDown => self.deaf_leader(step, obligation.began)?,
             Duty::Answer(request) => request.unanswered(step),
             Duty::Campaign => elections::silent_voter(step, before?),

@@ -1,27 +1,46 @@
-//! Rules that a correct Raft implementation may deliberately break.
+//! The rules that a Raft implementation may be allowed to break, and what follows if it breaks one.
 //!
 //! Every implementation must satisfy the properties in Figure 3 of the Raft paper and must count
 //! quorums correctly. Other invariants are stricter than safety requires: they catch bugs early, or
-//! they protect performance rather than safety. Because some sound designs break these invariants,
-//! each one is a named [rule](RULES). To opt out of a rule, either
-//! [declare](wavetank_process::Semantics::deviations) the deviation in the adapter, with a reason,
-//! or [allow](crate::implementation::deviating) it in a test. The check still detects all other
-//! violations, and reports show how often the rule was broken.
+//! they protect performance rather than safety. Each of these is a named [rule](RULES) with a [`Level`].
 //!
-//! Some rules are specific to one design, so they only fail a run if the implementation
-//! [declares](declaration) that design. Without the declaration, the checks still verify the part
-//! of the rule that applies to every design, and a run that breaks it passes with a
-//! [warning](Warnings). A few rules are not tied to any such design, and only fail a run if they
-//! are [enforced](wavetank_process::Declaration::enforces) by name.
+//! To opt out of a rule, either [declare](wavetank_process::Semantics::deviations) the deviation in
+//! the adapter, with a reason, or [allow](crate::implementation::deviating) it in a test. The check
+//! still detects all other violations, and reports show how often the rule was broken. To make a
+//! warning a failure, [enforce](wavetank_process::Declaration::enforces) its rule.
 
 use std::collections::BTreeSet;
 
 use wavetank_process::Semantics;
 
-use crate::checking::names;
+use crate::checking::{
+    design::Feature::{self, CheckQuorum, LeaderStickiness, Leases, PromptElections},
+    names,
+};
 
-/// A rule that a correct Raft implementation may deliberately break.
+/// What follows if an implementation breaks a rule, and has neither allowed nor enforced it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Level {
+    /// A violation can give a wrong answer, or no correct design causes one.
+    Fails,
+    /// Some correct designs break the rule.
+    Warns,
+}
+
+/// A field of [`Semantics`] that declares a design.
+#[derive(Clone, Copy, Debug)]
+struct Field {
+    name: &'static str,
+    is_set: fn(&Semantics) -> bool,
+}
+
+const STEPS_DOWN_AS_ETCD: Field = Field { name: "steps_down_as_etcd", is_set: |it| it.steps_down_as_etcd };
+const CONFIRMS_ANSWERS: Field = Field { name: "confirms_answers", is_set: |it| it.confirms_answers };
+const ANSWERS_EVERY_REQUEST: Field =
+    Field { name: "answers_every_request", is_set: |it| it.answers_every_request };
+
+/// A rule that an implementation may be allowed to break.
+#[derive(Clone, Copy, Debug)]
 pub struct Rule {
     /// The name of the rule.
     pub name: &'static str,
@@ -29,6 +48,15 @@ pub struct Rule {
     pub check: &'static str,
     /// A one-sentence description of the rule.
     pub text: &'static str,
+    /// What follows from a violation.
+    pub level: Level,
+    /// A feature that an implementation must have (`true`) or lack for the rule to apply, unless it asks for the
+    /// rule.
+    pub condition: Option<(Feature, bool)>,
+    /// Another rule about the same behaviour. A deviation from that one also allows this one.
+    pub twin: Option<&'static str>,
+    /// The declaration with which the checks apply a stricter form of the rule.
+    field: Option<Field>,
 }
 
 impl Rule {
@@ -54,230 +82,297 @@ impl Rule {
         let (first, rest) = self.text.trim_end_matches('.').split_at(1);
         first.to_lowercase() + rest
     }
+
+    /// Whether the rule applies to an implementation that has not asked for it. `has` tells its features.
+    pub fn applies(&self, has: impl Fn(Feature) -> Option<bool>) -> bool {
+        self.condition.is_none_or(|(feature, is_needed)| has(feature) == Some(is_needed))
+    }
+
+    const fn only_with(self, feature: Feature) -> Self {
+        Self { condition: Some((feature, true)), ..self }
+    }
+
+    const fn only_without(self, feature: Feature) -> Self {
+        Self { condition: Some((feature, false)), ..self }
+    }
+
+    const fn twin_of(self, other: &'static str) -> Self {
+        Self { twin: Some(other), ..self }
+    }
+
+    const fn stricter_with(self, field: Field) -> Self {
+        Self { field: Some(field), ..self }
+    }
 }
 
-const fn rule(name: &'static str, check: &'static str, text: &'static str) -> Rule {
-    Rule { name, check, text }
+const fn fails(name: &'static str, check: &'static str, text: &'static str) -> Rule {
+    Rule { name, check, text, level: Level::Fails, condition: None, twin: None, field: None }
+}
+
+const fn warns(name: &'static str, check: &'static str, text: &'static str) -> Rule {
+    Rule { level: Level::Warns, ..fails(name, check, text) }
 }
 
 /// All rules.
-pub const RULES: [Rule; 48] = [
-    rule("vote-kept", names::MONOTONIC, "A server keeps its vote until the term ends."),
-    rule(
+pub const RULES: [Rule; 49] = [
+    fails("vote-kept", names::MONOTONIC, "A server keeps its vote until the term ends."),
+    fails(
         "committed-kept",
         names::MONOTONIC,
         "A server never overwrites an entry that it knows is committed.",
     ),
-    rule("vote-durable", names::VOTES, "Once a vote has been sent, it survives a crash."),
-    rule(
+    fails("vote-durable", names::VOTES, "Once a vote has been sent, it survives a crash.")
+        .twin_of("vote-kept"),
+    fails(
         "written-before-sent",
         names::PROMISES,
         "A server persists the state that a message promises before sending the message.",
     ),
-    rule(
+    fails(
         "term-by-election",
         names::TERM_ORIGIN,
         "A server only enters a term after some server has started an election in that term.",
     ),
-    rule(
+    fails(
         "pre-vote-majority",
         names::PRE_VOTE_QUORUM,
         "After a pre-vote, a server only starts an election if a majority granted the pre-vote.",
     ),
-    rule(
+    // The real vote still compares the logs.
+    warns(
         "pre-vote-log-compared",
         names::PRE_VOTE_QUORUM,
         "A server does not grant a pre-vote to a candidate whose log is behind its own.",
     ),
-    rule(
+    // A leader with a lease counts from when it sent a message, however late the reply arrives.
+    fails(
         "leadership-kept",
         names::STEP_DOWN,
         "A leader that is in contact with a quorum does not step down unless its disk hangs.",
-    ),
-    rule(
+    )
+    .only_without(Leases)
+    .stricter_with(STEPS_DOWN_AS_ETCD),
+    fails(
         "deaf-leader-steps-down",
         names::STEP_DOWN,
         "With CheckQuorum, a leader steps down when it loses contact with a quorum.",
-    ),
-    rule(
+    )
+    .only_with(CheckQuorum)
+    .stricter_with(STEPS_DOWN_AS_ETCD),
+    fails(
         "heard-leader-followed",
         names::STEP_DOWN,
         "A server that is in contact with its leader does not start an election unless asked to.",
-    ),
-    rule(
+    )
+    .stricter_with(STEPS_DOWN_AS_ETCD),
+    // Without CheckQuorum, a protected leader that cannot commit would stay for ever.
+    warns(
         "pre-vote-withheld",
         names::STEP_DOWN,
         "With CheckQuorum, a server that is in contact with its leader does not grant pre-votes.",
-    ),
-    rule(
+    )
+    .only_with(CheckQuorum),
+    warns(
         "vote-request-ignored",
         names::STEP_DOWN,
         "With CheckQuorum, a server that is in contact with its leader ignores vote requests, unless the \
          candidate was asked to campaign.",
-    ),
-    rule(
+    )
+    .only_with(LeaderStickiness),
+    fails(
         "own-term-committed",
         names::COMMIT_TERM,
         "A leader only commits entries by counting replicas if they are from its current term.",
     ),
-    rule(
+    fails(
         "committed-on-majority",
         names::COMMIT_DURABILITY,
         "A committed entry is durable on a majority of servers.",
     ),
-    rule(
+    fails(
         "committed-by-new-members",
         names::COMMIT_DURABILITY,
         "A membership change that takes effect when appended needs a majority of the new members to commit.",
-    ),
-    rule(
+    )
+    .twin_of("committed-on-majority"),
+    fails(
         "one-change-at-a-time",
         names::CONFIGURATION_SAFETY,
         "A leader only changes the voters after the previous change to the voters has been committed.",
     ),
-    rule(
+    fails(
         "answer-current",
         names::FRESH_ANSWERS,
         "Before replying to a client, a server applies every entry that was committed when the request was \
          sent.",
-    ),
-    rule(
+    )
+    .stricter_with(CONFIRMS_ANSWERS),
+    fails(
         "answer-confirmed",
         names::FRESH_ANSWERS,
         "A server only replies to a client if it has heard from a majority since the request was sent.",
-    ),
-    rule(
+    )
+    .only_without(Leases)
+    .stricter_with(CONFIRMS_ANSWERS),
+    fails(
         "answer-recent",
         names::FRESH_ANSWERS,
         "Even with a lease, a server only replies to a client if it heard from a majority no more than one \
          election timeout before the request was sent.",
-    ),
-    rule(
+    )
+    .stricter_with(CONFIRMS_ANSWERS),
+    fails(
         "laggard-served",
         names::CATCH_UP,
         "A leader sends entries or a snapshot to every lagging follower that responds.",
     ),
-    rule(
+    fails(
         "old-reply-ignored",
         names::CATCH_UP,
         "A leader ignores replies to messages that it sent in an earlier term.",
-    ),
-    rule(
+    )
+    .stricter_with(STEPS_DOWN_AS_ETCD),
+    // Its limit was measured with the chunks of `Replica`, for which it fails. Others may retry for longer.
+    warns(
         "snapshot-needed",
         names::CATCH_UP,
         "A leader does not keep sending snapshots to a follower that does not need one.",
     ),
-    rule(
+    fails(
         "request-answered",
         names::LIVENESS,
         "In the absence of faults, a leader either answers or rejects every request.",
-    ),
-    rule(
+    )
+    .stricter_with(ANSWERS_EVERY_REQUEST),
+    // Some designs leave this to the operator's timeout.
+    warns(
         "operator-answered",
         names::LIVENESS,
         "A server that is not the leader completes or refuses an operator request within two election \
          timeouts.",
     ),
-    rule("refusal-final", names::LINEARIZABILITY, "A write that a server has refused never takes effect."),
-    rule(
+    fails("refusal-final", names::LINEARIZABILITY, "A write that a server has refused never takes effect."),
+    // The state machine may have ignored the command.
+    warns(
         "refused-not-committed",
         names::LINEARIZABILITY,
         "An application does not refuse a command that is committed, even if no client sees its effect.",
-    ),
-    rule(
+    )
+    .twin_of("refusal-final"),
+    fails(
         "isolated-leader-steps-down",
         names::STEP_DOWN,
         "With CheckQuorum, a leader without a quorum steps down, whatever its heartbeat interval.",
-    ),
-    rule(
+    )
+    .only_with(CheckQuorum)
+    .twin_of("deaf-leader-steps-down"),
+    fails(
         "acknowledged-committed",
         names::PROGRESS,
-        "A leader commits an entry of its term as soon as a quorum has acknowledged it.",
+        "A leader commits an entry of its term within two heartbeats after a quorum has acknowledged it.",
     ),
-    rule(
+    // Some leaders commit in batches, at their heartbeats.
+    warns(
+        "commit-prompt",
+        names::PROGRESS,
+        "A leader commits an entry of its term as soon as a quorum has acknowledged it.",
+    )
+    .twin_of("acknowledged-committed"),
+    fails(
         "stable-leader-answers",
         names::PROGRESS,
         "A request or a forwarded read that reaches a stable leader is answered or refused if the messages \
          arrive.",
-    ),
-    rule("voter-campaigns", names::PROGRESS, "A voter that hears from no leader campaigns."),
-    rule(
+    )
+    .twin_of("request-answered"),
+    // Witnesses never campaign, and voters of low priority wait.
+    warns("voter-campaigns", names::PROGRESS, "A voter that hears from no leader campaigns.")
+        .only_with(PromptElections)
+        .twin_of("leader-replaced"),
+    warns(
         "only-voters-campaign",
         names::PROGRESS,
         "A server only campaigns if it votes in its current, its previous or a pending configuration.",
-    ),
-    rule(
+    )
+    .twin_of("campaign-justified"),
+    // Some designs let a follower lose its log.
+    warns(
         "match-kept",
         names::PROGRESS,
         "A leader's match index for a member does not decrease within a term.",
     ),
-    rule("next-above-match", names::PROGRESS, "A leader's next index for a member is above its match index."),
+    warns(
+        "next-above-match",
+        names::PROGRESS,
+        "A leader's next index for a member is above its match index.",
+    ),
     // The remaining rules need a cluster without other faults, so only scenarios check them.
-    rule(
+    warns(
         "leader-undisturbed",
         names::LIVENESS,
         "A leader that can reach a majority stays in office while another server fails or returns.",
     ),
-    rule(
+    warns(
         "campaign-justified",
         names::LIVENESS,
         "A server only campaigns if it has a vote and a working leader cannot reach it.",
     ),
-    rule(
+    warns(
         "leader-replaced",
         names::LIVENESS,
         "A majority that can communicate has a leader within five election timeouts.",
     ),
-    rule(
+    warns(
         "former-leader-admitted",
         names::LIVENESS,
         "A follower does not refuse a pre-vote to its own leader after an election timeout of silence.",
     ),
-    rule(
+    warns(
         "answer-prompt",
         names::LIVENESS,
         "A leader that can reach a majority answers or rejects a request within two election timeouts.",
     ),
-    rule(
+    warns(
         "catch-up-prompt",
         names::LIVENESS,
         "A member that can be reached again catches up within three election timeouts.",
     ),
-    rule(
+    warns(
         "transfer-prompt",
         names::LIVENESS,
         "A leadership transfer completes within two election timeouts, or ends as soon as its target \
          loses its vote.",
     ),
-    rule(
+    warns(
         "joint-left",
         names::LIVENESS,
         "A joint configuration that ends automatically does so without further client requests.",
     ),
-    rule(
+    warns(
         "traffic-normal",
         names::LIVENESS,
         "After a fault, an idle cluster sends at most twice as many messages as before.",
     ),
-    rule(
+    warns(
         "pipelining-resumed",
         names::LIVENESS,
         "A leader that pipelines entries does so again once a follower has recovered.",
     ),
-    rule(
+    warns(
         "transfer-after-promotion",
         names::LIVENESS,
         "A leadership transfer completes within two election timeouts even if its target was just promoted.",
     ),
-    rule(
+    warns(
         "timer-kept",
         names::LIVENESS,
         "A server does not reset its election timer when it refuses a vote to a candidate with a later term.",
     ),
     // Only the facts of a service are checked for these. A library has stricter checks, without exceptions.
-    rule("term-kept", names::MONOTONIC, "The term of a running service does not fall."),
-    rule("log-contiguous", names::MONOTONIC, "The log of a service has no gap after its snapshot."),
-    rule("promise-kept", names::PROMISES, "A service still has what it has promised when it restarts."),
+    fails("term-kept", names::MONOTONIC, "The term of a running service does not fall."),
+    fails("log-contiguous", names::MONOTONIC, "The log of a service has no gap after its snapshot."),
+    fails("promise-kept", names::PROMISES, "A service still has what it has promised when it restarts.")
+        .twin_of("written-before-sent"),
 ];
 
 /// Looks up a rule by name.
@@ -298,32 +393,9 @@ pub fn is_for_scenarios(name: &str) -> bool {
     !is_in_runs && find(name).is_ok_and(|rule| rule.check == names::LIVENESS)
 }
 
-/// The name and the value of the field of [`Semantics`] that demands a rule, if there is one.
-fn demanding_field(rule: &str, semantics: &Semantics) -> Option<(&'static str, bool)> {
-    match rule {
-        "leadership-kept" | "deaf-leader-steps-down" | "heard-leader-followed" | "old-reply-ignored" => {
-            Some(("steps_down_as_etcd", semantics.steps_down_as_etcd))
-        }
-        "answer-current" | "answer-confirmed" | "answer-recent" => {
-            Some(("confirms_answers", semantics.confirms_answers))
-        }
-        "request-answered" => Some(("answers_every_request", semantics.answers_every_request)),
-        _ => None,
-    }
-}
-
-/// Whether breaking this rule is only a warning unless the rule itself is enforced. No field of
-/// [`Semantics`] promises what these rules demand, so a Raft that sets all of them may break these.
-fn needs_enforcing(rule: &str) -> bool {
-    matches!(rule, "pre-vote-log-compared" | "pre-vote-withheld" | "vote-request-ignored")
-        || matches!(rule, "refused-not-committed" | "isolated-leader-steps-down")
-        || find(rule).is_ok_and(|rule| matches!(rule.check, names::LIVENESS | names::PROGRESS))
-}
-
-/// Returns the name of the [`Semantics`] field that makes this rule mandatory, or `None` if no
-/// field controls the rule. Unless that field is set, breaking the rule only produces a warning.
+/// Returns the name of the [`Semantics`] field with which a stricter form of this rule applies, if there is one.
 pub fn declaration(rule: &str) -> Option<&'static str> {
-    demanding_field(rule, &Semantics::default()).map(|(name, _)| name)
+    Some(find(rule).ok()?.field?.name)
 }
 
 /// Returns `true` if every rule of this check depends on a declaration or a design that many
@@ -335,63 +407,40 @@ pub fn depends_on_design(check: &str) -> bool {
 
 /// What follows if an implementation breaks a rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Consequence<'a> {
+pub(crate) enum Consequence {
     /// The run fails.
     Failure,
-    /// The run goes on, with a warning.
+    /// The run continues, with a warning.
     Warning,
-    /// The run goes on, since the implementation declares this deviation.
-    Allowed(&'a str),
+    /// The run continues, since the implementation declares this deviation.
+    Allowed(&'static str),
+    /// The rule is for another design.
+    Inapplicable,
 }
 
-impl<'a> Consequence<'a> {
-    /// Returns what follows if an implementation with these declarations breaks the rule.
-    pub(crate) fn of(rule: &'a str, semantics: &Semantics, enforces: &BTreeSet<String>) -> Self {
-        // To allow a rule also allows the same behaviour where another rule reports it.
-        let related: &[&str] = match rule {
-            "vote-durable" => &["vote-kept"],
-            "promise-kept" => &["written-before-sent"],
-            "committed-by-new-members" => &["committed-on-majority"],
-            "refused-not-committed" => &["refusal-final"],
-            "answer-recent" if !enforces.contains(rule) => &["answer-confirmed"],
-            "isolated-leader-steps-down" => &["deaf-leader-steps-down"],
-            "stable-leader-answers" => &["request-answered", "answer-prompt"],
-            "voter-campaigns" => &["leader-replaced"],
-            "only-voters-campaign" => &["campaign-justified"],
-            _ => &[],
-        };
-        let mut deviations = [rule].into_iter().chain(related.iter().copied());
+impl Consequence {
+    /// Returns what follows if an implementation with these declarations breaks the rule. `has` tells its
+    /// features, and is only called if the result depends on one.
+    pub(crate) fn of(
+        rule: &str,
+        semantics: &Semantics,
+        enforces: &BTreeSet<String>,
+        has: impl Fn(Feature) -> Option<bool>,
+    ) -> Self {
+        // A user's check may name a rule of its own.
+        let Ok(rule) = find(rule) else { return Self::Failure };
+        let mut deviations = [rule.name].into_iter().chain(rule.twin);
         if let Some(deviation) = deviations.find(|rule| semantics.deviations.contains_key(*rule)) {
             return Self::Allowed(deviation);
         }
-        let is_declared = match demanding_field(rule, semantics) {
-            Some((_, is_set)) => is_set,
-            None => !needs_enforcing(rule),
-        };
-        if is_declared || enforces.contains(rule) { Self::Failure } else { Self::Warning }
-    }
-}
-
-/// The rules broken during a run that the implementation has neither opted into nor opted out of.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Warnings {
-    /// A bit for each of the [`RULES`], which is set if the rule was broken.
-    broken: u64,
-}
-
-const _: () = assert!(RULES.len() <= u64::BITS as usize);
-
-impl Warnings {
-    pub(crate) fn insert(&mut self, name: &str) {
-        if let Some(place) = RULES.iter().position(|rule| rule.name == name) {
-            self.broken |= 1 << place;
+        if enforces.contains(rule.name) || rule.field.is_some_and(|field| (field.is_set)(semantics)) {
+            return Self::Failure;
         }
-    }
-
-    /// Returns the names of the broken rules.
-    pub fn rules(self) -> impl Iterator<Item = &'static str> {
-        let broken = RULES.into_iter().enumerate().filter(move |(place, _)| self.broken >> place & 1 == 1);
-        broken.map(|(_, rule)| rule.name)
+        match rule.level {
+            _ if !rule.applies(has) => Self::Inapplicable,
+            Level::Fails => Self::Failure,
+            Level::Warns => Self::Warning,
+        }
     }
 }
 
@@ -399,37 +448,46 @@ impl Warnings {
 mod tests {
     use super::*;
 
-    #[test]
-    fn a_rule_that_needs_a_declaration_is_a_warning_without_it() {
-        let rule = "answer-confirmed";
-        let undeclared = Semantics::default();
-        assert_eq!(Consequence::of(rule, &undeclared, &BTreeSet::new()), Consequence::Warning);
-        assert_eq!(Consequence::of("vote-kept", &undeclared, &BTreeSet::new()), Consequence::Failure);
-        let declared = Semantics { confirms_answers: true, ..Semantics::default() };
-        assert_eq!(Consequence::of(rule, &declared, &BTreeSet::new()), Consequence::Failure);
-        let enforced = BTreeSet::from([rule.to_owned()]);
-        assert_eq!(Consequence::of(rule, &undeclared, &enforced), Consequence::Failure);
-        assert_eq!(Consequence::of("answer-current", &undeclared, &enforced), Consequence::Warning);
+    /// What follows for an implementation without any feature that declares this deviation.
+    fn deviating_from(deviation: &str, rule: &str) -> Consequence {
+        let semantics =
+            Semantics { deviations: [(deviation.to_owned(), String::new())].into(), ..Semantics::default() };
+        Consequence::of(rule, &semantics, &BTreeSet::new(), |_| Some(false))
     }
 
     #[test]
-    fn no_design_demands_a_rule_that_needs_enforcing() {
+    fn a_rule_for_one_design_applies_if_a_trial_or_a_declaration_shows_that_design() {
+        let rule = "answer-confirmed";
+        let of = |semantics: &Semantics, has_leases| {
+            Consequence::of(rule, semantics, &BTreeSet::new(), |_| has_leases)
+        };
+        let undeclared = Semantics::default();
+        assert_eq!(of(&undeclared, Some(false)), Consequence::Failure);
+        assert_eq!(of(&undeclared, Some(true)), Consequence::Inapplicable);
+        assert_eq!(of(&undeclared, None), Consequence::Inapplicable);
+        let declared = Semantics { confirms_answers: true, ..Semantics::default() };
+        assert_eq!(of(&declared, Some(true)), Consequence::Failure);
+    }
+
+    #[test]
+    fn a_warning_becomes_a_failure_only_by_its_name() {
         let etcd = Semantics { steps_down_as_etcd: true, ..Semantics::default() };
-        for rule in ["pre-vote-log-compared", "pre-vote-withheld", "vote-request-ignored"] {
-            assert_eq!(Consequence::of(rule, &etcd, &BTreeSet::new()), Consequence::Warning);
-            let enforced = BTreeSet::from([rule.to_owned()]);
-            assert_eq!(Consequence::of(rule, &etcd, &enforced), Consequence::Failure);
+        for Rule { name, .. } in RULES.iter().filter(|rule| rule.level == Level::Warns) {
+            assert_eq!(Consequence::of(name, &etcd, &BTreeSet::new(), |_| Some(true)), Consequence::Warning);
+            let enforced = BTreeSet::from([(*name).to_owned()]);
+            assert_eq!(Consequence::of(name, &etcd, &enforced, |_| None), Consequence::Failure);
         }
     }
 
     #[test]
-    fn a_deviation_from_the_wider_rule_allows_the_narrower_one_and_not_the_reverse() {
+    fn a_deviation_allows_its_twin_and_no_stricter_rule() {
         let [wide, narrow] = ["committed-on-majority", "committed-by-new-members"];
-        let deviating = |rule: &str| Semantics {
-            deviations: [(rule.to_owned(), String::new())].into(),
-            ..Semantics::default()
-        };
-        assert_eq!(Consequence::of(narrow, &deviating(wide), &BTreeSet::new()), Consequence::Allowed(wide));
-        assert_eq!(Consequence::of(wide, &deviating(narrow), &BTreeSet::new()), Consequence::Failure);
+        assert_eq!(deviating_from(wide, narrow), Consequence::Allowed(wide));
+        assert_eq!(deviating_from(narrow, wide), Consequence::Failure);
+        assert_eq!(deviating_from("answer-confirmed", "answer-recent"), Consequence::Failure);
+        assert_eq!(deviating_from("answer-prompt", "stable-leader-answers"), Consequence::Failure);
+        for rule in RULES.iter().filter(|rule| rule.level == Level::Fails) {
+            assert!(rule.twin.is_none_or(|twin| find(twin).unwrap().level == Level::Fails), "{}", rule.name);
+        }
     }
 }

@@ -11,10 +11,11 @@ use wavetank_process::{Observation, OperatorMistake, StateHasher, raft_core::Nod
 
 use super::{Unrecognised, campaigns::Campaigns, event::What, position, world::World};
 use crate::checking::{
-    checks::{About, CheckSet, Fact, Found, ObservedServer, Violation},
+    checks::{About, CheckSet, Fact, Found, ObservedServer, RuleWarning, Violation},
     invariants, names,
     progress::Progress,
     refusals::Refusals,
+    rules::{self, Consequence},
 };
 
 pub(crate) struct Checker {
@@ -110,11 +111,6 @@ impl Checker {
         self.checks.check(fact, position(server), observed, &is_excused)
     }
 
-    /// A server has broken a rule that the simulator itself checks. Returns whether the run fails.
-    pub(super) fn breaks(&mut self, rule: &str, server: &ObservedServer) -> bool {
-        self.checks.breaks(rule, server)
-    }
-
     pub(super) fn excuses(&self, check: &str) -> bool {
         excuses(&self.mistakes, check)
     }
@@ -164,6 +160,26 @@ impl World {
             let event = self.journal.shown_events();
             self.checker.violation = Some(Violation { check: check.to_owned(), event, message, about });
         }
+    }
+
+    /// A server has broken a rule that the simulator itself checks. Returns whether the run fails.
+    pub(super) fn breaks(&mut self, rule: &str, server: NodeId, message: &str) -> bool {
+        let consequence = self.checker.checks.breaks(rule, &self.observed[server]);
+        if consequence == Consequence::Warning {
+            self.warn(rule, message);
+        }
+        consequence == Consequence::Failure
+    }
+
+    /// Records a warning. Only the first one of each rule counts.
+    pub(super) fn warn(&mut self, rule: &str, message: &str) {
+        if self.is_over() || self.checker.checks.warnings().has(rule) {
+            return;
+        }
+        let rule = rules::find(rule).expect("only the rules of the table warn").name;
+        self.note(None, || What::Warning { rule, message: message.to_owned() });
+        let event = self.journal.shown_events();
+        self.checker.checks.warn(RuleWarning { rule, event, message: message.to_owned() });
     }
 
     /// Checks the responses that a server has sent in this event, up to the next violation.

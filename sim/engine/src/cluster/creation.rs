@@ -86,6 +86,7 @@ impl Cluster {
         mut choices: Choices,
         journal: Journal,
     ) -> Self {
+        let design = subject.design();
         let Subject { programs, recorder, mut checks } = subject;
         assert!(
             !programs.is_empty() && 0 < options.voters,
@@ -127,7 +128,7 @@ impl Cluster {
             service,
             recorder: recorder.into(),
             answers: Answers::of(simulated.len()),
-            checker: Checker::new(CheckSet::new(checks), simulated.len()),
+            checker: Checker::new(CheckSet::new(checks, design), simulated.len()),
             journal,
             statistics: Default::default(),
             contents: Default::default(),

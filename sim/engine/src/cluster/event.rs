@@ -237,6 +237,13 @@ pub enum What {
         /// Whether every attempt was rejected, which guarantees that the operation had no effect.
         refused: bool,
     },
+    /// A rule that only warns was broken for the first time in the run.
+    Warning {
+        /// The rule.
+        rule: &'static str,
+        /// What happened.
+        message: String,
+    },
     /// A check found a violation.
     Violation {
         /// The check.
@@ -430,6 +437,7 @@ impl fmt::Display for What {
             Self::GaveUp { client, refused: false } => {
                 write!(f, "{client} gives up waiting: the outcome is unknown")
             }
+            Self::Warning { rule, message } => write!(f, "warning, rule {rule}: {message}"),
             Self::Violation { check, message } => write!(f, "{check}: {message}"),
         }
     }
@@ -505,6 +513,7 @@ impl What {
             | Self::Begun { .. }
             | Self::Step { .. }
             | Self::GaveUp { .. }
+            | Self::Warning { .. }
             | Self::Violation { .. } => About::default(),
         }
     }

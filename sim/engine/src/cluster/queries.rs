@@ -161,7 +161,7 @@ impl Cluster {
 
     /// Returns the counters for the run.
     pub fn tally(&self) -> Tally {
-        Tally { warnings: self.world.checker.checks().warnings(), ..self.world.statistics.tally }
+        Tally { warnings: self.world.checker.checks().warnings().clone(), ..self.world.statistics.tally }
     }
 
     /// Returns the number of times each coverage point was reached, keyed by name.

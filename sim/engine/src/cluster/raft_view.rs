@@ -88,8 +88,8 @@ impl View for RaftView {
     fn check_demand(&self, demand: Demand, cluster: &mut Cluster) {
         let Some((message, about)) = Demands::of(cluster).violation(demand) else { return };
         let world = &mut cluster.world;
-        let rule = about.rule.as_deref().zip(checks::leader(&world.observed));
-        if rule.is_none_or(|(rule, leader)| world.checker.breaks(rule, leader)) {
+        let rule = about.rule.as_deref().zip(checks::leader(&world.observed).map(|leader| leader.id));
+        if rule.is_none_or(|(rule, leader)| world.breaks(rule, leader, &message)) {
             world.violate(names::LIVENESS, message, about);
         }
     }

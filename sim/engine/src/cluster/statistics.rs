@@ -7,7 +7,7 @@ use wavetank_process::{Control, MessageKind, Observation, Role, counter::Counter
 
 use super::exchange::{Arrival, Arrivals};
 use crate::{
-    checking::{checks::ObservedServer, rules::Warnings},
+    checking::checks::{ObservedServer, Warnings},
     environment::network::NetworkCounters,
 };
 
@@ -17,7 +17,7 @@ pub(crate) const UNREACHABLE_REPORTED: &str = "stopped_server_reported";
 pub(crate) const REJOINED_EMPTY: &str = "member_rejoined_empty";
 
 /// General counters for a run. Faults and checks are counted separately.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Tally {
     /// The number of elections won.
     pub elections: u64,
@@ -33,9 +33,7 @@ pub struct Tally {
     /// The number of messages that the sender's implementation could not describe. The checks
     /// cannot determine what these messages promise.
     pub undescribed_messages: u64,
-    /// Broken rules that depend on a declaration that the implementation did not make. Some only
-    /// apply to implementations with a particular feature, so `trial` determines which are reported
-    /// as warnings.
+    /// The broken rules that only warn.
     #[serde(skip)]
     pub warnings: Warnings,
     /// Whether the run is inconclusive because the linearizability checker has used up its budget.
@@ -151,6 +149,7 @@ impl Statistics {
             counters: self.counters.clone(),
             arrivals: Arrivals::default(),
             inputs: Vec::new(),
+            tally: self.tally.clone(),
             ..*self
         }
     }

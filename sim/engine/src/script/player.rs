@@ -501,10 +501,11 @@ impl Player {
         if let Instead::Unjudged(why) = instead {
             return Err(Failure::Step(why));
         }
-        if self.cluster.breaks(rule) {
+        let instead = instead.into_words();
+        if self.cluster.breaks(rule, &instead) {
             return self.expect(condition);
         }
-        let words = format!("This breaks the rule {rule}: {}.", instead.into_words());
+        let words = format!("This breaks the rule {rule}: {instead}.");
         self.heading(What::Remark { words });
         Ok(())
     }

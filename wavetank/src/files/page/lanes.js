@@ -72,7 +72,7 @@ function isTelling({ lit, headings, things, before, servers }, run) {
   // A service shows no entries, so only its clients show its progress.
   if (run.is_service && things.some(({ client, from }) => client || number(from, "c"))) { return true; }
   // Networks are mended link by link, all at once.
-  return things.some(({ kind, action }) => ["done", "halted", "preempted", "members", "violation"].includes(kind) && !(action && action.mend))
+  return things.some(({ kind, action }) => ["done", "halted", "preempted", "members", "warning", "violation"].includes(kind) && !(action && action.mend))
     || servers.some((server, place) => server.role !== before[place].role || server.term !== before[place].term);
 }
 

@@ -6,6 +6,7 @@ const CHECKS_OF_FACTS = new Set(["ElectionSafety", "LogMatching", "LeaderComplet
 /** What a server fails to do while it breaks a rule of progress. */
 const OMISSIONS = {
   "acknowledged-committed": "does not commit",
+  "commit-prompt": "does not commit",
   "stable-leader-answers": "does not answer",
   "request-answered": "does not answer",
   "voter-campaigns": "does not campaign",
@@ -53,6 +54,6 @@ function findViolation(history) {
     && (servers.has(server) || named.some(entry => entry[0] === server && entry[1] === index));
   const stall = findStall(history, moment);
   // The servers that have acknowledged an entry have done their part.
-  const blamed = stall && about?.rule === "acknowledged-committed" ? new Set([stall.server]) : servers;
+  const blamed = stall && ["acknowledged-committed", "commit-prompt"].includes(about?.rule) ? new Set([stall.server]) : servers;
   return { moment, group, servers: blamed, indexes, concerns, stall };
 }

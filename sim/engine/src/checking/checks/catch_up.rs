@@ -22,8 +22,8 @@ use crate::checking::names;
 /// never send the new ones. A leader must therefore not send anything in response to an older
 /// reply. This is only required of implementations that [declare
 /// it](wavetank_process::Semantics::steps_down_as_etcd), because a Raft that sends one request at a
-/// time may send its next request after any reply. Other implementations get a warning if an older
-/// reply causes them to commit.
+/// time may send its next request after any reply. Other implementations only break the rule if an
+/// older reply causes them to commit.
 ///
 /// A leader may keep sending a snapshot after the member no longer needs it. In correct runs, this
 /// lasts at most eight election timeouts. A Raft that transfers snapshots itself only gets a
@@ -456,12 +456,12 @@ mod tests {
             panic!("the rule does not apply");
         };
         let rule = details.about.rule.expect("it breaks a rule");
-        assert_eq!(server.consequence(&rule), Consequence::Warning);
+        assert_eq!(server.consequence(&rule, |_| None), Consequence::Warning);
         server.sends_chunks = true;
-        assert_eq!(server.consequence(&rule), Consequence::Failure);
+        assert_eq!(server.consequence(&rule, |_| None), Consequence::Failure);
         server.sends_chunks = false;
         std::sync::Arc::make_mut(&mut server.declared).enforces.insert(rule.clone());
-        assert_eq!(server.consequence(&rule), Consequence::Failure);
+        assert_eq!(server.consequence(&rule, |_| None), Consequence::Failure);
     }
 
     #[test]

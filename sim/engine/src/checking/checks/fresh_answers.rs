@@ -25,10 +25,10 @@ use crate::checking::{
 ///   leader could already have been elected and committed more entries. With leases, it is enough
 ///   to have heard from a majority within the maximum election timeout before the request.
 ///
-/// These rules are only required of implementations that [declare
+/// These forms are only required of implementations that [declare
 /// them](wavetank_process::Semantics::confirms_answers). Other implementations may apply entries
-/// later, forward their leader's response, or use their own leases. They get a warning if they
-/// break the parts of the rules that still apply.
+/// later, forward their leader's response, or use their own leases. They must keep the parts
+/// of the rules that hold for every design.
 #[derive(Clone, Debug, Hash)]
 pub struct FreshAnswers;
 
@@ -95,6 +95,8 @@ fn check_confirmation(answer: &Answer<'_>, server: &ObservedServer, cluster: &[O
     // Unless the implementation says that it confirms each answer, it may have a lease of its own.
     // So an answer that no lease explains breaks a rule of its own.
     let confirms = server.semantics.confirms_answers || server.declared.enforces.contains("answer-confirmed");
+    // A deviation for a lease does not allow an answer that no lease explains.
+    let confirms = confirms && !server.semantics.deviations.contains_key("answer-confirmed");
     let rule = if confirms || has_heard_lately { "answer-confirmed" } else { "answer-recent" };
     let client = answer.id.client;
     let (since, has_heard) = match has_heard_lately || (confirms && !server.has_leases) {

@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, convert::Infallible, fmt, hash::Hash, ops::Range, sync::Arc};
 
 use wavetank_process::{
-    Declaration, DeclarationSyntax, InForce, LocalTime, Observation, Role, Semantics, StateHasher,
+    Declaration, InForce, LocalTime, Observation, Role, Semantics, StateHasher,
     disk::FileName,
     raft_core::{Configuration, EntryId, LogIndex, NodeId, Term},
 };
@@ -15,6 +15,7 @@ use super::{
 use crate::{
     checking::{
         audit::{Auditor, DurableState},
+        design::Feature,
         members::Members,
         rules::Consequence,
     },
@@ -131,19 +132,11 @@ impl ObservedServer {
         before
     }
 
-    /// Returns what follows if this server breaks the rule.
-    pub(super) fn consequence<'r>(&self, rule: &'r str) -> Consequence<'r> {
-        let Declaration { enforces, is_program, vocabulary, .. } = &*self.declared;
-        let is_promised = match rule {
-            // The limit of this rule was measured with the chunks of `Replica`. Others may retry for longer.
-            "snapshot-needed" => self.sends_chunks,
-            // The released pipe protocol does not guarantee that `refuse` is final, but the Go packages do.
-            "refusal-final" => !is_program || vocabulary.declarations == DeclarationSyntax::Go,
-            _ => true,
-        };
-        let only_warns = !is_promised && !enforces.contains(rule);
-        match Consequence::of(rule, &self.semantics, enforces) {
-            Consequence::Failure if only_warns => Consequence::Warning,
+    /// Returns what follows if this server breaks the rule. `has` tells the features of its implementation.
+    pub(super) fn consequence(&self, rule: &str, has: impl Fn(Feature) -> Option<bool>) -> Consequence {
+        match Consequence::of(rule, &self.semantics, &self.declared.enforces, has) {
+            // The limit of this rule was measured with the chunks of `Replica`.
+            Consequence::Warning if rule == "snapshot-needed" && self.sends_chunks => Consequence::Failure,
             consequence => consequence,
         }
     }

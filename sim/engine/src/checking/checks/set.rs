@@ -5,15 +5,21 @@ use std::collections::BTreeMap;
 use wavetank_process::StateHasher;
 
 use super::{
-    Answer, Check, CheckCounters, Fact, FactKind, Finding, ObservedServer, ViolationDetails, built_in,
+    Answer, Check, CheckCounters, Fact, FactKind, Finding, ObservedServer, RuleWarning, ViolationDetails,
+    Warnings, built_in,
 };
 use crate::{
-    checking::rules::{Consequence, Warnings},
+    checking::{design::Design, rules::Consequence},
     environment::order::inserted,
 };
 
 /// A violation, with the name of the check that found it.
-pub(crate) type Found = (&'static str, Box<ViolationDetails>);
+pub(crate) struct Found {
+    pub(crate) check: &'static str,
+    pub(crate) details: Box<ViolationDetails>,
+    /// Whether it only gives a warning, which the run does not have yet.
+    pub(crate) is_warning: bool,
+}
 
 /// The checks of one run and their counters.
 pub(crate) struct CheckSet {
@@ -26,43 +32,44 @@ pub(crate) struct CheckSet {
 }
 
 /// The broken rules that have not failed the run.
-#[derive(Clone, Default)]
+#[derive(Clone)]
 struct Tolerated {
     /// How often an implementation broke each rule that it [may break](wavetank_process::Semantics::deviations).
     allowed: BTreeMap<String, u64>,
     warnings: Warnings,
+    design: Design,
 }
 
 impl Tolerated {
-    /// Says what follows from a broken rule, and notes the rule unless the run fails.
-    fn note<'r>(&mut self, rule: &'r str, server: &ObservedServer) -> Consequence<'r> {
-        let consequence = server.consequence(rule);
-        match consequence {
-            Consequence::Failure => (),
-            Consequence::Warning => self.warnings.insert(rule),
-            Consequence::Allowed(deviation) => *self.allowed.entry(deviation.to_owned()).or_default() += 1,
+    /// Says what follows from a broken rule, and counts it if it is allowed.
+    fn note(&mut self, rule: &str, server: &ObservedServer) -> Consequence {
+        let consequence = server.consequence(rule, &*self.design);
+        if let Consequence::Allowed(deviation) = consequence {
+            *self.allowed.entry(deviation.to_owned()).or_default() += 1;
         }
         consequence
     }
 
-    /// Counts a violation on a server. Returns it if it fails the run.
+    /// Counts a violation on a server. Returns it if it fails the run, or is a new warning.
     #[cold]
     fn count(
         &mut self,
+        check: &dyn Check,
         details: Box<ViolationDetails>,
         counters: &mut CheckCounters,
         server: &ObservedServer,
-    ) -> Option<Box<ViolationDetails>> {
+    ) -> Option<Found> {
         let rule = details.about.rule.as_deref();
         let consequence = rule.map_or(Consequence::Failure, |rule| self.note(rule, server));
-        // A rule with a warning may turn out not to apply to this design, so it is not exercised.
-        counters.count(consequence != Consequence::Warning);
-        (consequence == Consequence::Failure).then_some(details)
+        counters.count(consequence != Consequence::Inapplicable);
+        let is_warning =
+            consequence == Consequence::Warning && rule.is_some_and(|rule| !self.warnings.has(rule));
+        (is_warning || consequence == Consequence::Failure).then(|| found(check, details, is_warning))
     }
 }
 
 impl CheckSet {
-    pub(crate) fn new(checks: Vec<Box<dyn Check>>) -> Self {
+    pub(crate) fn new(checks: Vec<Box<dyn Check>>, design: Design) -> Self {
         let positions = |wants: &dyn Fn(&dyn Check) -> bool| {
             (0..checks.len()).filter(|&position| wants(&*checks[position])).collect()
         };
@@ -70,7 +77,8 @@ impl CheckSet {
         let wanted_when_idle =
             positions(&|check| check.wants(FactKind::Unchanged) && check.wants_idle_servers());
         let checks = checks.into_iter().map(|check| (check, CheckCounters::default())).collect();
-        Self { checks, wanted_by, wanted_when_idle, tolerated: Tolerated::default() }
+        let tolerated = Tolerated { allowed: BTreeMap::new(), warnings: Warnings::default(), design };
+        Self { checks, wanted_by, wanted_when_idle, tolerated }
     }
 
     /// A copy, or the name of a check that cannot be copied.
@@ -127,9 +135,10 @@ impl CheckSet {
             }
             if let Some(details) = counters.count_unless_violated(finding)
                 && !excuses(check.name())
-                && let Some(details) = self.tolerated.count(details, counters, &cluster[server])
+                && let Some(mut found) = self.tolerated.count(&**check, details, counters, &cluster[server])
             {
-                first.get_or_insert_with(|| found_in(fact, &**check, details));
+                found.details.about = found.details.about.servers(fact.peer()).terms(fact.terms());
+                keep_first(&mut first, found);
             }
         }
         first
@@ -149,26 +158,30 @@ impl CheckSet {
                 continue;
             }
             let Some(details) = counters.count_unless_violated(finding) else { continue };
-            let Some(mut details) = self.tolerated.count(details, counters, &cluster[server]) else {
+            let Some(mut found) = self.tolerated.count(&**check, details, counters, &cluster[server]) else {
                 continue;
             };
-            details.about.client = Some(answer.id.client);
-            first = first.or_else(|| Some(found(&**check, details)));
+            found.details.about.client = Some(answer.id.client);
+            keep_first(&mut first, found);
         }
         first
     }
 
-    /// A server has broken a rule that the simulator itself checks. Returns whether the run fails.
-    pub(crate) fn breaks(&mut self, rule: &str, server: &ObservedServer) -> bool {
-        self.tolerated.note(rule, server) == Consequence::Failure
+    /// A server has broken a rule that the simulator itself checks. Returns what follows.
+    pub(crate) fn breaks(&mut self, rule: &str, server: &ObservedServer) -> Consequence {
+        self.tolerated.note(rule, server)
+    }
+
+    pub(crate) fn warn(&mut self, warning: RuleWarning) {
+        self.tolerated.warnings.push(warning);
     }
 
     pub(crate) fn allowed(&self) -> &BTreeMap<String, u64> {
         &self.tolerated.allowed
     }
 
-    pub(crate) fn warnings(&self) -> Warnings {
-        self.tolerated.warnings
+    pub(crate) fn warnings(&self) -> &Warnings {
+        &self.tolerated.warnings
     }
 
     pub(crate) fn counters(&self) -> BTreeMap<String, CheckCounters> {
@@ -176,18 +189,19 @@ impl CheckSet {
     }
 }
 
-/// A violation that this fact has shown.
+/// Keeps the first violation, or else the first warning.
 #[cold]
-fn found_in(fact: &Fact<'_>, check: &dyn Check, mut details: Box<ViolationDetails>) -> Found {
-    details.about = details.about.servers(fact.peer()).terms(fact.terms());
-    found(check, details)
+fn keep_first(first: &mut Option<Found>, found: Found) {
+    if first.as_ref().is_none_or(|first| first.is_warning && !found.is_warning) {
+        *first = Some(found);
+    }
 }
 
 /// A violation, with the name and the invariant of its check.
-fn found(check: &dyn Check, mut details: Box<ViolationDetails>) -> Found {
+fn found(check: &dyn Check, mut details: Box<ViolationDetails>, is_warning: bool) -> Found {
     let name = check.name();
     // Reports know the invariants of built-in checks only.
     let own = check.invariant().filter(|_| built_in().iter().all(|other| other.name() != name));
     details.message.extend(own.map(|invariant| format!("\ninvariant: {invariant}")));
-    (name, details)
+    Found { check: name, details, is_warning }
 }

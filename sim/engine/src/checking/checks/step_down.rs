@@ -38,7 +38,7 @@ use crate::{
 ///   an election, unless the leader or an operator asked it to.
 ///
 /// Other implementations may use shorter timeouts, or different messages for leadership transfer.
-/// They only get a warning if the last contact was very recent and there is no other explanation.
+/// They only break a rule if the last contact was very recent and there is no other explanation.
 ///
 /// Two further rules only produce warnings unless they are enforced. With CheckQuorum, a follower
 /// that is in contact with its leader, or a leader that is in contact with a quorum, protects the

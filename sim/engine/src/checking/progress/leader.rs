@@ -39,6 +39,8 @@ pub(super) struct Office {
     /// The same for moments that are half an election timeout apart, the oldest first.
     past: VecDeque<(Moment, LogIndex)>,
     last_heartbeat: LocalTime,
+    /// Whether it has sent something that may be a heartbeat since its last step.
+    has_sent_heartbeat: bool,
     /// Since when it has sent heartbeats at least twice in an election timeout.
     beats_since: LocalTime,
 }
@@ -67,6 +69,7 @@ impl Office {
             round: (now, step.now.last.index),
             past: VecDeque::from([(now, LogIndex(0))]),
             last_heartbeat: now.clock,
+            has_sent_heartbeat: false,
             beats_since: now.clock,
         }
     }
@@ -76,6 +79,7 @@ impl Office {
         let is_heartbeat = message.is_named(MessageKind::Heartbeat)
             || !leader.gives_up_as_etcd && message.is_named(MessageKind::AppendEntries);
         if is_heartbeat {
+            self.has_sent_heartbeat = true;
             if self.last_heartbeat.after(leader.election_timeout.0 / 2) <= leader.clock {
                 self.beats_since = leader.clock;
             }
@@ -219,8 +223,14 @@ impl Progress {
                 office.followers.entry(*from).or_default().doubtful = Some(watched.moment.inputs);
             }
         }
+        let is_timer_due = watched.deadline.is_some_and(|deadline| deadline <= step.server.clock);
+        if is_timer_due && watched.message.is_none() && office.has_sent_heartbeat {
+            let commits = self.obligations.of_server(id).filter(|it| matches!(it.duty, Duty::Commit(..)));
+            commits.for_each(|commit| commit.rounds += 1);
+        }
+        office.has_sent_heartbeat = false;
         self.obligations
-            .fulfil(|it| it.server == id && matches!(it.duty, Duty::Commit(index) if index <= now.commit));
+            .fulfil(|it| it.server == id && matches!(it.duty, Duty::Commit(index, _) if index <= now.commit));
         let members = step.server.shared_members();
         // A server that is removed and added again starts afresh, and both may happen in one event.
         if !Arc::ptr_eq(members, &office.members) {
@@ -231,14 +241,14 @@ impl Progress {
                 *follower = Follower { reported, ..Follower::default() };
             }
             self.obligations
-                .excuse(|it| it.server == id && matches!(it.duty, Duty::Commit(_) | Duty::StepDown));
+                .excuse(|it| it.server == id && matches!(it.duty, Duty::Commit(..) | Duty::StepDown));
         }
 
         if step.is_idle
             && let Some(index) = office.uncommitted(step)
-            && !self.obligations.has(id, |duty| matches!(duty, Duty::Commit(_)))
+            && !self.obligations.has(id, |duty| matches!(duty, Duty::Commit(..)))
         {
-            self.obligations.begin(id, Duty::Commit(index), watched.moment);
+            self.obligations.begin(id, Duty::Commit(index, None), watched.moment);
         }
         if step.server.checks_quorum
             && !self.obligations.has(id, |duty| matches!(duty, Duty::StepDown))
@@ -275,7 +285,7 @@ impl Progress {
         if contact.is_some() {
             return None;
         }
-        // A declaration of etcd's design has never covered a leader with slow heartbeats.
+        // Known failures have either name, which depends on the leader's heartbeats.
         let has_beaten = office.beats_since.after((server.election_timeout * DEAF_TIMEOUTS).0) < step.clock
             && step.clock < office.beats_until(step);
         let enforces = |rule| server.declared.enforces.contains(rule);
@@ -295,7 +305,7 @@ impl Progress {
     /// Describes a leader that has not committed an entry that it can commit. A leader with remote calls may
     /// not read a reply if the call has timed out, or if an earlier call to that follower has failed. So only
     /// prompt acknowledgements on an undisturbed link count.
-    pub(super) fn late_commit(&self, step: &Step<'_>, index: LogIndex, began: Moment) -> Option<Broken> {
+    pub(super) fn late_commit(&mut self, step: &Step<'_>, index: LogIndex, began: Moment) -> Option<Broken> {
         let id = step.server.id;
         let office = self.servers[step.position].office.as_ref()?;
         let (long_ago, _) = office.past.front()?;
@@ -310,14 +320,30 @@ impl Progress {
         if index <= *last_then || !office.members.is_quorum(|other| holders.contains(&other)) {
             return None;
         }
-        let message = format!(
-            "{id}, the leader of {}, has not committed its entry at index {index}, although it knows that {} hold \
-             it, which is a majority of {}",
-            step.now.term,
-            listed(&holders),
-            office.members
-        );
-        let about = About::default().servers(holders).indexes([index]);
-        Some(Broken { rule: "acknowledged-committed", message, about })
+        let broken = uncommitted("commit-prompt", step, index, &holders);
+        // The leader may yet commit at a heartbeat.
+        for commit in self.obligations.of_server(id).filter(|it| matches!(it.duty, Duty::Commit(..))) {
+            commit.duty = Duty::Commit(index, Some(holders.clone()));
+            commit.is_waived = false;
+        }
+        Some(broken)
     }
+}
+
+/// Describes a leader that has not committed an entry, although these servers hold it.
+pub(super) fn uncommitted(
+    rule: &'static str,
+    step: &Step<'_>,
+    index: LogIndex,
+    holders: &BTreeSet<NodeId>,
+) -> Broken {
+    let message = format!(
+        "{}, the leader of {}, has not committed its entry at index {index}, although it knows that {} hold it, \
+         which is a majority of {}",
+        step.server.id,
+        step.now.term,
+        listed(holders),
+        step.server.members()
+    );
+    Broken { rule, message, about: About::default().servers(holders.iter().copied()).indexes([index]) }
 }

@@ -3,6 +3,8 @@
 //! Time alone proves little, because a server may be paused or wait for its disk. So an obligation is only
 //! overdue if its server was awake for long enough, and has handled enough inputs.
 
+use std::collections::BTreeSet;
+
 use wavetank_process::{
     LocalTime,
     raft_core::{LogIndex, NodeId},
@@ -31,6 +33,9 @@ const ROUNDS_TO_ANSWER: u64 = 4;
 /// A leader may hold requests until it gives up a transfer, after at most two election timeouts.
 const ROUNDS_OF_TRANSFER: u64 = 4;
 
+/// The heartbeats after which a commit is overdue. A leader may commit at a heartbeat, or just after it.
+const HEARTBEATS_TO_COMMIT: u64 = 2;
+
 /// A moment in the life of a process.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Moment {
@@ -47,7 +52,8 @@ pub(super) struct Moment {
 /// What a server has to do.
 #[derive(Clone)]
 pub(super) enum Duty {
-    Commit(LogIndex),
+    /// If the commit is late already, this has the servers that were known to hold the entry.
+    Commit(LogIndex, Option<BTreeSet<NodeId>>),
     Answer(Request),
     Campaign,
     StepDown,
@@ -58,7 +64,7 @@ pub(super) struct Obligation {
     pub(super) server: NodeId,
     pub(super) duty: Duty,
     pub(super) began: Moment,
-    /// The rounds in which the server could have answered.
+    /// The rounds in which the server could have answered, or the heartbeats at which it could have committed.
     pub(super) rounds: u64,
     /// Whether it can no longer become overdue, because it has been, or because a message is missing.
     pub(super) is_waived: bool,
@@ -72,7 +78,12 @@ impl Obligation {
         let has_had_input = self.began.inputs < now.inputs;
         match self.duty {
             // Many Rafts commit in another task, or at their next tick.
-            Duty::Commit(_) => step.is_idle && has_had_input && step.tick < waited,
+            Duty::Commit(_, None) => step.is_idle && has_had_input && step.tick < waited,
+            // A leader may have its own heartbeat interval, and under load it may send no heartbeats at all.
+            Duty::Commit(_, Some(_)) => {
+                let has_beaten = HEARTBEATS_TO_COMMIT <= self.rounds || timeout < waited;
+                step.is_idle && has_beaten && step.heartbeat + step.tick < waited
+            }
             Duty::Answer(_) => {
                 let has_transferred = Some(step.now.term) <= step.server.transfer_requested_in;
                 let held = if has_transferred { ROUNDS_OF_TRANSFER } else { 0 };

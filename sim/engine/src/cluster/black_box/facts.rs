@@ -110,7 +110,7 @@ fn violate(
     server: NodeId,
     world: &mut World,
 ) {
-    if property.rule.is_some_and(|rule| !world.checker.breaks(rule, &world.observed[server])) {
+    if property.rule.is_some_and(|rule| !world.breaks(rule, server, &details.message)) {
         return;
     }
     let ViolationDetails { message, about } = details;

@@ -46,10 +46,10 @@ impl World {
 
     fn report_refusal(&mut self, wrong: Option<WrongRefusal>) {
         let Some(WrongRefusal { rule, request, server, entry, message }) = wrong else { return };
-        let observed = &self.observed[server];
-        if !self.checker.breaks(rule, observed) {
+        if !self.breaks(rule, server, &message) {
             return;
         }
+        let observed = &self.observed[server];
         let about = About {
             // Set the rule only if it is enforced. Older known-failure files list this bug without
             // a rule, and an entry matches only if its rule is equal.

@@ -149,8 +149,11 @@ impl SimulatedServer {
 
     /// Records the violation that a check has found.
     #[cold]
-    fn report(&self, world: &mut World, (check, details): Found) {
+    fn report(&self, world: &mut World, Found { check, details, is_warning }: Found) {
         let ViolationDetails { mut message, about } = *details;
+        if let Some(rule) = about.rule.as_ref().filter(|_| is_warning) {
+            return world.warn(rule, &message);
+        }
         if !world.is_over()
             && let Some(now) = self.inspect(|process| process.observe())
             && let Some(shown) = &mut world.observed[self.id].observation

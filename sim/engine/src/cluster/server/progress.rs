@@ -60,7 +60,7 @@ impl SimulatedServer {
         for Broken { rule, message, about } in broken {
             let found = rules::find(rule).expect("it is one of the rules");
             let check = found.check;
-            if !world.checker.excuses(check) && world.checker.breaks(rule, &world.observed[self.id]) {
+            if !world.checker.excuses(check) && world.breaks(rule, self.id, &message) {
                 let about =
                     About { rule: Some(rule.to_owned()), clause: Some(found.as_clause().into()), ..about };
                 world.violate(check, message, about.servers([self.id]).terms([term]));

@@ -76,6 +76,12 @@ pub trait Recorder {
         None
     }
 
+    /// Returns a function that makes recorders like this one, for trials. Without it, the rules that depend on a
+    /// feature only apply if they are declared or enforced.
+    fn factory(&self) -> Option<MakeRecorder> {
+        None
+    }
+
     /// Returns `true` if the request is known never to change the state.
     fn is_read(&self, request: &[u8]) -> bool {
         matches!(self.command(request), Some(Command::Get { .. } | Command::GetAll { .. }))
@@ -447,6 +453,11 @@ impl<W: Workload> Recorder for Recorded<W> {
 
     fn blank(&self) -> Option<Box<dyn Recorder>> {
         Some(Box::new(Self { learns: false, ..Self::new(self.workload.clone()) }))
+    }
+
+    fn factory(&self) -> Option<MakeRecorder> {
+        let workload = self.workload.clone();
+        Some(Arc::new(move || recorder(workload.clone())))
     }
 
     fn is_read(&self, request: &[u8]) -> bool {

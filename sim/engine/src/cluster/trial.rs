@@ -8,7 +8,7 @@
 //!   runs must not include spares.
 //! - A fault or check that requires a missing feature is never exercised, regardless of the number
 //!   of runs.
-//! - Some [warnings](crate::invariants::Warnings) do not apply to an implementation that uses
+//! - Some [rules](crate::invariants::RULES) do not apply to an implementation that uses
 //!   leases, or that lacks CheckQuorum, leader stickiness or prompt elections.
 //! - Checks rely on the implementation's descriptions of its messages. If these omit a message kind
 //!   or promise that every Raft has, the checks have a [`BlindSpot`].
@@ -16,16 +16,20 @@
 //! A trial runs without checks and never reports a violation. If the cluster does not work, the
 //! result is unknown, and the regular runs that follow reveal the cause.
 
-use std::{collections::BTreeMap, fmt};
+use wavetank_process::{
+    Control, Description, MessageKind, Promise, RaftOptions, Role,
+    raft_core::{ConfChange, MemberChange, NodeId, Term, Transition},
+};
 
-use wavetank_engine::{
-    checking::names,
-    cluster::{
-        Cluster, ClusterOptions, Keep, Subject,
-        action::{Action, Effect},
-        implementation::Capability,
-        position,
-    },
+use super::{
+    Cluster, ClusterOptions, Keep, Subject,
+    action::{Action, Effect},
+    implementation::Capability,
+    position,
+};
+pub use crate::checking::design::Feature;
+use crate::{
+    checking::{names, rules::RULES},
     environment::{
         choices::{Choices, Random},
         client::{ClientOptions, has_reads},
@@ -34,55 +38,21 @@ use wavetank_engine::{
         time::Span,
     },
     limits::watchdog::WatchedRun,
-    random::run::RECOVERY_LIMIT,
 };
-use wavetank_process::{
-    Control, Description, MessageKind, Promise, RaftOptions, Role,
-    raft_core::{ConfChange, MemberChange, NodeId, Term, Transition},
-};
-
-/// An optional Raft feature that a correct implementation may omit.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Feature {
-    /// The leader accepts at least one kind of membership change (dissertation, §4).
-    MembershipChanges,
-    /// The leader accepts leadership transfer requests (§3.10).
-    LeadershipTransfers,
-    /// Servers request pre-votes before starting an election (§9.6).
-    PreVotes,
-    /// Servers can take snapshots (§5).
-    Snapshots,
-    /// The leader serves reads without contacting other servers (§6.4.1).
-    Leases,
-    /// The leader steps down if it loses contact with a quorum (§6.2).
-    CheckQuorum,
-    /// Servers ignore vote requests while they are in contact with their leader (§4.2.3).
-    LeaderStickiness,
-    /// A follower campaigns within two election timeouts of its leader's last message (§3.4). Some designs
-    /// wait for a lease first.
-    PromptElections,
-}
 
 impl Feature {
-    /// Returns the feature that is required to exercise the named fault or check, if any.
-    pub fn needed_by(name: &str) -> Option<Self> {
-        match name {
-            "change" | names::CONFIGURATION_SAFETY => Some(Self::MembershipChanges),
-            "transfer" => Some(Self::LeadershipTransfers),
-            names::PRE_VOTE_QUORUM => Some(Self::PreVotes),
-            names::SNAPSHOT_DURABILITY => Some(Self::Snapshots),
-            _ => None,
-        }
-    }
-
     /// Returns whether an implementation has this feature, or `None` if the trial cluster did not
     /// make enough progress to tell. `like` should be the options from one of the implementation's
     /// runs, so that the trial uses suitable timeouts and disk settings.
     pub fn is_in(self, subject: Subject<'_>, like: &ClusterOptions) -> Option<bool> {
-        // A server that has lost its pre-vote asks for no votes.
-        let pre_vote = self != Self::LeaderStickiness;
-        let mut trial = Trial::begin(subject, like, pre_vote)?;
+        let usual = RaftOptions::default();
+        let raft = match self {
+            // A server that has lost its pre-vote asks for no votes.
+            Self::LeaderStickiness => RaftOptions { pre_vote: false, ..usual },
+            Self::SmallBatches => RaftOptions { max_message_bytes: 1, ..usual },
+            _ => usual,
+        };
+        let mut trial = Trial::begin(subject, like, raft)?;
         let is_there = match self {
             Self::MembershipChanges => trial.accepts_any(trial.changes())?,
             Self::LeadershipTransfers => trial.accepts_any(vec![Control::Transfer(trial.follower()?)])?,
@@ -92,23 +62,9 @@ impl Feature {
             Self::CheckQuorum => trial.steps_down_alone(),
             Self::LeaderStickiness => trial.outlasts_candidate()?,
             Self::PromptElections => trial.campaigns_promptly()?,
+            Self::SmallBatches => trial.splits_entries()?,
         };
         trial.cluster.violation().is_none().then_some(is_there)
-    }
-}
-
-impl fmt::Display for Feature {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::MembershipChanges => "membership changes",
-            Self::LeadershipTransfers => "leadership transfers",
-            Self::PreVotes => "pre-votes",
-            Self::Snapshots => "snapshots",
-            Self::Leases => "leases",
-            Self::CheckQuorum => "CheckQuorum",
-            Self::LeaderStickiness => "leader stickiness",
-            Self::PromptElections => "prompt elections",
-        })
     }
 }
 
@@ -133,7 +89,7 @@ impl BlindSpot {
     /// committed an entry. Returns `None` if the cluster does not get that far. `like` should be
     /// the options from one of the implementation's runs.
     pub fn find(subject: Subject<'_>, like: &ClusterOptions) -> Option<Vec<Self>> {
-        let mut trial = Trial::begin(subject, like, true)?;
+        let mut trial = Trial::begin(subject, like, RaftOptions::default())?;
         // A Raft with a bug may have answered the client before its followers have replied.
         trial.pass(trial.election_timeout(), |_| false);
         let cluster = &trial.cluster;
@@ -184,7 +140,11 @@ impl PreVotes {
     /// Returns `None` if the implementation holds no pre-votes with these options. If it does, a follower
     /// that hears no other server sends requests, but stays in its term.
     pub fn find(subject: Subject<'_>, like: &ClusterOptions) -> Option<Self> {
-        let mut trial = Trial::begin(subject, like, like.raft.pre_vote)?;
+        let mut trial = Trial::begin(
+            subject,
+            like,
+            RaftOptions { pre_vote: like.raft.pre_vote, ..RaftOptions::default() },
+        )?;
         let follower = trial.follower()?;
         trial.cut_off(follower);
         let earlier_messages = trial.cluster.messages().len();
@@ -202,34 +162,14 @@ impl PreVotes {
     }
 }
 
-/// Removes warnings about rules that may not apply to an implementation's design. `warnings` is
-/// keyed by rule name. `has` returns whether the implementation has a feature, and is only called
-/// when the answer is needed.
-pub fn keep_warnings<W>(warnings: &mut BTreeMap<String, W>, has: impl Fn(Feature) -> Option<bool>) {
-    warnings.retain(|rule, _| match rule.as_str() {
-        // A leader with a lease counts from when it sent a message, however late the reply arrives.
-        "answer-confirmed" | "leadership-kept" => has(Feature::Leases) == Some(false),
-        "deaf-leader-steps-down" | "isolated-leader-steps-down" => has(Feature::CheckQuorum) == Some(true),
-        // Without CheckQuorum, a protected leader that cannot commit would stay for ever.
-        "pre-vote-withheld" => has(Feature::CheckQuorum) == Some(true),
-        "vote-request-ignored" => has(Feature::LeaderStickiness) == Some(true),
-        "voter-campaigns" => has(Feature::PromptElections) == Some(true),
-        _ => true,
-    });
-    // Both warnings of a pair are about the same bug. For the first pair, that is so in a Raft without leases.
-    for (kept, dropped) in [
-        ("answer-confirmed", "answer-recent"),
-        ("deaf-leader-steps-down", "isolated-leader-steps-down"),
-        ("request-answered", "stable-leader-answers"),
-    ] {
-        if warnings.contains_key(kept) {
-            warnings.remove(dropped);
-        }
-    }
-}
-
 /// The seed of every trial.
 const SEED: u64 = 0;
+
+/// How many of its longest election timeouts a cluster may take to serve a client.
+const PATIENCE: u64 = 60;
+
+/// How many writes a follower misses, to see whether they are sent in several messages.
+const MISSED_WRITES: u64 = 8;
 
 /// The most events of a trial. A correct cluster needs a few thousand at most.
 const MAX_EVENTS: u64 = 20_000;
@@ -253,7 +193,7 @@ impl Trial {
     fn begin(
         Subject { programs, recorder, .. }: Subject<'_>,
         like: &ClusterOptions,
-        pre_vote: bool,
+        raft: RaftOptions,
     ) -> Option<Self> {
         // A service shows none of the messages and states that a trial looks at.
         if !programs[0].offers(Capability::VisibleState) {
@@ -262,9 +202,11 @@ impl Trial {
         let RaftOptions { election_timeout_ticks, heartbeat_ticks, .. } = like.raft;
         let options = ClusterOptions {
             voters: like.voters.max(3),
-            raft: RaftOptions { election_timeout_ticks, heartbeat_ticks, pre_vote, ..RaftOptions::default() },
+            raft: RaftOptions { election_timeout_ticks, heartbeat_ticks, ..raft },
             tick: like.tick,
             disk: DiskOptions { strict: like.disk.strict, ..DiskOptions::default() },
+            // Otherwise a broken rule would end the trial, or begin another one.
+            allow: RULES.iter().map(|rule| rule.name.to_owned()).collect(),
             ..ClusterOptions::default()
         };
         let watched = WatchedRun::new(SEED);
@@ -272,7 +214,7 @@ impl Trial {
         let choices = Choices::new(Random::new(SEED));
         let cluster = Cluster::of(recorder, options, &[], programs, Vec::new(), choices, keep);
         let mut trial = Self { leader: cluster.servers()[0].id, cluster, watched };
-        let patience = trial.cluster.options().longest_election_timeout() * RECOVERY_LIMIT;
+        let patience = trial.cluster.options().longest_election_timeout() * PATIENCE;
         trial.pass(patience, |cluster| cluster.leader().is_some());
         trial.leader = trial.cluster.servers()[trial.cluster.leader()?].id;
         // Some leaders accept no order before they have committed an entry of their term.
@@ -362,9 +304,7 @@ impl Trial {
     /// or if the clients cannot be told to read.
     fn reads_alone(&mut self) -> Option<bool> {
         // In some designs only a read begins a lease.
-        if !has_reads(self.cluster.recorder())
-            || !self.is_answered(100, self.election_timeout() * RECOVERY_LIMIT)
-        {
+        if !has_reads(self.cluster.recorder()) || !self.is_answered(100, self.election_timeout() * PATIENCE) {
             return None;
         }
         self.cut_off(self.leader);
@@ -405,6 +345,25 @@ impl Trial {
         Some(self.pass(options.longest_election_timeout() + options.tick * 2, has_asked))
     }
 
+    /// Whether a follower that has missed several writes acknowledges only a part of them at first.
+    fn splits_entries(&mut self) -> Option<bool> {
+        let follower = self.follower()?;
+        let last = |cluster: &Cluster, server| Some(cluster.shown(server)?.last.index);
+        let patience = self.election_timeout() * PATIENCE;
+        self.cluster.apply(Action::Cut { from: self.leader, to: follower }).ok()?;
+        // Otherwise it might campaign in the meantime.
+        self.cluster.apply(Action::Pause(follower)).ok()?;
+        for _ in 0..MISSED_WRITES {
+            self.is_answered(0, patience).then_some(())?;
+        }
+        let before = last(&self.cluster, follower)?;
+        let whole = last(&self.cluster, self.leader)?;
+        self.cluster.apply(Action::Mend { from: self.leader, to: follower }).ok()?;
+        self.cluster.apply(Action::Resume(follower)).ok()?;
+        self.pass(patience, |cluster| Some(before) < last(cluster, follower)).then_some(())?;
+        Some(last(&self.cluster, follower)? < whole)
+    }
+
     /// Lets no more messages of other servers reach this one.
     fn cut_off(&mut self, to: NodeId) {
         for from in self.cluster.ids() {
@@ -424,10 +383,10 @@ fn term(cluster: &Cluster, server: NodeId) -> Option<Term> {
 
 #[cfg(test)]
 mod tests {
-    use wavetank_engine::cluster::implementation;
     use wavetank_raft_core::RaftCore;
 
     use super::*;
+    use crate::cluster::implementation;
 
     #[test]
     fn the_core_has_every_feature_but_leases_unless_it_is_told_to_use_them() {
@@ -438,6 +397,7 @@ mod tests {
             Feature::LeadershipTransfers,
             Feature::PreVotes,
             Feature::PromptElections,
+            Feature::SmallBatches,
             Feature::Snapshots,
             Feature::CheckQuorum,
             Feature::LeaderStickiness,
