@@ -12,7 +12,7 @@ mod table;
 mod ending;
 
 pub(crate) use blame::{Directness, grouped_by};
-pub(crate) use ending::Ending;
+pub(crate) use ending::{Ending, Overall};
 #[cfg(feature = "cli")]
 pub(crate) use ending::{Explanation, RandomRuns};
 pub(crate) use grading::{Answer, ExamLimits, SearchOutcome, UnderTest};

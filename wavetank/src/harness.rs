@@ -96,13 +96,14 @@
 //!   a specific check or fault. If the check or fault requires a feature that the implementation
 //!   lacks, such as snapshots, the test detects this automatically and prints a one-line note. It
 //!   does the same if no link was busy enough for the fault `full_queue`.
-//! - [Known failures](Harness::known_failures) end nine in ten runs before their first successful
+//! - [Known failures](Harness::known_failures) end every run, or nine in ten before their first successful
 //!   operation, or one of them has become far more frequent.
-//! - The same seed produces two different runs. This means that the implementation depends on
+//! - The implementation declares a feature, but always refuses it.
+//! - A seed from a sample that is run twice produces two different runs. This means that the implementation depends on
 //!   something outside the simulator's control, such as the system clock.
 //!
-//! A passing test prints a *warning* if a run breaks a rule that applies only to some designs, for
-//! example by serving a read that was not confirmed by a majority. Use
+//! A passing test prints a *warning* if a run breaks a rule that some correct designs break, for
+//! example by committing an entry only at the next heartbeat. Use
 //! [`enforce`](Harness::enforce) to turn the warning into a failure, or
 //! [`allow_deviation`](Harness::allow_deviation) to allow the behavior. A test also prints a
 //! warning if a message kind or promise that the checks rely on never appears.
@@ -433,8 +434,8 @@ impl Harness {
         self
     }
 
-    /// Accepts inconclusive runs if their reason contains the string `words`. At least one run must
-    /// still pass.
+    /// Accepts inconclusive runs, and an inconclusive search, if their reason contains the string `words`. At
+    /// least one run must still have a verdict.
     pub fn allow_inconclusive(mut self, words: &str) -> Self {
         self.inconclusive.push(words.to_owned());
         self

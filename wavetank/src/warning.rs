@@ -31,7 +31,6 @@ use wavetank_sim::{
 };
 
 use crate::{
-    exam::catalogue::Question,
     minimize::{self, Effort, Limit, ShrunkFailure},
     report::{self, Line, Tone},
     tested::Tested,
@@ -123,14 +122,9 @@ impl Warning {
         &self.rule
     }
 
-    /// The same warning about these cases of the exam. It must describe the first one.
-    pub(crate) fn in_cases(self, cases: &[&Question]) -> Self {
-        Self {
-            runs: cases.len() as u64,
-            question: cases.first().map(|first| first.name().to_owned()),
-            cases: cases.iter().map(|case| case.title()).collect(),
-            ..self
-        }
+    /// The same warning about these cases of the exam. It must describe the first, which is one of this question.
+    pub(crate) fn in_cases(self, question: &str, cases: Vec<String>) -> Self {
+        Self { runs: cases.len() as u64, question: Some(question.to_owned()), cases, ..self }
     }
 
     /// Notes whether the question that the warning names has failed.

@@ -241,7 +241,7 @@ pub(super) fn exam(arguments: &Arguments, output: &mut Output) -> Result<Exit, M
         table: &table,
         under_test: &UnderTest { tested, gate },
         warnings: &warnings,
-        found: &found,
+        overall: &found.overall(),
         runs: runs.as_ref(),
         scenario_file: None,
     };

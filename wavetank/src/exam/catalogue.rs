@@ -255,6 +255,7 @@ const QUESTIONS: &[QuestionFile] = questions! {
     "commit":
         "half-of-the-voters-commit"
         "commit-waits-for-all"
+        "commit-waits-for-later-entries"
         "lone-voter-never-commits"
         "commit-index-not-passed-on"
         "older-term-committed-by-counting"
@@ -417,6 +418,7 @@ const QUESTIONS: &[QuestionFile] = questions! {
         "forwarded-reads-share-one-answer"
         "read-forwarded-twice-is-lost"
         "write-spoils-a-transfer"
+        "write-dropped-during-a-transfer"
         "transfer-to-a-promoted-learner-lost"
         "transfer-to-a-demoted-server-goes-on"
         "failed-transfer-leaves-the-cluster-joint"

@@ -13,10 +13,10 @@ use super::{
 };
 use crate::{
     determinism,
+    known::Conclusion,
     minimize::Account,
     report::{self, Line, Tone},
-    search::{Findings, gaps},
-    warning::Warning,
+    warning::{Warning, blind_spot::BlindSpots},
 };
 
 /// A failure in full.
@@ -49,12 +49,23 @@ pub(crate) struct RandomRuns {
     pub(crate) explanation: Option<Explanation>,
 }
 
+/// What the search has concluded from the questions and the random runs together.
+pub(crate) struct Overall<'a> {
+    pub(crate) outcome: SearchOutcome,
+    /// Why the exam has not passed, if no question or run shows that.
+    pub(crate) objection: Option<String>,
+    /// What no question could test, although the questions pass.
+    pub(crate) untested: Option<String>,
+    pub(crate) blind_spots: &'a BlindSpots,
+    pub(crate) known: &'a Conclusion,
+}
+
 /// All that an exam has found.
 pub(crate) struct Ending<'a> {
     pub(crate) table: &'a Table<'a>,
     pub(crate) under_test: &'a UnderTest<'a>,
     pub(crate) warnings: &'a [Warning],
-    pub(crate) found: &'a Findings,
+    pub(crate) overall: &'a Overall<'a>,
     pub(crate) runs: Option<&'a RandomRuns>,
     /// The file to which the explained question was written, if any.
     pub(crate) scenario_file: Option<String>,
@@ -75,7 +86,7 @@ impl Ending<'_> {
             Detail::Verbose => self.everything_else(),
             Detail::Chapters | Detail::Questions => self.lists(),
         };
-        [last_row, self.found.known.lines(), lists, last_screen].concat()
+        [last_row, self.overall.known.lines(), lists, last_screen].concat()
     }
 
     /// The table, and a report for every question that has failed by its own bug or in a new way.
@@ -120,7 +131,7 @@ impl Ending<'_> {
         lines.extend(
             self.scenario_file.iter().map(|file| Line::plain(format!("saved as a scenario: {file}"))),
         );
-        if self.found.outcome() != SearchOutcome::Passed {
+        if self.overall.outcome != SearchOutcome::Passed {
             lines.push(Line::EMPTY);
         }
         lines.extend(remarks);
@@ -207,12 +218,12 @@ impl Ending<'_> {
             };
             lines.extend(details.lines().map(Line::plain));
         }
-        let objection = self.found.objection().map(|(_, reason)| reason).unwrap_or_default();
+        let objection = self.overall.objection.as_deref().unwrap_or_default();
         lines.iter().flat_map(report::fitting).chain(objection.lines().flat_map(report::paragraph)).collect()
     }
 
     pub(crate) fn verdict(&self) -> Line {
-        let (tone, word) = self.found.outcome().words();
+        let (tone, word) = self.overall.outcome.words();
         let questions = match self.table.answers.len() {
             1 => "1 question".to_owned(),
             count => format!("{count} questions"),
@@ -245,9 +256,7 @@ impl Ending<'_> {
                 self.deviations().into_iter().map(|rule| Line::plain(format!("not checked: {rule}"))),
             );
         }
-        let gaps = gaps::by_reason(&self.found.gaps);
-        let batches = gaps.iter().filter(|alike| alike.first.name == gaps::PARTIAL_BATCH);
-        lines.extend(batches.map(|alike| Line::plain(format!("not tested: {}", alike.text("")))));
+        lines.extend(self.overall.untested.iter().map(|gap| Line::plain(format!("not tested: {gap}"))));
         lines.extend(self.runs.iter().flat_map(|runs| runs.remarks.clone()));
         let others = self.other_failures();
         if !others.is_empty() {
@@ -289,7 +298,7 @@ impl Ending<'_> {
     }
 
     fn whole_warnings(&self) -> Vec<Line> {
-        let mut lines = self.found.blind_spots.lines();
+        let mut lines = self.overall.blind_spots.lines();
         lines.extend(self.warnings.iter().flat_map(Warning::lines));
         lines
     }

@@ -168,7 +168,7 @@ impl Answer {
     pub(crate) fn ends_exam(&self) -> bool {
         let is_fatal = match &self.grade {
             Grade::Failed(violation) => {
-                [names::EXPECTATION, names::PANIC].contains(&&*violation.check)
+                [names::EXPECTATION, names::PROGRESS, names::PANIC].contains(&&*violation.check)
                     || violation.about.is_self_reported
             }
             Grade::Open(open, _) => *open == Open::Endless,
@@ -238,9 +238,14 @@ impl Answer {
         }
         let of_rule = |broken: Vec<(&Self, _)>| {
             let (first, warning) = broken[0];
-            let cases = Vec::from_iter(broken.iter().map(|(case, _)| &case.question));
+            let cases = Vec::from_iter(broken.iter().map(|(case, _)| case.question.title()));
             let has_failed = matches!(first.verdict(), Verdict::Fail(_));
-            Some(Warning::of_run([warning], program).pop()?.in_cases(&cases).with_failure(has_failed))
+            Some(
+                Warning::of_run([warning], program)
+                    .pop()?
+                    .in_cases(first.question.name(), cases)
+                    .with_failure(has_failed),
+            )
         };
         by_rule.into_values().filter_map(of_rule).collect()
     }

@@ -40,7 +40,14 @@ impl Harness {
         };
         let table = Table::of(answers, &*self.tested.program, Detail::Chapters, &ask_again);
         let under_test = &UnderTest { tested, gate };
-        let ending = Ending { table: &table, under_test, warnings, found, runs: None, scenario_file: None };
+        let ending = Ending {
+            table: &table,
+            under_test,
+            warnings,
+            overall: &found.overall(),
+            runs: None,
+            scenario_file: None,
+        };
         let verbose = Table::of(answers, &*self.tested.program, Detail::Verbose, &ask_again);
         let reports = Ending { table: &verbose, scenario_file: None, ..ending }.all_reports();
         let path = self.folder().join(place.script_file_name()).with_extension("exam.txt");

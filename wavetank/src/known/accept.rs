@@ -135,11 +135,10 @@ fn apply(file: &mut KnownFile, seen: &Seen) -> Change {
 
 /// Removes the cases that have passed. A question goes with its last case, or the entry would match all the others.
 fn remove_clean_cases(entry: &mut Entry, seen: &Seen) {
-    let has_cases = |entry: &Entry, name: &String| entry.cases.iter().any(|(question, _)| question == name);
     let before = entry.clone();
     entry.cases.retain(|case| entry.questions.contains(&case.0) && !seen.clean_cases.contains(case));
     for name in &before.questions {
-        if has_cases(&before, name) && !has_cases(entry, name) {
+        if before.has_cases_of(name) && !entry.has_cases_of(name) {
             entry.questions.remove(name);
         }
     }

@@ -102,7 +102,7 @@ fn unlisted_questions(file: &KnownFile, seen: &Seen) -> Option<String> {
         unlisted
             .extend(questions.iter().filter(|name| !alike().any(|entry| entry.questions.contains(*name))));
         let new_cases =
-            cases.iter().filter(|(name, case)| !alike().any(|entry| entry.lists(name, Some(case))));
+            cases.iter().filter(|(name, case)| !alike().any(|entry| file.lists(entry, name, Some(case))));
         unlisted.extend(new_cases.map(|(name, _)| name));
     }
     let first = unlisted.first()?;

@@ -231,13 +231,24 @@ impl KnownFile {
         match source {
             Source::Seed(_) => is_same,
             Source::Scenario(name) => is_same && (!is_expectation || entry.scenarios.contains(name)),
-            Source::Question(name, case) if !self.has_other_questions() => is_same && entry.lists(name, case),
+            Source::Question(name, case) if !self.has_other_questions() => {
+                is_same && self.lists(entry, name, case)
+            }
             // The signature of an expectation is its step, which the update may have edited.
             Source::Question(name, _) if is_expectation => {
                 entry.signature.check == signature.check && entry.questions.contains(name)
             }
             Source::Question(..) => is_same,
         }
+    }
+
+    /// Returns `true` if an entry applies to this case of a question. With two bugs, a case shows only one of them,
+    /// so it is enough that any entry has the case.
+    pub(super) fn lists(&self, entry: &Entry, question: &str, case: Option<&str>) -> bool {
+        let is_meant = |(name, listed): &Case| name == question && Some(listed.as_str()) == case;
+        let has_case =
+            !entry.has_cases_of(question) || self.entries.iter().flat_map(|it| &it.cases).any(is_meant);
+        entry.questions.contains(question) && has_case
     }
 
     /// Returns the text of the file.
@@ -282,12 +293,8 @@ impl Entry {
         self.signature.covers(signature) && !self.signature.omits_fields_of(signature)
     }
 
-    /// Returns `true` if this case of a question is known to fail.
-    pub(super) fn lists(&self, question: &str, case: Option<&str>) -> bool {
-        let mut listed =
-            self.cases.iter().filter(|(name, _)| name == question).map(|(_, case)| case).peekable();
-        let has_case = listed.peek().is_none() || listed.any(|listed| Some(listed.as_str()) == case);
-        self.questions.contains(question) && has_case
+    pub(super) fn has_cases_of(&self, question: &str) -> bool {
+        self.cases.iter().any(|(name, _)| name == question)
     }
 
     fn to_text(&self) -> String {

@@ -19,7 +19,7 @@ const FORGOTTEN_WRITE: &str = "forgotten_write";
 const SLOW_MESSAGE: &str = "slow_message";
 
 /// The name of the gap for a follower that never receives only a part of the entries that it lacks.
-pub(crate) const PARTIAL_BATCH: &str = "partial_batch";
+pub(super) const PARTIAL_BATCH: &str = "partial_batch";
 
 /// A fault or a check that has tested nothing.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]

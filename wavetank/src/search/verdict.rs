@@ -5,11 +5,11 @@
 use wavetank_sim::random::{explore::Summary, trial::Feature};
 
 use super::{
-    Findings, Search,
+    Findings, Search, gaps,
     seeds::{Enough, Runs},
 };
 use crate::{
-    exam::{SearchOutcome, catalogue},
+    exam::{Overall, SearchOutcome, catalogue},
     known::Objection,
 };
 
@@ -94,6 +94,19 @@ impl Findings {
         let of_questions =
             if answers.is_empty() { SearchOutcome::Passed } else { SearchOutcome::of(answers) };
         of_questions.max(self.outcome_of_runs())
+    }
+
+    /// What the report of an exam needs beside its answers.
+    pub(crate) fn overall(&self) -> Overall<'_> {
+        let batches =
+            gaps::by_reason(&self.gaps).into_iter().find(|alike| alike.first.name == gaps::PARTIAL_BATCH);
+        Overall {
+            outcome: self.outcome(),
+            objection: self.objection().map(|(_, reason)| reason),
+            untested: batches.map(|alike| alike.text("")),
+            blind_spots: &self.blind_spots,
+            known: &self.known,
+        }
     }
 
     /// The verdict without the results of the questions.

@@ -22,7 +22,9 @@ fn a_bug_counts_for_its_question_even_if_a_related_check_finds_it() {
         answer["reads"] = [{"read": read, "index": server.commit}]
     print(json.dumps(answer), flush=True)"#;
     let program = sandbox.raft("raft.py", &[(ANSWERS, reads_at_once), ("\"confirms_answers\": True, ", "")]);
-    let told = sandbox.wavetank(&["exam", &program, "--only", "read-before-the-first-commit"]).exited(1);
+    let question = ["exam", &program, "--only", "read-before-the-first-commit"];
+    let allowed = ["--allow-deviation", "answer-current,answer-confirmed,answer-recent"];
+    let told = sandbox.wavetank(&[&question[..], &allowed].concat()).exited(1);
     told.says("\n  FAILED         A new leader commits an entry before it serves reads (c2 ");
     told.says("\nFAILED  read-before-the-first-commit: broken rule: A new leader commits an entry")
         .says("invariant: all responses are consistent with a single order");
@@ -84,8 +86,12 @@ fn a_raft_that_sends_entries_with_its_next_heartbeat_reaches_the_same_questions(
     };
     let eager = results(sandbox.raft("eager.py", &[]));
     let lost = results(sandbox.raft("lazy.py", &[lazy])).into_iter().filter(|result| !eager.contains(result));
-    // These two are about messages that a request causes immediately, which this design never sends.
-    let not_applicable = ["repeated-read-confirmed-by-old-reply", "follower-probed-for-ever"];
+    // These are about messages that a request causes immediately, which this design never sends.
+    let not_applicable = [
+        "commit-waits-for-later-entries",
+        "repeated-read-confirmed-by-old-reply",
+        "follower-probed-for-ever",
+    ];
     assert_eq!(lost.collect::<Vec<_>>(), not_applicable.map(|name| format!(r#""{name}" "not reached""#)));
 }
 
@@ -104,7 +110,7 @@ fn a_pass_has_a_line_for_each_chapter_unless_it_is_verbose() {
     let told = wavetank(&["exam", "--until", "0"]).exited(0);
     assert_narrow(&told);
     assert!(told.stdout.lines().count() <= 20, "{}", told.stdout);
-    told.says("\n  passed         the basics: 2 passed\n").says("\npassed: 247 questions: ");
+    told.says("\n  passed         the basics: 2 passed\n").says("\npassed: 249 questions: ");
     let verbose = wavetank(&["exam", "--only", "no-write", "--verbose"]).exited(0);
     assert!(!verbose.stdout.contains("(not reached: "), "{verbose:?}");
     verbose.says("\nthe basics\n  passed         A leader commits a write and replies to the client\n");
@@ -150,7 +156,7 @@ fn a_failed_question_comes_after_random_runs_that_pass() {
     assert_narrow(&told);
     told.says(" random runs: ").says("\nFAILED  timer-not-reset-by-a-vote: ");
     told.says("`expect(role(n2, follower))` failed: n2 is a candidate\n");
-    assert!(ending(&told).starts_with("FAILED: 247 questions: "), "{told:?}");
+    assert!(ending(&told).starts_with("FAILED: 249 questions: "), "{told:?}");
 }
 
 #[test]
@@ -168,7 +174,7 @@ fn a_failure_of_random_runs_comes_last_if_no_question_fails() {
     let has_run = |seeds| told.stdout.contains(&format!(" of {seeds} seeds failed; "));
     assert!((1..=64).any(has_run), "{told:?}");
     told.says("\n  FAILED         random runs: ").says(" violates Panic\n").says("AssertionError");
-    assert!(ending(&told).contains(" seeds failed; 247 questions: "), "{told:?}");
+    assert!(ending(&told).contains(" seeds failed; 249 questions: "), "{told:?}");
     assert!(ending(&told).contains("\nto see the full trace: wavetank run found/"), "{told:?}");
 }
 

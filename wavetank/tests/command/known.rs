@@ -70,7 +70,7 @@ fn a_question_that_used_to_pass_is_explained_before_one_that_fails_in_another_wa
 
 #[test]
 #[ignore = "needs python3"]
-fn a_question_must_be_listed_unless_the_questions_have_changed() {
+fn an_unlisted_question_fails_or_is_inconclusive_if_the_questions_have_changed() {
     let sandbox = Sandbox::with_python("known-questions");
     let program = sandbox.raft("raft.py", &[VOTES_TWICE]);
     let exam = |more: &[&str]| with_known(&sandbox, &[&["exam", &program], &QUESTIONS, more]);
@@ -84,6 +84,8 @@ fn a_question_must_be_listed_unless_the_questions_have_changed() {
     exam(&[]).exited(1);
 
     sandbox.write("known.ron", &of_another_question.replace("exam: \"", "exam: \"older"));
+    exam(&[]).exited(3).says("lacks 1 failing question");
+    sandbox.write("known.ron", &file.replace("exam: \"", "exam: \"older"));
     exam(&[]).exited(0).says("accepted for other questions");
 }
 
@@ -133,10 +135,10 @@ fn a_broken_outdated_or_empty_file_is_refused_and_kept() {
     for (text, complaint) in [
         ("KnownFailures(version: 1, failures: [".to_owned(), "is never closed"),
         (
-            "KnownFailures(version: 5, entries: [])".to_owned(),
-            "reads versions 1 to 4, not 5: update wavetank",
+            "KnownFailures(version: 6, entries: [])".to_owned(),
+            "reads versions 1 to 5, not 6: update wavetank",
         ),
-        ("KnownFailures(version: 0, failures: [])".to_owned(), "reads versions 1 to 4, not 0"),
+        ("KnownFailures(version: 0, failures: [])".to_owned(), "reads versions 1 to 5, not 0"),
         ("# My notes".to_owned(), "invalid file of known failures"),
         (with_entries(r#"(signature: (check: "Panic"), reasn: "x")"#), "reasn"),
         (with_entries(r#"(signature: (check: "Votes", rule: "gone"))"#), "there is no such rule"),

@@ -26,6 +26,7 @@ mod shrinking;
 mod stuck;
 mod surroundings;
 mod messages;
+mod verdicts;
 mod warnings;
 mod output_files;
 

@@ -119,7 +119,9 @@ fn a_refused_write_that_was_read_shows_its_refusal() {
     let script = r#"campaign(n1), settle, put(to: n1, key: "x", value: "1"), settle, run_for("3s"),
         get(client: c2, to: n1, key: "x"), settle, expect(not(waiting(c2)))"#;
     sandbox.write("read.ron", &format!("Scenario(story: \"s\", cluster: (clients: 2), script: [{script}])"));
-    let told = sandbox.wavetank(&["run", "read.ron", "--implementation", &program]).exited(1);
+    let told = sandbox
+        .wavetank(&["run", "read.ron", "--implementation", &program, "--allow-deviation", "refusal-final"])
+        .exited(1);
     told.says("c1 #1 sent `put x=1` and was refused, but it seems to have taken effect");
 }
 

@@ -20,13 +20,18 @@ const HEADING: &str = "where it is stuck: ";
 const RANDOM_TIMEOUT: &str = "self.random.randrange(self.election_ticks, 2 * self.election_ticks)";
 const NEVER_COMMITS: Edit<'_> = ("self.commit = held_by_majority", "pass");
 
+/// These rules would end a run before its cluster counts as stuck.
+const ALLOWED: &str = "acknowledged-committed,stable-leader-answers";
+
 /// A bug, a question that it fails, and a part of what is said about it.
 type Case = (Edit<'static>, &'static str, &'static str);
 
 /// Asks each question of the program that `with_bug` writes.
 fn assert_found(sandbox: &Sandbox, cases: &[Case], with_bug: impl Fn(Edit<'_>) -> String) {
     for (bug, question, finding) in cases {
-        let told = sandbox.wavetank(&["exam", &with_bug(*bug), "--only", question]).exited(1);
+        let told = sandbox
+            .wavetank(&["exam", &with_bug(*bug), "--only", question, "--allow-deviation", ALLOWED])
+            .exited(1);
         let text = told.unwrapped();
         let (_, rest) = text.split_once(HEADING).unwrap_or_else(|| panic!("{bug:?}: {}", told.stdout));
         let (stall, _) = rest.split_once("steps to reproduce").expect("the steps follow");
@@ -123,7 +128,9 @@ fn snapshots_members_and_transfers_are_named() {
 fn a_random_run_that_does_not_recover_names_the_rule() {
     let sandbox = Sandbox::with_python("stuck-run");
     let program = sandbox.raft("raft.py", &[NEVER_COMMITS]);
-    let told = sandbox.wavetank(&["explore", &program, "--seeds", "1", "--shrink", "0"]).exited(1);
+    let told = sandbox
+        .wavetank(&["explore", &program, "--seeds", "1", "--shrink", "0", "--allow-deviation", ALLOWED])
+        .exited(1);
     told.says("violates Liveness").says(HEADING);
     assert!(told.unwrapped().contains("a leader commits an entry from its own term"), "{}", told.stdout);
 }
@@ -147,7 +154,9 @@ fn a_correct_raft_that_cannot_make_progress_is_not_blamed() {
     let election = r#"run_until(condition: not(no_leader), within: "3s")"#;
     let write =
         r#"put(to: n1, key: "x", value: "1"), run_until(condition: answer(c1, "written"), within: "3s")"#;
-    assert!(stall(&python("stuck-by-a-bug.py", &[NEVER_COMMITS]), &format!("{elected}, {write}")).is_some());
+    let with_bug = python("stuck-by-a-bug.py", &[NEVER_COMMITS]);
+    let with_bug = implementation::deviating(with_bug, "acknowledged-committed", "to get stuck").unwrap();
+    assert!(stall(&with_bug, &format!("{elected}, {write}")).is_some());
 
     let hopeless = [
         format!("crash(n2), crash(n3), {election}"),

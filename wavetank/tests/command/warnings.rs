@@ -4,30 +4,35 @@ use serde_json::{Value, json};
 
 use super::sandbox::Sandbox;
 
+/// A candidate that has lost stays silent, which only warns.
+const NEVER_TRIES_AGAIN: (&str, &str) = (
+    "        elif self.timer <= 0:\n",
+    "        elif self.timer <= 0 and self.role == \"candidate\":\n            self.wait_for_election()\n        elif self.timer <= 0:\n",
+);
+
+const ALONE: &str = r#"Scenario(story: "s", script: [campaign(n1), settle, partition([[n3]]), run_for("2s"), expect(leader(n1))])"#;
+
 #[test]
 #[ignore = "needs python3"]
 fn every_subcommand_that_plays_a_run_gives_its_warnings() {
     let sandbox = Sandbox::with_python("warns-everywhere");
-    let reads_at_once = r#"    server = servers[event["server"]]
-    read = event.pop("read", None)
-    answer = server.handle({**event, "ticks": 0} if read else event)
-    answer["supports"] = ["read"]
-    if read:
-        answer["reads"] = [{"read": read, "index": server.commit}]
-    print(json.dumps(answer), flush=True)"#;
-    let answers = "    print(json.dumps(servers[event[\"server\"]].handle(event)), flush=True)";
-    let program = sandbox.raft("raft.py", &[(answers, reads_at_once), ("\"confirms_answers\": True, ", "")]);
-    let script = r#"campaign(n1), settle, put(key: "x", value: "1"), settle, partition([[n1]]), run_for("1s"),
-        get(to: n1, key: "x"), settle, expect(not(waiting(c1)))"#;
-    sandbox.write("read.ron", &format!("Scenario(story: \"s\", script: [{script}])"));
-    for words in [&["replay"][..], &["run"], &["shrink"], &["explain"], &["diff", "read.ron"]] {
-        let words = [words, &["read.ron", "--implementation", &program]].concat();
-        sandbox.wavetank(&words).exited(0).says("warning: ").says("breaks the rule answer-");
+    let program = sandbox.raft("raft.py", &[NEVER_TRIES_AGAIN]);
+    sandbox.write("alone.ron", ALONE);
+    for words in [&["replay"][..], &["run"], &["shrink"], &["explain"], &["diff", "alone.ron"]] {
+        let words = [words, &["alone.ron", "--implementation", &program]].concat();
+        sandbox
+            .wavetank(&words)
+            .exited(0)
+            .says("warning: ")
+            .says("breaks the rule voter-campaigns at event ");
         let lines = sandbox.wavetank(&[&words[..], &["--json"]].concat()).exited(0).json();
-        assert!(lines[0]["warnings"][0]["rule"].is_string(), "{words:?}: {lines:?}");
+        let message = lines[0]["warnings"][0]["message"].as_str().unwrap_or_default();
+        assert!(message.starts_with("n3, a candidate"), "{words:?}: {lines:?}");
     }
-    let twice = sandbox.wavetank(&["run", "read.ron", "read.ron", "--implementation", &program]).exited(0);
-    twice.says("warning: read.ron of python3 ./raft.py breaks").says(" (1 other run does too)");
+    let traced = sandbox.wavetank(&["run", "alone.ron", "--implementation", &program, "--trace"]);
+    traced.says("warning, rule voter-campaigns: n3, a candidate");
+    let twice = sandbox.wavetank(&["run", "alone.ron", "alone.ron", "--implementation", &program]).exited(0);
+    twice.says("warning: alone.ron of python3 ./raft.py breaks").says("(1 other run does too)");
 }
 
 #[test]
@@ -112,20 +117,12 @@ fn a_warning_has_advice_that_its_reader_can_follow() {
         let declared =
             r#"self.answer["semantics"] = {"confirms_answers": True, "answers_every_request": True}"#;
         let vocabulary = format!(r#"self.answer["vocabulary"] = {{"declarations": "{declarations}"}}"#);
-        // A follower that campaigns whatever it hears only gets a warning.
-        let restless = (
-            "        self.leader = leader\n        self.wait_for_election()\n",
-            "        self.leader = leader\n",
-        );
-        let program = sandbox.raft("raft.py", &[(declared, &vocabulary), restless]);
-        sandbox.write(
-            "idle.ron",
-            r#"Scenario(story: "s", breaks: StepDown, script: [elect(server: n1), run_for("5s")])"#,
-        );
-        sandbox.wavetank(&["run", "idle.ron", "--implementation", &program]).exited(0)
+        let program = sandbox.raft("raft.py", &[(declared, &vocabulary), NEVER_TRIES_AGAIN]);
+        sandbox.write("alone.ron", ALONE);
+        sandbox.wavetank(&["run", "alone.ron", "--implementation", &program]).exited(0)
     };
-    run("json").says(r#""enforces": ["heard-leader-followed"]"#);
-    run("go").says(r#"Enforces: []string{"heard-leader-followed"}"#);
+    run("json").says(r#""enforces": ["voter-campaigns"]"#);
+    run("go").says(r#"Enforces: []string{"voter-campaigns"}"#);
     let of_a_lab = run("none");
     assert!(of_a_lab.stdout.contains("warning") && !of_a_lab.stdout.contains("nforces"), "{of_a_lab:?}");
 }

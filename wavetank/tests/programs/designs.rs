@@ -167,7 +167,10 @@ fn a_leader_that_commits_slowly_is_overloaded_and_not_stuck() {
         let counts_ticks = ("if ('ticks' in line) return", COUNTS_TICKS);
         let limit = format!("let index = Math.min(this.last(), {committable}); index > this.commit");
         let commits_slowly = ("let index = this.last(); index > this.commit", &*limit);
-        let commits_in_batches = ("'acknowledged-committed', ", "");
+        let commits_in_batches = (
+            "confirms_answers: true",
+            "confirms_answers: true, deviations: { 'acknowledged-committed': 'slow' }",
+        );
         let edits = [counts_ticks, commits_slowly, commits_in_batches];
         let raft = program("slow", &edited(&read(RAFTS[0]), &edits), "");
         let (exit, told) = wavetank(&["run", "overloaded.ron", "--implementation", &raft]);

@@ -89,7 +89,7 @@ fn a_loss_of_availability_is_a_warning_unless_its_rule_is_enforced() {
         ("heartbeats-back-off-too-long", "campaign-justified"),
         ("timer-reset-by-a-granted-pre-vote", "leader-replaced"),
         ("own-leader-refused-a-pre-vote", "former-leader-admitted"),
-        ("new-leader-drops-a-read", "answer-prompt"),
+        ("read-forwarded-twice-is-lost", "answer-prompt"),
         ("entries-back-off-too-long", "catch-up-prompt"),
         ("write-spoils-a-transfer", "transfer-prompt"),
         ("failed-transfer-leaves-the-cluster-joint", "joint-left"),

@@ -1,5 +1,5 @@
 //! Right verdicts on a Raft of another design than the built-in one: correct variants are not accused,
-//! and bugs in rules that need a declaration give warnings.
+//! and bugs are found without a declaration.
 
 mod program;
 mod blame;

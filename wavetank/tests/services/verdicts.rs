@@ -164,14 +164,14 @@ fn known_failures_that_end_every_run_before_a_write_fail_the_test() {
 }
 
 #[test]
-fn a_known_failure_that_becomes_frequent_fails_the_test_unless_the_search_has_changed() {
+fn a_known_failure_that_becomes_frequent_fails_the_test_even_if_the_search_has_changed() {
     let gate = Gate::with("rate", "");
     let [rare, frequent] = [4, 1].map(Bug::PanicsAtRestart);
     gate.expect(rare, &[ACCEPT], true, &["1 added"]);
     gate.expect(rare, &[REQUIRE_RATES], true, &[]);
     gate.expect(frequent, &[], false, &["has become far more frequent"]);
     fs::write(&gate.0, gate.file().replace("search: \"", "search: \"other")).unwrap();
-    gate.expect(frequent, &[], true, &["warning: the known failure", "has no rate for"]);
+    gate.expect(frequent, &[], false, &["inconclusive: the known failure", "has no rate for"]);
     gate.expect(Bug::PanicsAtRestart(u64::MAX), &[], true, &["not seen", "has no rate for"]);
     gate.expect(rare, &[REQUIRE_RATES], false, &["WAVETANK_REQUIRE_RATES is set"]);
     gate.expect(rare, &[REQUIRE_RATES, ACCEPT], true, &[]);
@@ -199,9 +199,9 @@ mod command {
         let expect =
             |words, passes, says: &str| gate.expect(Bug::RefusesAll, &[("WAVETANK", words)], passes, &[says]);
         expect("explore --seeds 10", false, "inconclusive: 10 seeds");
-        expect("explore --seeds 1", true, "nothing verified: 1 seed");
-        expect("explore --seeds 1", true, "adds narrower entries");
-        expect("explore --seeds 1 --accept", true, "so you can delete this one");
+        expect("explore --seeds 1", false, "inconclusive: 1 seed");
+        expect("explore --seeds 1", false, "adds narrower entries");
+        expect("explore --seeds 1 --accept", false, "so you can delete this one");
         let file = gate.file();
         assert!(file.contains("never-served") && !file.contains("rates"), "{file}");
         assert_eq!(file.matches("bug 7").count(), 2, "{file}");

@@ -130,7 +130,7 @@ mod tests {
         assert_eq!(of("of a user"), None);
         for rule in RULES {
             assert!(of(rule.check).is_some(), "{}", rule.name);
-            assert_eq!(find(rule.name), Ok(&rule));
+            assert_eq!(find(rule.name).map(|found| found.text), Ok(rule.text));
         }
         assert!(find("no-such-rule").is_err_and(|unknown| unknown.contains("vote-kept")));
     }

@@ -7,7 +7,7 @@
 //! | obligation | begins when | is excused by |
 //! |---|---|---|
 //! | [commit](leader) | a quorum has acknowledged an entry of the leader's term | the end of the term, new members, a lost message |
-//! | [answer](requests) | a request reaches an established leader | the end of the term, a lost message |
+//! | [answer](requests) | a request reaches a leader | the end of the term, a lost message |
 //! | [campaign](elections) | a voter's election timer may have restarted | the next such event |
 //! | [step down](leader) | a leader has last heard from a quorum | the next contact, new members |
 //!

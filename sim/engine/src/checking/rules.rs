@@ -72,6 +72,9 @@ impl Rule {
                 "An unsafe commit is then only found if a run later loses that entry, which is much rarer."
             }
             names::FRESH_ANSWERS => "A stale read is then only found if a client sees an outdated value.",
+            _ if ["stable-leader-answers", "request-answered"].contains(&self.name) => {
+                "A request that is lost is then only noticed if its retries are lost too."
+            }
             names::LINEARIZABILITY => "Clients then cannot take a refusal to mean that nothing has happened.",
             _ => "Delays and needless elections of this kind are then no longer reported.",
         }

@@ -161,7 +161,11 @@ impl Cluster {
 
     /// Returns the counters for the run.
     pub fn tally(&self) -> Tally {
-        Tally { warnings: self.world.checker.checks().warnings().clone(), ..self.world.statistics.tally }
+        let broken = self.violation().and_then(|violation| violation.about.rule.as_deref());
+        Tally {
+            warnings: self.world.checker.checks().warnings().without_twin_of(broken),
+            ..self.world.statistics.tally
+        }
     }
 
     /// Returns the number of times each coverage point was reached, keyed by name.

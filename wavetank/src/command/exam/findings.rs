@@ -22,17 +22,18 @@ pub(super) fn add_questions(
     implementation: &str,
 ) {
     findings.title = format!("Exam of {implementation}");
-    findings.objection = ending.found.objection().map(|(_, reason)| reason);
+    findings.objection = ending.overall.objection.clone();
     let of_runs = mem::replace(&mut findings.verdict, ending.verdict());
     if findings.tested.is_empty() {
         findings.untested.push("random runs".to_owned().into());
+        findings.untested.extend(ending.overall.untested.clone().map(Item::from));
     } else {
         findings.figures.insert(0, format!("random runs{}", of_runs.rest));
     }
     if let unasked @ 1.. = catalogue::questions(&[]).len().saturating_sub(answers.len()) {
         findings.untested.push(format!("{} that --only left out", count(unasked as u64, "question")).into());
     }
-    findings.add_warnings(ending.warnings, &ending.found.blind_spots);
+    findings.add_warnings(ending.warnings, ending.overall.blind_spots);
 
     // A question shows a bug more directly than a random run does.
     let of_runs = mem::take(&mut findings.failures);

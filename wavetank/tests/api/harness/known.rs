@@ -10,9 +10,9 @@ fn file() -> PathBuf {
     PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("known-in-a-test.ron")
 }
 
-/// Every run ends early, so most checks and faults stay idle. That must not fail the test.
+/// Every run ends early, so most checks and faults stay idle. That must not fail a test that accepts this.
 fn gated(harness: Harness) -> Result<u64, Failure> {
-    harness.known_failures(file()).try_run().map(|summary| summary.known)
+    harness.allow_inconclusive("no run passed").known_failures(file()).try_run().map(|summary| summary.known)
 }
 
 /// The test runs itself again to accept the failure, since that takes an environment variable.
@@ -26,8 +26,10 @@ fn a_test_fails_only_for_unknown_failures() {
     assert!(matches!(gated(panicking()), Err(Failure::KnownFailures(_))));
 
     let name = "known::a_test_fails_only_for_unknown_failures";
+    assert!(!this_test_again(name, "WAVETANK_ACCEPT", "false").0 && !file().exists());
     assert_says(&this_test_again(name, "WAVETANK_ACCEPT", "1").1, &["1 added, 0 removed"]);
     let later = harness(Wrong::Panics { after: 75 }).seeds(20..22);
+    assert!(matches!(later.clone().known_failures(file()).try_run(), Err(Failure::NothingTested { .. })));
     assert!(2 <= gated(later).expect("only a number in its message differs"));
 
     let other = fs::read_to_string(file()).unwrap().replace("inputs are too many", "disks are full");

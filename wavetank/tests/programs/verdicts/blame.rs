@@ -50,7 +50,8 @@ fn a_question_is_not_blamed_for_another_demand_of_the_recovery() {
         "      this.led = (this.led ?? 0) + ticks;\n      \
          if (this.led > this.electionTicks) return (this.led = 0), this.follow(this.term, null);\n",
     );
-    let raft = command("steps-down", &[steps_down], "");
+    let raft =
+        command("steps-down", &[steps_down], "deviations: {'leadership-kept': 'to reach the recovery'}");
     let report = wavetank(&["exam", &raft, "--only", "leader-begins-without-an-entry"]);
     assert!(report.contains("leaders keep being deposed"), "{report}");
     assert!(!report.contains("broken rule: A new leader serves reads"), "{report}");

@@ -193,7 +193,8 @@ fn a_follower_is_not_asked_to_add_a_voter_if_ids_are_not_reused() {
 #[ignore = "needs node"]
 fn a_stuck_cluster_says_how_it_is_stuck() {
     let kind = |name, edit, steps| {
-        let violation = violation(&raft(name, &[edit], ""), "", steps).expect("it is stuck");
+        let raft = raft(name, &[edit], "deviations: {'acknowledged-committed': 'to get stuck'}");
+        let violation = violation(&raft, "", steps).expect("it is stuck");
         violation.about.kind.expect("liveness has kinds").into_string()
     };
     let never_wins = ("if (!this.majority((id) => this.votes.has(id))) return;", "return;");

@@ -36,12 +36,12 @@ const READ: &str = r#"campaign(n1), settle, get(key: "x"), deliver(from: c1)"#;
 #[test]
 #[ignore = "needs node"]
 fn a_commit_that_waits_for_the_next_reply_gets_a_warning() {
-    assert_watched("acknowledged-committed", &[], &COMMITS_AT_NEXT_REPLY, "voters: 2", WRITE);
+    assert_watched("commit-prompt", &[], &COMMITS_AT_NEXT_REPLY, "voters: 2", WRITE);
 }
 
 #[test]
 #[ignore = "needs node"]
-fn a_dropped_read_gets_a_warning_that_says_since_when_it_is_open() {
+fn a_dropped_read_fails_and_the_report_says_since_when_it_is_open() {
     let steps = format!(r#"{READ}, run_for("500ms")"#);
     assert_watched("stable-leader-answers", &[], &[DROPS_FIRST_READ], "voters: 3", &steps);
 
@@ -51,6 +51,17 @@ fn a_dropped_read_gets_a_warning_that_says_since_when_it_is_open() {
     for part in ["n1 neither answered nor refused c1 #1 `get x`", "began at event ", "has been open for "] {
         assert!(message.contains(part), "{message}");
     }
+}
+
+#[test]
+#[ignore = "needs node"]
+fn a_new_leader_must_not_drop_a_read() {
+    let bug = (
+        "    this.round += 1;\n",
+        "    if (this.termAt(this.commit) !== this.term) return;\n    this.round += 1;\n",
+    );
+    let steps = r#"elect(n1), get(to: n1, key: "x"), deliver(from: c1), run_for("500ms")"#;
+    assert_watched("stable-leader-answers", &[], &[bug], "voters: 3", steps);
 }
 
 #[test]
@@ -93,14 +104,16 @@ fn a_deaf_leader_with_slow_heartbeats_breaks_only_the_wider_rule() {
         "this.heartbeatTicks = Math.ceil(start.election_ticks / 2)",
     );
     let design = [&CLOCK[..], &LEASE_FOLLOWERS[..2], &[CHECK_QUORUM, slow]].concat();
-    let bug = ("this.majority((v) => v === this.id || isHeard(this.peers.get(v)))", "true");
-    let steps = r#"campaign(n1), settle, partition([[n1]]), run_for("1s")"#;
-    assert_watched("isolated-leader-steps-down", &design, &[bug], "voters: 3", steps);
+    let bug = (
+        "this.majority((v) => v === this.id || isHeard(this.peers.get(v)))",
+        "[...this.peers.values()].some(isHeard)",
+    );
+    let steps = r#"campaign(n1), settle, partition([[n1, n4], [n2, n3]]), run_for("1s")"#;
+    assert_watched("isolated-leader-steps-down", &design, &[bug], "learners: 1", steps);
 
-    let declared = raft("slow-as-etcd", &[&design[..], &[bug]].concat(), "steps_down_as_etcd: true");
-    assert_passes(&declared, "voters: 3", steps);
-    let by_name = implementation::enforcing(declared, "deaf-leader-steps-down").unwrap();
-    assert!(violation(&by_name, "voters: 3", steps).is_some());
+    // Without CheckQuorum, the rule does not apply.
+    let never = ("this.majority((v) => v === this.id || isHeard(this.peers.get(v)))", "true");
+    assert_passes(&raft("slow-without", &[&design[..], &[never]].concat(), ""), "learners: 1", steps);
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Rules that need a declaration are watched without one.
+//! Rules apply to a Raft that declares nothing, if they fit its design.
 
 use std::{process::Command, sync::Arc};
 
@@ -7,7 +7,7 @@ use wavetank::{
     explore::Summary,
     harness::Harness,
     implementation::{self, Implementation},
-    invariants::{self, RULES},
+    invariants::{self, Level, RULES},
     run::{self, Keep},
     swarm::{Amount, FaultModel},
 };
@@ -19,6 +19,15 @@ const CONFIRMS: &str = "this.majority((id) => id === this.id || this.peer(id).ro
 /// Any reply after a read confirms it, even a reply to an earlier message.
 const OLD_REPLY_CONFIRMS: Edit =
     ("peer.round = Math.max(peer.round, reply.round ?? 0);", "peer.round = this.round;");
+
+/// A correct design, in which requests postpone both heartbeats and commits.
+const COMMITS_AT_HEARTBEATS: [Edit; 2] = [
+    ("  advanceCommit() {\n", "  advanceCommit() {}\n  commitBatch() {\n"),
+    (
+        "      if (this.elapsed >= this.heartbeatTicks) this.broadcast();",
+        "      if (this.elapsed < this.heartbeatTicks) return;\n      this.commitBatch();\n      if (this.role === 'leader') this.broadcast();",
+    ),
+];
 
 /// A leader counts its ticks, and notes for each follower when it sent the last answered message.
 pub(super) const CLOCK: [Edit; 3] = [
@@ -99,6 +108,10 @@ const NO_STICKINESS: Edit = ("!message.forced && hearsLeader", "false");
 /// n3 no longer hears its leader, and times out. The others still hear n3.
 const FOLLOWER_CUT_OFF: &str = r#"campaign(n1), settle, cut(from: n1, to: n3), run_for("1s")"#;
 
+/// A leader that has been cut off for long gets a read.
+const STALE_LEASE: &str = r#"run_for("300ms"), partition([[leader], [follower]]), put(client: c2, key: "y", value: "1"),
+    run_for("1s"), get(key: "x"), deliver(from: c1)"#;
+
 /// The summary of a few runs, which need not test everything.
 fn explored(program: Arc<dyn Implementation>, model: FaultModel) -> Summary {
     let counted = run::run_seed("raft-core", 0, Keep::default()).expect("it is built in");
@@ -148,23 +161,23 @@ fn a_warning_has_a_seed_its_steps_and_the_line_that_makes_it_a_failure() {
         let output = output.expect("it can be run");
         (output.status.code(), String::from_utf8(output.stdout).expect("it is text"))
     };
-    let program = command("old_reply", &[OLD_REPLY_CONFIRMS], "");
+    let program = command("late", &COMMITS_AT_HEARTBEATS, "");
     let (code, lines) = explore(&program, &["--json"]);
     assert_eq!(code, Some(0), "{lines}");
     let summary: Value = serde_json::from_str(lines.lines().last().unwrap()).unwrap();
     let warning = &summary["warnings"][0];
-    assert_eq!(warning["rule"], "answer-confirmed", "{summary}");
-    assert_eq!(warning["declaration"], "confirms_answers");
+    assert_eq!(warning["rule"], "commit-prompt", "{summary}");
+    assert!(warning["event"].is_u64(), "{warning}");
     assert!(warning["seed"].as_u64().is_some_and(|seed| seed < 3), "{warning}");
     assert!(warning["steps"].as_array().is_some_and(|steps| 2 < steps.len()), "{warning}");
 
     let (_, text) = explore(&program, &["--shrink", "0"]);
-    for (field, name, exit) in [("to_fail", "old_reply_fails", 1), ("to_allow", "old_reply_allowed", 0)] {
+    for (field, name, exit) in [("to_fail", "late_fails", 1), ("to_allow", "late_allowed", 0)] {
         let line = warning[field].as_str().unwrap();
         assert!(text.contains(line), "{text}");
         let declared: Value = serde_json::from_str(&format!("{{{line}}}")).expect("it is JSON");
         let enforces = format!("...DECLARED, enforces: {} ?? [] }}", declared["enforces"]);
-        let edits = [OLD_REPLY_CONFIRMS, ("...DECLARED }", &*enforces.leak())];
+        let edits = [&COMMITS_AT_HEARTBEATS[..], &[("...DECLARED }", &*enforces.leak())]].concat();
         let program = command(name, &edits, &format!("...{}", declared["semantics"]));
         let (code, text) = explore(&program, &["--shrink", "0"]);
         assert_eq!(code, Some(exit), "{text}");
@@ -172,16 +185,20 @@ fn a_warning_has_a_seed_its_steps_and_the_line_that_makes_it_a_failure() {
     }
 }
 
-/// Plays steps on a Raft with a bug, and on the same Raft without it. The bug must break this rule, and
-/// only if the rule is enforced may that fail the run.
+/// Plays steps on a Raft with a bug, and on the same Raft without it. The bug must break this rule, with the
+/// consequence that its level has.
 #[track_caller]
 pub(super) fn assert_watched(rule: &str, design: &[Edit], bug: &[Edit], cluster: &str, steps: &str) {
     // Tests run in parallel, and a rule may have several.
     let name = std::thread::current().name().unwrap_or_default().replace("::", "-");
-    let broken = raft(&name, &[design, bug].concat(), "");
-    assert_passes(&broken, cluster, steps);
-    let found = violation(&implementation::enforcing(broken, rule).unwrap(), cluster, steps);
-    assert_eq!(found.and_then(|found| found.about.rule).as_deref(), Some(rule));
+    let mut broken = raft(&name, &[design, bug].concat(), "");
+    if invariants::find(rule).unwrap().level == Level::Warns {
+        assert_passes(&broken, cluster, steps);
+        broken = implementation::enforcing(broken, rule).unwrap();
+    }
+    // The signature of a wrong refusal has its rule as a detail.
+    let about = violation(&broken, cluster, steps).expect("the rule is broken").about;
+    assert_eq!(about.rule.as_deref().or(about.detail.as_deref()), Some(rule));
 
     let correct = raft(&format!("{name}-kept"), design, "");
     assert_passes(&implementation::enforcing(correct, rule).unwrap(), cluster, steps);
@@ -189,7 +206,28 @@ pub(super) fn assert_watched(rule: &str, design: &[Edit], bug: &[Edit], cluster:
 
 #[test]
 #[ignore = "needs node"]
-fn a_read_that_a_learner_confirms_gets_a_warning() {
+fn a_deviation_for_a_lease_does_not_allow_one_without_an_end() {
+    let edits = [&CLOCK[..], &LEASE_FOLLOWERS, &[FOR_EVER]].concat();
+    let raft = raft(
+        "endless-lease",
+        &edits,
+        "confirms_answers: true, deviations: { 'answer-confirmed': 'a lease' }",
+    );
+    let found = violation(&raft, "voters: 2, clients: 2", STALE_LEASE);
+    assert_eq!(found.and_then(|found| found.about.rule).as_deref(), Some("answer-recent"));
+}
+
+#[test]
+#[ignore = "needs node"]
+fn a_read_that_an_earlier_reply_confirms_fails_a_search() {
+    let harness = Harness::implementation(raft("old-reply", &[OLD_REPLY_CONFIRMS], "")).seeds(0..10);
+    let failure = harness.quiet().try_run().expect_err("the rule applies").to_string();
+    assert!(failure.contains("answer-confirmed"), "{failure}");
+}
+
+#[test]
+#[ignore = "needs node"]
+fn a_read_that_a_learner_confirms_fails() {
     let learners_count = (CONFIRMS, "[...this.peers.values()].some((p) => p.round >= read.round)");
     let steps = r#"campaign(n1), settle, get(key: "x"), settle_among([n1, n4])"#;
     assert_watched("answer-confirmed", &[], &[learners_count], "learners: 1", steps);
@@ -197,7 +235,7 @@ fn a_read_that_a_learner_confirms_gets_a_warning() {
 
 #[test]
 #[ignore = "needs node"]
-fn a_refused_write_that_is_committed_gets_a_warning() {
+fn a_refused_write_that_is_committed_fails() {
     let bug = ("    this.append({ command });\n", "    this.append({ command });\n    return 'too late';\n");
     let steps = r#"campaign(n1), settle, put(key: "x", value: "1"), settle"#;
     assert_watched("refusal-final", &[], &[bug], "voters: 3", steps);
@@ -205,17 +243,15 @@ fn a_refused_write_that_is_committed_gets_a_warning() {
 
 #[test]
 #[ignore = "needs node"]
-fn a_lease_without_an_end_gets_a_warning() {
+fn a_lease_without_an_end_fails() {
     let design = [&CLOCK[..], &LEASE_FOLLOWERS, &[HALF_A_TIMEOUT]].concat();
     let bug = (HALF_A_TIMEOUT.1, FOR_EVER.1);
-    let steps = r#"run_for("300ms"), partition([[leader], [follower]]), put(client: c2, key: "y", value: "1"),
-        run_for("1s"), get(key: "x"), deliver(from: c1)"#;
-    assert_watched("answer-recent", &design, &[bug], "voters: 2, clients: 2", steps);
+    assert_watched("answer-recent", &design, &[bug], "voters: 2, clients: 2", STALE_LEASE);
 }
 
 #[test]
 #[ignore = "needs node"]
-fn a_read_that_lacks_what_an_earlier_leader_applied_gets_a_warning() {
+fn a_read_that_lacks_what_an_earlier_leader_applied_fails() {
     let bug = ("    if (this.termAt(this.commit) !== this.term) return;\n    while", "    while");
     // The read is of another key, so the history of the clients is right.
     let steps = r#"campaign(n1), settle, put(key: "y", value: "1"), settle_among([n1, n2]), crash(n1),
@@ -226,24 +262,15 @@ fn a_read_that_lacks_what_an_earlier_leader_applied_gets_a_warning() {
 
 #[test]
 #[ignore = "needs node"]
-fn a_follower_that_ignores_heartbeats_gets_a_warning() {
+fn a_follower_that_ignores_heartbeats_fails() {
     let bug = ("    this.resetTimer();\n    if (prev <", "    if (prev <");
     let steps = r#"campaign(n1), run_for("1s")"#;
     assert_watched("heard-leader-followed", &[], &[bug], "heartbeat_ticks: 1", steps);
-
-    let program = command("exam_warns", &[bug], "");
-    let mut exam = Command::new(env!("CARGO_BIN_EXE_wavetank"));
-    // A failed question is saved in the current folder.
-    exam.current_dir(env!("CARGO_TARGET_TMPDIR"));
-    let told = exam.args(["exam", &program, "--only", "election-timer-never-reset"]).output().unwrap();
-    let text = String::from_utf8(told.stdout).unwrap();
-    assert!(text.contains("warning: question election-timer-never-reset of node"), "{text}");
-    assert!(text.contains("FAILED") && text.contains("The question failed by another check."), "{text}");
 }
 
 #[test]
 #[ignore = "needs node"]
-fn a_leader_that_steps_down_although_it_is_heard_gets_a_warning() {
+fn a_leader_that_steps_down_although_it_is_heard_fails() {
     let design = [&CLOCK[..], &LEASE_FOLLOWERS[..2], &[CHECK_QUORUM]].concat();
     let bug = ("Math.max(p.since, p.heard ?? 0) < this.electionTicks", "p.since < 3 * this.electionTicks");
     let steps = r#"campaign(n1), run_for("1s")"#;
@@ -252,7 +279,7 @@ fn a_leader_that_steps_down_although_it_is_heard_gets_a_warning() {
 
 #[test]
 #[ignore = "needs node"]
-fn a_leader_that_counts_learners_for_its_quorum_gets_a_warning() {
+fn a_leader_that_counts_learners_for_its_quorum_fails() {
     let design = [&CLOCK[..], &LEASE_FOLLOWERS[..2], &[CHECK_QUORUM]].concat();
     let bug = (
         "this.majority((v) => v === this.id || isHeard(this.peers.get(v)))",
@@ -315,7 +342,7 @@ fn only_a_raft_with_leader_stickiness_is_warned_of_a_vote_request() {
 
 #[test]
 #[ignore = "needs node"]
-fn a_reply_of_an_earlier_term_that_commits_gets_a_warning() {
+fn a_reply_of_an_earlier_term_that_commits_fails() {
     let bug = ("reply.term !== this.term || !peer) return;", "!peer) return;");
     // n2 acknowledges index 3 in the first term. Three others hold the entry of the last term there, so
     // the wrong count commits nothing that is not on a majority.
@@ -330,9 +357,14 @@ fn a_reply_of_an_earlier_term_that_commits_gets_a_warning() {
 
 #[test]
 #[ignore = "needs node"]
-fn a_leader_that_drops_requests_gets_a_warning() {
+fn a_leader_that_drops_requests_fails() {
     let bug = ("    this.round += 1;\n", "    if (this.reads.length) return;\n    this.round += 1;\n");
-    assert_watched("request-answered", &[], &[bug], "voters: 3", "campaign(n1), recover");
+    // Otherwise that rule finds the dropped request first.
+    let allows = (
+        "semantics: { configuration",
+        "semantics: { deviations: { 'stable-leader-answers': 'no' }, configuration",
+    );
+    assert_watched("request-answered", &[allows], &[bug], "voters: 3", "campaign(n1), recover");
 }
 
 #[test]

@@ -26,8 +26,8 @@ fn a_violation_names_the_invariant_of_a_check_that_is_not_built_in() {
             Finding::violated("a server has crashed")
         }
     }
-    let mut checks = CheckSet::new(vec![Box::new(NothingHappens)], std::sync::Arc::new(|_| None));
-    let (_, found) = checks.check(&Fact::Crashed, 0, &cluster(1), &|_| false).unwrap();
+    let mut checks = CheckSet::new(vec![Box::new(NothingHappens)], Arc::new(|_| None));
+    let found = checks.check(&Fact::Crashed, 0, &cluster(1), &|_| false).unwrap().details;
     assert_eq!(found.message, "a server has crashed\ninvariant: nothing ever happens.");
 }
 
@@ -50,7 +50,7 @@ fn a_check_can_do_without_idle_servers() {
     let (mut servers, state) = (cluster(1), observation(Role::Follower, 1));
     for (idle_servers, log_changed) in [(false, false), (false, true), (true, false), (true, true)] {
         servers[0].log_changed = log_changed;
-        let mut checks = CheckSet::new(vec![Box::new(Sees { idle_servers })], std::sync::Arc::new(|_| None));
+        let mut checks = CheckSet::new(vec![Box::new(Sees { idle_servers })], Arc::new(|_| None));
         let found = checks.check(&Fact::Observed { before: &state, now: &state }, 0, &servers, &|_| false);
         assert_eq!(found.is_some(), idle_servers || log_changed);
     }

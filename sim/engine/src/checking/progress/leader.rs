@@ -78,8 +78,8 @@ impl Office {
         // Most Rafts send `AppendEntries` without entries instead.
         let is_heartbeat = message.is_named(MessageKind::Heartbeat)
             || !leader.gives_up_as_etcd && message.is_named(MessageKind::AppendEntries);
+        self.has_sent_heartbeat |= is_heartbeat || message.is_named(MessageKind::AppendEntries);
         if is_heartbeat {
-            self.has_sent_heartbeat = true;
             if self.last_heartbeat.after(leader.election_timeout.0 / 2) <= leader.clock {
                 self.beats_since = leader.clock;
             }

@@ -36,6 +36,10 @@ const ROUNDS_OF_TRANSFER: u64 = 4;
 /// The heartbeats after which a commit is overdue. A leader may commit at a heartbeat, or just after it.
 const HEARTBEATS_TO_COMMIT: u64 = 2;
 
+/// Requests may postpone the heartbeats of a leader. If it then commits nothing for this many election timeouts,
+/// it starves.
+const STARVED_TIMEOUTS: u64 = 10;
+
 /// A moment in the life of a process.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Moment {
@@ -79,9 +83,9 @@ impl Obligation {
         match self.duty {
             // Many Rafts commit in another task, or at their next tick.
             Duty::Commit(_, None) => step.is_idle && has_had_input && step.tick < waited,
-            // A leader may have its own heartbeat interval, and under load it may send no heartbeats at all.
+            // Heartbeats are counted, since a leader may have its own interval.
             Duty::Commit(_, Some(_)) => {
-                let has_beaten = HEARTBEATS_TO_COMMIT <= self.rounds || timeout < waited;
+                let has_beaten = HEARTBEATS_TO_COMMIT <= self.rounds || timeout * STARVED_TIMEOUTS < waited;
                 step.is_idle && has_beaten && step.heartbeat + step.tick < waited
             }
             Duty::Answer(_) => {

@@ -92,18 +92,23 @@ impl Progress {
         let term = cluster[position].observation.map(|shown| shown.term);
         let is_receiver =
             |other: &ObservedServer| other.id == to && other.observation.map(|it| it.term) == term;
-        if let Some(leader) = cluster.iter().position(is_receiver) {
+        // A new leader cannot tell the client that it has dropped a forwarded read.
+        let leader = cluster.iter().position(is_receiver);
+        if let Some(leader) = leader.filter(|leader| self.is_established(*leader, cluster)) {
             self.owe_answer(request, leader, cluster);
         }
     }
 
-    /// Begins an obligation, if the server at `position` is an established leader. A new leader may drop
-    /// requests until it has committed an entry of its term.
+    /// Whether the server at `position` leads, and has committed an entry of its term.
+    fn is_established(&self, position: usize, cluster: &[ObservedServer]) -> bool {
+        let own_entry = self.servers[position].office.as_ref().and_then(|office| office.own_entry);
+        own_entry.zip(cluster[position].observation).is_some_and(|(own, now)| own <= now.commit)
+    }
+
+    /// Begins an obligation of the leader at `position`.
     fn owe_answer(&mut self, request: Request, position: usize, cluster: &[ObservedServer]) {
         let (leader, watched) = (&cluster[position], &self.servers[position]);
-        let own_entry = watched.office.as_ref().and_then(|office| office.own_entry);
-        let is_established = own_entry.zip(leader.observation).is_some_and(|(own, now)| own <= now.commit);
-        if is_established && leader.members().contains(request.server) {
+        if leader.members().contains(request.server) {
             let began = Moment {
                 event: request.event,
                 clock: leader.clock,
@@ -141,6 +146,8 @@ impl Progress {
         if watched.moment.awake < round.awake + length || !members.is_quorum(has_replied) {
             return;
         }
+        // A new leader may hold requests until it has committed an entry of its term.
+        let is_established = self.is_established(step.position, step.cluster);
         for obligation in self.obligations.of_server(id) {
             let Duty::Answer(Request { server, .. }) = obligation.duty else { continue };
             let messages = obligation.began.messages..round.messages;
@@ -156,7 +163,7 @@ impl Progress {
             };
             let servers = step.cluster.iter().zip(&self.servers);
             let is_ready = servers.filter(|(other, _)| [id, server].contains(&other.id)).all(has_applied);
-            obligation.rounds = if is_ready { obligation.rounds + 1 } else { 0 };
+            obligation.rounds = if is_established && is_ready { obligation.rounds + 1 } else { 0 };
         }
         let now = watched.moment;
         let Some(office) = &mut self.servers[step.position].office else { return };

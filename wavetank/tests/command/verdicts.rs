@@ -1,0 +1,124 @@
+//! A search passes only if it has seen nothing wrong, and has tested the essentials.
+
+use super::sandbox::Sandbox;
+
+const COMMITS: &str = "                self.commit = held_by_majority\n";
+const DECLARES: &str =
+    r#"self.answer["semantics"] = {"confirms_answers": True, "answers_every_request": True}"#;
+
+#[test]
+#[ignore = "needs python3"]
+fn a_leader_that_starves_fails_and_one_that_commits_at_its_heartbeats_passes() {
+    let sandbox = Sandbox::with_python("starves");
+    let ask = |program: &str, more: &[&str]| {
+        sandbox.wavetank(&[&["exam", program, "--only", "commit-waits-for-later-entries"], more].concat())
+    };
+    let starves =
+        sandbox.raft("starves.py", &[("majority > self.commit and", "majority == self.last_index() and")]);
+    ask(&starves, &[]).exited(1).says("acknowledged-committed");
+    ask(&starves, &["--allow-deviation", "acknowledged-committed"]).exited(0);
+    ask(&starves, &["--allow-deviation", "commit-prompt"]).exited(1).says("--allow-deviation commit-prompt");
+
+    let heartbeat = "            self.timer = self.heartbeat_ticks\n        elif";
+    let edits = [
+        (
+            "    def advance_commit(self):\n",
+            "    def advance_commit(self):\n        pass\n\n    def commit_batch(self):\n",
+        ),
+        (heartbeat, &*format!("            self.commit_batch()\n{heartbeat}")),
+    ];
+    let batches = sandbox.raft("batches.py", &edits);
+    ask(&batches, &[]).exited(0);
+    let explore = ["explore", &batches, "--seeds", "10", "--shrink", "0"];
+    sandbox.wavetank(&explore).exited(0).says("breaks the rule commit-prompt at event ");
+    sandbox.wavetank(&[&explore[..], &["--enforce", "commit-prompt"]].concat()).exited(1);
+}
+
+#[test]
+fn an_unknown_rule_in_a_flag_is_refused() {
+    let told = Sandbox::new("unknown-rule").wavetank(&["explore", "--enforce", "commit-promt"]);
+    told.exited(2).complains("commit-prompt");
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_declared_feature_must_not_be_refused_always() {
+    let sandbox = Sandbox::with_python("refused-feature");
+    let refuses = (
+        "        elif \"transfer\" in event:",
+        "        elif {\"transfer\", \"change\", \"take_snapshot\"} & set(event):",
+    );
+    for (declaration, feature) in [
+        ("members_change=True, own_snapshots=True", "membership changes"),
+        ("own_snapshots=True, supports=['take_snapshot']", "snapshots"),
+    ] {
+        let program =
+            sandbox.raft("raft.py", &[(DECLARES, &format!("self.answer.update({declaration})")), refuses]);
+        for search in [&["explore", &program, "--seeds", "1"], &["exam", &program, "--until", "0"]] {
+            sandbox.wavetank(search).exited(1).says(&format!("declares {feature}, but"));
+        }
+    }
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_search_whose_runs_all_end_in_known_failures_is_inconclusive() {
+    let sandbox = Sandbox::with_python("nothing-verified");
+    let program =
+        sandbox.raft("raft.py", &[(COMMITS, &format!("{COMMITS}                assert self.commit < 3\n"))]);
+    let explore = ["explore", &program, "--seeds", "2", "--shrink", "0", "--known", "known.ron"];
+    sandbox.wavetank(&[&explore[..], &["--accept"]].concat()).exited(3).says("1 added");
+    sandbox.wavetank(&explore).exited(3).says("no run passed");
+    let summary = sandbox.wavetank(&[&explore[..], &["--json"]].concat()).exited(3).last_json();
+    assert!(summary["objection"].is_string(), "{summary}");
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn nondeterminism_is_noticed_after_the_first_seeds_and_keeps_its_violation() {
+    let sandbox = Sandbox::with_python("late-nondeterminism");
+    // Each repetition starts a process. Only those that follow the first three draw from the system.
+    let imports = ("import sys\n", "import os, sys\nopen('processes', 'a').write('x')\n");
+    let drifts = ("Random(start[", "Random(None if os.path.getsize('processes') > 5 else start[");
+    let program = sandbox.raft("drifts.py", &[imports, drifts]);
+    let explore =
+        |program| sandbox.wavetank(&["explore", program, "--seeds", "20", "--shrink", "0", "--threads", "1"]);
+    explore(&program).exited(1).says("is not deterministic");
+
+    let once = "                if self.commit > 9 and not os.path.exists('once'): open('once', 'w'); self.commit = 1\n";
+    let forgets = sandbox.raft("forgets.py", &[imports, (COMMITS, &format!("{COMMITS}{once}"))]);
+    explore(&forgets).exited(1).says("is not deterministic").says("also violates Monotonic");
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_known_case_does_not_hide_another_case_of_its_question() {
+    let sandbox = Sandbox::with_python("known-cases");
+    let program = sandbox.raft("raft.py", &[(" and up_to_date:", ":")]);
+    let exam = ["exam", &program, "--only", "up-to-date-check-dropped", "--known", "known.ron"];
+    let accept = [&exam[..], &["--accept"]].concat();
+    sandbox.wavetank(&accept).exited(0);
+    let whole = sandbox.read("known.ron");
+    let is_case = |line: &&str| line.trim_start().starts_with("(\"up-to-date-check-dropped\", ");
+    let cases = Vec::from_iter(whole.lines().filter(is_case));
+    assert!(1 < cases.len(), "{whole}");
+    sandbox.wavetank(&exam).exited(0);
+
+    sandbox.write("known.ron", &whole.replace(cases[0], &cases[0].replace("\", \"", "\", \"not ")));
+    sandbox.wavetank(&exam).exited(1);
+    // Files of earlier versions list no cases.
+    sandbox.write("known.ron", &whole.lines().filter(|line| !is_case(line)).collect::<Vec<_>>().join("\n"));
+    sandbox.wavetank(&exam).exited(0);
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_leader_that_never_splits_its_entries_is_told_what_that_hides() {
+    let sandbox = Sandbox::with_python("unsplit");
+    let gaps = |program: &str| {
+        sandbox.wavetank(&["explore", program, "--seeds", "1", "--json"]).exited(0).last_json()["not_tested"]
+            .to_string()
+    };
+    assert!(gaps(&sandbox.raft("raft.py", &[])).contains("partial_batch"));
+    assert!(!gaps("raft-core").contains("partial_batch"));
+}
