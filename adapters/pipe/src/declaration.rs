@@ -160,8 +160,10 @@ impl ProgramDeclaration {
         declaration.common.untold_settings = declaration.untold_settings();
         declaration.common.is_preemptible = declaration.supports(Extra::Preempt);
         declaration.common.is_asked_only_as_leader = !declaration.supports(Extra::AnyRole);
+        // The module for Go lists this input for every library, even for one without snapshots.
+        let is_own_claim = declaration.common.vocabulary.declarations == DeclarationSyntax::Json;
         declaration.common.claims_snapshots =
-            declaration.own_snapshots && declaration.supports(Extra::TakeSnapshot);
+            is_own_claim && declaration.own_snapshots && declaration.supports(Extra::TakeSnapshot);
         // The module for Go chooses one of the other two.
         if declaration.common.vocabulary.declarations != DeclarationSyntax::Json {
             declaration.common.integration = Integration::GoLibrary;

@@ -54,6 +54,7 @@ pub(crate) struct Overall<'a> {
     pub(crate) outcome: SearchOutcome,
     /// Why the exam has not passed, if no question or run shows that.
     pub(crate) objection: Option<String>,
+    pub(crate) refuses_feature: bool,
     /// What no question could test, although the questions pass.
     pub(crate) untested: Option<String>,
     pub(crate) blind_spots: &'a BlindSpots,
@@ -228,7 +229,8 @@ impl Ending<'_> {
             1 => "1 question".to_owned(),
             count => format!("{count} questions"),
         };
-        let runs = self.runs.and_then(|runs| runs.failed.as_ref());
+        let refusal = self.overall.refuses_feature.then_some("a declared feature is refused");
+        let runs = refusal.or(self.runs.and_then(|runs| runs.failed.as_deref()));
         // Failed runs come first, or the verdict would seem to say that nothing has failed.
         let runs = runs.map(|failed| format!("{failed}; ")).unwrap_or_default();
         Line::new(tone, word, format!(": {runs}{questions}: {}", self.table.counts()))

@@ -103,6 +103,7 @@ impl Findings {
         Overall {
             outcome: self.outcome(),
             objection: self.objection().map(|(_, reason)| reason),
+            refuses_feature: !self.refused_features.is_empty(),
             untested: batches.map(|alike| alike.text("")),
             blind_spots: &self.blind_spots,
             known: &self.known,

@@ -225,5 +225,8 @@ fn verdict(found: &Exploration<'_>) -> Line {
     if let Some(Objection::TooFrequent(_)) = found.found.known.objection {
         outcomes += ", which is too many";
     }
+    if !found.found.refused_features.is_empty() {
+        outcomes += ", but a declared feature is refused";
+    }
     Line::new(tone, word, format!(": {seeds} of {implementation}: {outcomes}"))
 }
