@@ -106,8 +106,19 @@ impl Checker {
         if self.is_bystander(server) {
             return None;
         }
-        let is_excused =
-            |check: &str| excuses(&self.mistakes, check) || names::is_about_time(check) && may_be_late();
+        // Unless its design is declared, a leader that steps down may rightly have ignored what it has received.
+        let may_be_deaf = || {
+            let leader = &observed[position(server)];
+            let steps_down = matches!(fact, Fact::Observed { before, now } if before.term == now.term);
+            steps_down
+                && !leader.gives_up_as_etcd
+                && self.progress.may_have_missed_replies(position(server), leader)
+        };
+        let is_excused = |check: &str| {
+            excuses(&self.mistakes, check)
+                || names::is_about_time(check) && may_be_late()
+                || check == names::STEP_DOWN && may_be_deaf()
+        };
         self.checks.check(fact, position(server), observed, &is_excused)
     }
 

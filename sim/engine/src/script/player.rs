@@ -502,7 +502,8 @@ impl Player {
             return Err(Failure::Step(why));
         }
         let instead = instead.into_words();
-        if self.cluster.breaks(rule, &instead) {
+        let message = format!("`{}` failed: {instead}", Step::Expect(condition.clone()));
+        if self.cluster.breaks(rule, &message) {
             return self.expect(condition);
         }
         let words = format!("This breaks the rule {rule}: {instead}.");

@@ -275,6 +275,11 @@ fn a_leader_that_steps_down_although_it_is_heard_fails() {
     let bug = ("Math.max(p.since, p.heard ?? 0) < this.electionTicks", "p.since < 3 * this.electionTicks");
     let steps = r#"campaign(n1), run_for("1s")"#;
     assert_watched("leadership-kept", &design, &[bug], "heartbeat_ticks: 1", steps);
+
+    // After a lost message, a leader with remote calls may have discarded the later replies.
+    let lossy = r#"campaign(n1), run_for("150ms"), partition([[n1]]), run_for("20ms"), heal, run_for("150ms"),
+        expect(not(leader(n1)))"#;
+    assert_passes(&raft("after-a-loss", &[&design[..], &[bug]].concat(), ""), "heartbeat_ticks: 1", lossy);
 }
 
 #[test]

@@ -27,6 +27,7 @@ const HALVES_KEPT: usize = 24;
 /// What a leader has learned in its term.
 #[derive(Clone)]
 pub(super) struct Office {
+    began: LocalTime,
     /// An entry of its term, usually the first.
     pub(super) own_entry: Option<LogIndex>,
     /// The highest index at which a follower has named an entry of another term, in an
@@ -53,6 +54,8 @@ pub(super) struct Follower {
     doubtful: Option<u64>,
     /// The last message that shows that the server can be reached.
     heard: Moment,
+    /// The last such message that followed a silence of half an election timeout.
+    silence_end: Option<LocalTime>,
     /// Whether it has replied in the present round.
     pub(super) has_replied: bool,
     /// The match index that the leader has last reported, and in which event.
@@ -62,6 +65,7 @@ pub(super) struct Follower {
 impl Office {
     pub(super) fn new(step: &Step<'_>, now: Moment) -> Self {
         Self {
+            began: now.clock,
             own_entry: None,
             foreign_entry: LogIndex(0),
             members: Arc::clone(step.server.shared_members()),
@@ -107,6 +111,10 @@ impl Office {
         follower.has_replied |= is_reply;
         // Other designs may count any message.
         if is_reply || !step.server.gives_up_as_etcd {
+            let since = follower.heard.clock.max(self.began);
+            if since.after(step.server.election_timeout.0 / 2) < now.clock {
+                follower.silence_end = Some(now.clock);
+            }
             follower.heard = now;
         }
         match message.promise {
@@ -259,6 +267,23 @@ impl Progress {
         if !step.followers.is_empty() {
             office.check_reports(step, before, &mut self.broken);
         }
+    }
+
+    /// Whether this server leads, but may not have read the replies of a quorum. A leader with remote calls
+    /// discards a reply that comes late, or after an earlier call has failed.
+    pub(crate) fn may_have_missed_replies(&self, position: usize, server: &ObservedServer) -> bool {
+        let Some(office) = &self.servers[position].office else { return false };
+        let Some(((long_ago, _), (lately, _))) = office.past.front().zip(office.past.back()) else {
+            return false;
+        };
+        let is_recent = |time: LocalTime| server.clock < time.after(server.election_timeout.0 * 2);
+        let is_undisturbed = |other: NodeId| {
+            let was_silent =
+                office.followers.get(&other).and_then(|it| it.silence_end).is_some_and(is_recent);
+            !was_silent
+                && self.transit.has_delivered([server.id, other], &(long_ago.messages..lately.messages))
+        };
+        !office.members.is_quorum(|other| other == server.id || is_undisturbed(other))
     }
 
     /// Describes a leader that has not heard from a quorum since `began`. If it has, its obligation begins again
