@@ -44,7 +44,7 @@ fn for_each_release_with(file: &str, open: impl Fn(&Path)) {
             is_found = true;
         }
     }
-    assert!(7 <= count, "only {count} releases have data");
+    assert!(9 <= count, "only {count} releases have data");
     assert!(is_found, "no release has {file}");
 }
 
@@ -102,6 +102,28 @@ fn programs_of_releases_pass_and_their_bugs_are_still_found() {
         let said = wavetank(folder, &["merge", "failed", "--shrink", "0"], &[1]);
         assert!(said.contains("violates Monotonic"), "{said}");
     });
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn known_failures_of_versions_3_and_4_excuse_their_failures_and_no_others() {
+    for_each_release_with("crash.ron", |folder| {
+        let explore =
+            |program, known| ["explore", program, "--seeds", "12", "--shrink", "0", "--known", known];
+        wavetank(folder, &explore("python3 ./crashes.py", "crash.ron"), &[0]);
+        wavetank(folder, &explore("python3 ./crashes.py", "question.ron"), &[1]);
+        let ask =
+            |known| ["exam", "python3 ./votes_twice.py", "--only", "second-vote-in-a-term", "--known", known];
+        wavetank(folder, &ask("question.ron"), &[0]);
+        wavetank(folder, &ask("crash.ron"), &[1]);
+    });
+}
+
+#[test]
+fn scenarios_with_rules_for_messages_and_with_variants_pass() {
+    for file in ["rules.ron", "variants.ron"] {
+        for_each_release_with(file, |folder| _ = wavetank(folder, &["run", file], &[0]));
+    }
 }
 
 #[test]
