@@ -40,6 +40,12 @@ impl<A: Adapter, L: LogStore, S: StateMachine> Replica<A, L, S> {
         Self { announces: true, ..self }
     }
 
+    /// Starts or stops [announcing](Self::announcing). This does not withdraw an announcement that was
+    /// already made.
+    pub fn set_announcing(&mut self, announces: bool) {
+        self.announces = announces;
+    }
+
     /// Returns the newest format that all members can read, and that requests may therefore use.
     /// Returns 1 while the replica is recovering.
     pub fn common_format(&self) -> u8 {
