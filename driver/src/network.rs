@@ -125,6 +125,8 @@ pub struct Network {
     generation: AtomicU64,
     /// The members whose last connection was refused, and why.
     refused: Mutex<BTreeMap<NodeId, String>>,
+    /// Every open connection whose greeting had an introduction holds a clone of its member's entry.
+    introduced: Mutex<BTreeMap<NodeId, Arc<()>>>,
 }
 
 impl fmt::Debug for Network {
@@ -184,6 +186,7 @@ impl Network {
             greeting_policy: OnceLock::new(),
             generation: AtomicU64::new(0),
             refused: Mutex::default(),
+            introduced: Mutex::default(),
         });
         let accepting = Arc::clone(&network);
         thread::Builder::new()
@@ -254,6 +257,12 @@ impl Network {
     /// Returns the state of the connection to each peer.
     pub fn peers(&self) -> BTreeMap<NodeId, PeerState> {
         locked(&self.peers).iter().map(|(id, peer)| (*id, *locked(&peer.state))).collect()
+    }
+
+    /// Returns `true` if a member has an open connection to this one, and attached
+    /// [data](GreetingPolicy::introduce) to its greeting.
+    pub fn is_introduced(&self, member: NodeId) -> bool {
+        locked(&self.introduced).get(&member).is_some_and(|connections| 1 < Arc::strong_count(connections))
     }
 
     /// Notes the address that a member advertises. This address is tried last, since the member may
@@ -402,6 +411,8 @@ impl Network {
     /// Passes on the frames of a member, until it closes the connection or is no longer accepted.
     fn receive(self: &Arc<Self>, greeted: Greeted, mut checked_generation: u64, deliver: &Deliver) {
         let Greeted { from, introduction, mut stream } = greeted;
+        let _while_open =
+            (!introduction.is_empty()).then(|| Arc::clone(locked(&self.introduced).entry(from).or_default()));
         while let Ok((what, bytes)) = read_frame(&mut stream, MAX_FRAME) {
             let generation = self.generation.load(Ordering::Relaxed);
             if checked_generation != generation && !self.admits(from, &introduction) {

@@ -67,7 +67,7 @@ impl<P> Clone for Node<P> {
 enum Event<P> {
     Input(Input),
     /// Calls this function with the process.
-    Look(Box<dyn FnOnce(&P) + Send>),
+    Call(Box<dyn FnOnce(&mut P) + Send>),
 }
 
 impl<P: Process + 'static> Node<P> {
@@ -115,11 +115,16 @@ impl<P: Process + 'static> Node<P> {
     /// process has terminated.
     pub fn look<T: Send + 'static>(&self, look: impl FnOnce(&P) -> T + Send + 'static) -> Option<T> {
         let (sender, seen) = channel();
-        let look = Box::new(move |process: &P| {
+        // If the process has terminated, the sender is dropped with the function.
+        self.change(move |process| {
             let _gone = sender.send(look(process));
         });
-        self.events.send(Event::Look(look)).ok()?;
         seen.recv().ok()
+    }
+
+    /// Calls `change` with a mutable reference to the process, between two inputs. Does not wait for it.
+    pub fn change(&self, change: impl FnOnce(&mut P) + Send + 'static) {
+        let _ended = self.events.send(Event::Call(Box::new(change)));
     }
 }
 
@@ -183,8 +188,8 @@ impl World {
                     }
                     Some(input)
                 }
-                Ok(Event::Look(look)) => {
-                    look(&process);
+                Ok(Event::Call(call)) => {
+                    call(&mut process);
                     // Frequent calls of `look` must not keep the process from its timers.
                     process.deadline().is_some_and(|deadline| deadline <= now()).then_some(Input::Timer)
                 }

@@ -7,6 +7,7 @@
 
 mod members;
 mod belonging;
+mod upgrade;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -136,6 +137,8 @@ pub(crate) struct Gateway {
     members: Mutex<BTreeSet<NodeId>>,
     /// What other members have said in their greetings.
     known_peers: Mutex<BTreeMap<NodeId, KnownPeer>>,
+    /// The members that have asked to join.
+    newcomers: Mutex<BTreeSet<NodeId>>,
     /// Whether this member has met only members of other clusters, among those in `founders`. Then
     /// it serves no clients.
     has_met_only_other_clusters: AtomicBool,
@@ -182,6 +185,7 @@ impl Gateway {
             founders,
             members: Mutex::default(),
             known_peers: Mutex::default(),
+            newcomers: Mutex::default(),
             has_met_only_other_clusters: AtomicBool::new(false),
             outcomes: Mutex::default(),
             network,
@@ -414,6 +418,7 @@ impl Gateway {
                 }
             }
             Ok(GatewayMessage::Join { folder, restored, .. }) => {
+                locked(&self.newcomers).insert(from);
                 self.runtime.spawn(Arc::clone(self).answer_newcomer(from, folder, restored));
             }
             // This answers a question from the time before the member knew its cluster.

@@ -260,7 +260,7 @@ fn start_process(
         options,
     };
     let disk = Measured { disk: FileDisk::open(folder)?, used: Arc::clone(&service.disk) };
-    let make = move || Member::new(boot, TICK).announcing().halting_on_loss();
+    let make = move || Member::new(boot, TICK).halting_on_loss();
     Node::start(disk, Arc::clone(network), Arc::clone(service) as _, make)
 }
 
@@ -294,6 +294,7 @@ async fn follow_members(
             });
             network.set_addresses(&addresses([&peers, &joined, &founders]));
             service.use_format(format);
+            service.announce_when_upgraded(&members, format);
             service.register_folder(observed.leader, format).await;
             service.update_members(members, observed.leader.is_some(), turn);
         }

@@ -15,7 +15,7 @@
 //! [clients](crate::client_of), which makes no other requests. Every version of the store therefore
 //! records announcements as ordinary sessions. Like any session, an announcement expires with the
 //! first request from the member's next incarnation. A member that restarts with an older version
-//! thus soon stops being counted as supporting the new format.
+//! is counted as supporting the new format until it makes that request.
 
 use std::collections::BTreeMap;
 

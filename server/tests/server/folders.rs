@@ -4,10 +4,16 @@
 use std::{
     fs::{self, File},
     io::Read as _,
-    net::SocketAddr,
+    net::{SocketAddr, TcpListener},
     path::{Path, PathBuf},
     process::{Command, Stdio},
+    sync::Arc,
+    thread,
+    time::Duration,
 };
+
+use wavetank_driver::Network;
+use wavetank_process::raft_core::NodeId;
 
 use super::{Answer, Running, ask, free_address, try_ask, wait};
 
@@ -89,7 +95,7 @@ impl Place {
 impl Drop for Place {
     /// A failed test shows what its members said.
     fn drop(&mut self) {
-        if std::thread::panicking() {
+        if thread::panicking() {
             let said = fs::read_to_string(self.folder.with_extension("log")).unwrap_or_default();
             println!("member {} at {} and {}: {said}", self.id, self.http, self.listen);
         }
@@ -304,4 +310,42 @@ fn folders_and_dumps_of_released_versions_are_opened() {
         }
     }
     assert!(7 <= count, "only {count} folders and dumps were opened");
+}
+
+#[test]
+fn the_format_does_not_change_while_a_member_is_rolled_back() {
+    let data = tempfile::tempdir().unwrap();
+    let places = [1, 2, 3].map(|id| Place::new(data.path(), id));
+    let peers = peers(&places.each_ref());
+    for place in &places {
+        // The first release leaves a folder without an identity.
+        fs::create_dir(&place.folder).unwrap();
+        fs::write(place.folder.join("boots"), "1\n").unwrap();
+    }
+    let [first, last, rolled_back] = &places;
+    // Several times as long as a member takes to announce its format.
+    let let_them_announce = || thread::sleep(Duration::from_secs(4));
+    let format = || ask(first.http, "GET", "/status", "", "").json()["format"].as_u64();
+
+    let _first = first.start(&peers);
+    let upgraded = rolled_back.start(&peers);
+    rolled_back.put("x", "1");
+    let_them_announce();
+    drop(upgraded);
+
+    // The first release greets without an introduction.
+    let id = |place: &Place| NodeId::new(place.id).unwrap();
+    let (listener, address) = (TcpListener::bind("127.0.0.1:0").unwrap(), rolled_back.listen.to_string());
+    let old = Network::start(id(rolled_back), address, "wavetank", listener, None, Arc::new(|_, _, _| ()));
+    let old = old.unwrap();
+    old.set_peers(&[first, last].map(|place| (id(place), place.listen.to_string())).into());
+    let _last = last.start(&peers);
+    last.put("x", "2");
+    let_them_announce();
+    assert_eq!(format(), Some(1));
+
+    old.set_peers(&[].into());
+    let _upgraded = rolled_back.start(&peers);
+    wait("the format changes", || format() == Some(2));
+    assert_eq!(rolled_back.get("x"), "2");
 }
