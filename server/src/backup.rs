@@ -2,14 +2,14 @@
 //! `wavetank-kv restore` bootstraps a new cluster from that file.
 
 use std::{
-    fs::{self, File, Metadata, Permissions},
+    fs::{self, File, Metadata},
     io::{self, BufReader, BufWriter, Write},
-    os::unix::fs::{FileTypeExt as _, PermissionsExt as _},
+    os::unix::fs::FileTypeExt as _,
     path::{Path, PathBuf},
 };
 
 use bytes::Bytes;
-use clap::Args;
+use clap::{Args, ValueEnum};
 use http_body_util::{BodyExt as _, Empty};
 use hyper::{Request, StatusCode, Uri, client::conn::http1};
 use hyper_util::rt::TokioIo;
@@ -32,6 +32,7 @@ use wavetank_store::Kv;
 use crate::{
     dump::{Lines, is_dump_or_empty, read},
     identity::Peers,
+    private,
     serve::{node_id, peers},
     tls::{Certificates, named},
 };
@@ -39,7 +40,7 @@ use crate::{
 /// Write all keys and values to a file
 ///
 /// The dump is a consistent point-in-time copy. The cluster continues to serve clients while it is
-/// taken.
+/// taken. Only its owner can read the file.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -48,8 +49,8 @@ Examples:
       --tls-authority ca.pem --tls-certificate n1.pem --tls-key n1.key
   wavetank-kv dump /var/lib/kv > rescued.jsonl   dump the data of a stopped member
 
-Exit codes: 0 on success, 1 if the dump is incomplete or would overwrite other data,
-2 on invalid usage")]
+Exit codes: 0 on success, 1 if the dump is incomplete, would overwrite other data or
+needs --uncommitted, 2 on invalid usage")]
 pub(crate) struct Dump {
     /// The URL of a running member, or the data folder of a stopped member
     #[arg(value_name = "URL|DIR")]
@@ -58,8 +59,21 @@ pub(crate) struct Dump {
     /// standard output]
     #[arg(long, short, value_name = "FILE")]
     output: Option<PathBuf>,
+    /// What to do with the entries in a data folder that its member does not know to be committed.
+    /// Required if they change the data
+    #[arg(long, value_enum, value_name = "CHOICE")]
+    uncommitted: Option<Uncommitted>,
     #[command(flatten)]
     certificates: Certificates,
+}
+
+/// What a dump of a data folder does with the entries after the stored commit index.
+#[derive(Clone, Copy, Debug, ValueEnum)]
+enum Uncommitted {
+    /// Apply them. The dump may contain writes that never took effect
+    Include,
+    /// Leave them out. The dump may lack the latest acknowledged writes
+    Exclude,
 }
 
 /// Bootstrap a new cluster from a dump
@@ -93,7 +107,13 @@ pub(crate) struct Restore {
 /// # Errors
 /// When the dump is incomplete, or would destroy other data.
 pub(crate) fn dump(arguments: &Dump) -> io::Result<()> {
-    let Some(file) = &arguments.output else { return write_dump(arguments, io::stdout()) };
+    let Some(file) = &arguments.output else {
+        let unprotected = |error| {
+            io::Error::other(format!("other users could read the output file: {error}. Use --output"))
+        };
+        private::restrict_standard_output().map_err(unprotected)?;
+        return write_dump(arguments, io::stdout());
+    };
     let at_file = |error: io::Error| named(file, &error);
     // A symlink is followed, not replaced.
     let target = fs::canonicalize(file).unwrap_or_else(|_| file.clone());
@@ -106,18 +126,13 @@ pub(crate) fn dump(arguments: &Dump) -> io::Result<()> {
     }
     assert_replaceable(&target, before.as_ref()).map_err(at_file)?;
     // An earlier dump is replaced only when this one is complete.
-    let permissions = before.map_or(Permissions::from_mode(AS_ANY_NEW_FILE), |before| before.permissions());
-    let mut unfinished = tempfile::Builder::new();
-    unfinished.prefix("unfinished-dump-").permissions(permissions);
-    let mut new = unfinished.tempfile_in(folder_of(&target)).map_err(at_file)?;
+    let unfinished = tempfile::Builder::new().prefix("unfinished-dump-").tempfile_in(folder_of(&target));
+    let mut new = unfinished.map_err(at_file)?;
     write_dump(arguments, &mut new)?;
     new.as_file().sync_all().map_err(at_file)?;
     new.persist(&target).map_err(|failed| at_file(failed.error))?;
     Ok(())
 }
-
-/// The permissions of a new file, before the umask.
-const AS_ANY_NEW_FILE: u32 = 0o666;
 
 /// Fails if a dump at this path would destroy other data. `before` is what is there now.
 fn assert_replaceable(file: &Path, before: Option<&Metadata>) -> io::Result<()> {
@@ -145,7 +160,8 @@ fn write_dump(arguments: &Dump, output: impl Write) -> io::Result<()> {
     if arguments.from.contains("://") {
         tokio::runtime::Runtime::new()?.block_on(download(arguments, &mut output))?;
     } else {
-        Lines::new(stored(Path::new(&arguments.from))?).try_for_each(|piece| output.write_all(&piece))?;
+        let store = rescue(Path::new(&arguments.from), arguments.uncommitted)?;
+        Lines::new(store).try_for_each(|piece| output.write_all(&piece))?;
     }
     output.flush()
 }
@@ -156,6 +172,8 @@ async fn download(arguments: &Dump, output: &mut impl Write) -> io::Result<()> {
     let (Some(host), Some(port)) = (uri.host(), uri.port_u16()) else {
         return Err(wrong("expected a URL of the form http://HOST:PORT"));
     };
+    let request = Request::get("/dump").header("host", format!("{host}:{port}")).body(Empty::<Bytes>::new());
+    // Only URLs and headers put an IPv6 address in brackets.
     let host = host.trim_matches(['[', ']']);
     let stream = TcpStream::connect((host, port)).await.map_err(|error| wrong(&error.to_string()))?;
     let stream: Box<dyn Stream> = match (uri.scheme_str(), arguments.certificates.load()?) {
@@ -168,7 +186,6 @@ async fn download(arguments: &Dump, output: &mut impl Write) -> io::Result<()> {
     };
     let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(io::Error::other)?;
     tokio::spawn(connection);
-    let request = Request::get("/dump").header("host", format!("{host}:{port}")).body(Empty::<Bytes>::new());
     let response = sender.send_request(request.map_err(io::Error::other)?).await.map_err(io::Error::other)?;
     let status = response.status();
     let mut body = response.into_body();
@@ -221,10 +238,48 @@ impl Log {
     }
 }
 
-/// The store of a stopped member, with its whole log applied, even entries that it does not know to
-/// be committed. If this member is all that is left of a cluster, these entries may be acknowledged
-/// writes.
-fn stored(folder: &Path) -> io::Result<Kv> {
+/// The data in the folder of a stopped member.
+struct Stored {
+    /// The store after the entries that the member knows to be committed.
+    committed: Kv,
+    /// The store after its whole log.
+    latest: Kv,
+    /// The number of entries between the two.
+    uncommitted_entries: usize,
+}
+
+/// The store of a stopped member. Says on standard error what it may lack.
+///
+/// A member stores its commit index only with later entries. So the entries after that index may be
+/// acknowledged writes, or writes that another leader has discarded, and only the operator can choose.
+fn rescue(folder: &Path, choice: Option<Uncommitted>) -> io::Result<Kv> {
+    let Stored { committed, latest, uncommitted_entries } = stored(folder)?;
+    let entries = match uncommitted_entries {
+        1 => "1 entry".to_owned(),
+        count => format!("{count} entries"),
+    };
+    let tail = format!("{entries} that this member does not know to be committed");
+    let (store, treatment) = match choice {
+        Some(Uncommitted::Include) => (latest, "includes"),
+        Some(Uncommitted::Exclude) => (committed, "leaves out"),
+        None if committed.values_after(None).eq(latest.values_after(None)) => {
+            (committed, "does not depend on")
+        }
+        None => {
+            let choices = "Such a write may have been acknowledged, or may never have taken effect. To keep \
+                           every acknowledged write in this folder, pass `--uncommitted include`. To dump \
+                           only what is certain, pass `--uncommitted exclude`";
+            return Err(named(folder, &format!("the data depends on {tail}. {choices}")));
+        }
+    };
+    if 0 < uncommitted_entries {
+        eprintln!("note: the dump {treatment} {tail}");
+    }
+    eprintln!("note: if this member lagged behind the others, the dump lacks acknowledged writes");
+    Ok(store)
+}
+
+fn stored(folder: &Path) -> io::Result<Stored> {
     let lock =
         File::open(folder.join("lock")).map_err(|_| named(folder, &"this is not a member's data folder"))?;
     let running = |_| named(folder, &"the folder is in use: stop the member, or pass its URL instead");
@@ -235,14 +290,20 @@ fn stored(folder: &Path) -> io::Result<Kv> {
         store.restore(&snapshot.bytes).map_err(|error| named(folder, &error))?;
     }
     let applied = recovered.snapshot.map_or(LogIndex(0), |snapshot| snapshot.meta.last.index);
-    for (_, entry) in recovered.log.iter().filter(|(id, _)| applied < id.index) {
-        if let Payload::Command(command) = &entry.payload
-            && let Some((request, command)) = unframe_command(command)
-        {
-            let _reply = store.apply(request, command);
-        }
+    let entries = recovered.log.iter().filter(|(id, _)| applied < id.index);
+    let (certain, uncertain): (Vec<_>, Vec<_>) = entries.partition(|(id, _)| id.index <= recovered.commit);
+    certain.iter().for_each(|(_, entry)| apply(&mut store, &entry.payload));
+    let committed = store.clone();
+    uncertain.iter().for_each(|(_, entry)| apply(&mut store, &entry.payload));
+    Ok(Stored { committed, latest: store, uncommitted_entries: uncertain.len() })
+}
+
+fn apply(store: &mut Kv, payload: &Payload) {
+    if let Payload::Command(command) = payload
+        && let Some((request, command)) = unframe_command(command)
+    {
+        let _reply = store.apply(request, command);
     }
-    Ok(store)
 }
 
 /// Makes the data folder of a member of a new cluster.

@@ -19,7 +19,10 @@ use tokio::task::block_in_place;
 use wavetank_process::{StateMachine as _, raft_core::NodeId};
 use wavetank_store::Kv;
 
-use crate::identity::{Identity, Origin, how_to_replace, random_number};
+use crate::{
+    identity::{Identity, Origin, how_to_replace, random_number},
+    private,
+};
 
 /// A data folder that this process has locked.
 #[derive(Debug)]
@@ -61,6 +64,13 @@ impl Data {
         flock(&lock, FlockOperation::NonBlockingLockExclusive).map_err(|_| {
             io::Error::other("the folder is in use by another process: stop it, or choose a different --data")
         })?;
+        // The folder may belong to an administrator who has shared it with this user.
+        if let Err(error) = make_private(folder) {
+            log::warn!(
+                "other users may be able to read {}: {error}. Restrict it with chmod",
+                folder.display()
+            );
+        }
         let damaged = |name: &str| io::Error::other(format!("the `{name}` file is damaged"));
         let (before, format) = match read(folder, "boots")? {
             Some(text) => parse(&text).ok_or_else(|| damaged("boots"))?,
@@ -164,6 +174,30 @@ impl Data {
             }
             Ok(())
         })
+    }
+}
+
+/// Restricts the member's files to their owner, because an operator may have created or copied them. The
+/// folder is restricted too, unless it has other content that others may need.
+fn make_private(folder: &Path) -> io::Result<()> {
+    let mut has_other_content = false;
+    for entry in fs::read_dir(folder)? {
+        let path = entry?.path();
+        if path.file_name().and_then(|name| name.to_str()).is_some_and(is_own_file) {
+            private::restrict(&path)?;
+        } else {
+            has_other_content = true;
+        }
+    }
+    if has_other_content { Ok(()) } else { private::restrict(folder) }
+}
+
+/// Whether a member writes a file of this name.
+fn is_own_file(name: &str) -> bool {
+    match name.split_once('.') {
+        Some(("log" | "snapshot", number)) => number.starts_with(|letter: char| letter.is_ascii_digit()),
+        Some((stem, ending)) => matches!((stem, ending), ("boots" | "identity", "new")),
+        None => matches!(name, "lock" | "boots" | "identity"),
     }
 }
 

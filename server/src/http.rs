@@ -3,6 +3,7 @@
 //! Errors are returned as JSON, and state whether the request took effect and what to do next.
 //! Responses must not be cached, because they can become stale at any time.
 
+mod browsers;
 mod status;
 mod keys;
 mod members;
@@ -21,6 +22,8 @@ use bytes::Bytes;
 use http_body_util::LengthLimitError;
 use serde_json::json;
 use tokio::time::timeout;
+
+pub(crate) use browsers::without_web_pages;
 
 use crate::gateway::{Failure, Gateway, NoData};
 

@@ -7,6 +7,7 @@
 
 mod messages;
 mod identity;
+mod private;
 mod data;
 mod tls;
 mod measured;
@@ -47,6 +48,7 @@ enum Command {
 }
 
 fn main() -> ExitCode {
+    private::restrict_new_files();
     let ended = match Arguments::parse().command {
         Command::Serve(arguments) => serve::serve(arguments).map(|()| true),
         Command::Dump(arguments) => backup::dump(&arguments).map(|()| true),

@@ -182,7 +182,8 @@ async fn serve_member(arguments: Serve) -> io::Result<()> {
     let (waits_for, missing) = watch::channel("cluster discovery is still in progress".to_owned());
     let (stops, has_stopped) = oneshot::channel::<()>();
     let clients = tokio::net::TcpListener::from_std(clients)?;
-    let waiting = waiting::router(when_it_serves.clone(), missing);
+    let has_tls = tls.is_some();
+    let waiting = http::without_web_pages(waiting::router(when_it_serves.clone(), missing), has_tls);
     let router = move || when_it_serves.borrow().clone().unwrap_or_else(|| waiting.clone());
     let accepting = listen::accept(clients, tls, router, has_stopped.map(drop));
     let accepting = tokio::spawn(accepting);
@@ -205,7 +206,7 @@ async fn serve_member(arguments: Serve) -> io::Result<()> {
     service.attach(node.clone());
 
     tokio::spawn(follow_members(Arc::clone(&service), gateway, network, peers));
-    serves.send_replace(Some(http::router(Arc::clone(&service))));
+    serves.send_replace(Some(http::without_web_pages(http::router(Arc::clone(&service)), has_tls)));
     stop.await;
     service.hand_over().await;
     drop(stops);

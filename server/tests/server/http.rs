@@ -92,7 +92,7 @@ fn conditions_and_entity_tags_follow_rfc_9110() {
 fn incomplete_content_and_other_methods_are_refused() {
     let cluster = Cluster::start(1);
     let address = cluster.http[0];
-    let put = |rest: &str| send_raw(address, &format!("PUT /kv/y HTTP/1.1\r\nhost: a\r\n{rest}"));
+    let put = |rest: &str| send_raw(address, &format!("PUT /kv/y HTTP/1.1\r\nhost: localhost\r\n{rest}"));
     for cut in [
         "content-length: 5\r\n\r\nab",
         "transfer-encoding: chunked\r\n\r\n5\r\nab",
@@ -116,4 +116,33 @@ fn incomplete_content_and_other_methods_are_refused() {
     assert_eq!(header(&ask(address, "GET", "/members", "", ""), "allow"), "POST");
     assert_eq!(ask(address, "BREW", "/kv/y", "", "").0, 501);
     assert_eq!(header(&ask(address, "GET", "/nothing", "", ""), "cache-control"), "no-store");
+}
+
+#[test]
+fn requests_of_web_pages_are_refused() {
+    let cluster = Cluster::start(1);
+    let address = cluster.http[0];
+    let status = |request: &str, head: &str| {
+        let rest = "connection: close\r\ncontent-length: 2\r\n\r\nno";
+        let answer = send_raw(address, &format!("{request} HTTP/1.1\r\n{head}\r\n{rest}"));
+        answer.split(' ').nth(1).unwrap_or_default().to_owned()
+    };
+    for head in [
+        "host: shop.test",
+        "host: localhost.shop.test:80",
+        "host: 127.0.0.1.shop.test",
+        "host: 0.0.0.0",
+        "host: localhost\r\nhost: shop.test",
+        "host: localhost\r\norigin: http://shop.test",
+        "host: localhost\r\norigin: http://localhost:3000",
+        "host: localhost\r\norigin: null",
+    ] {
+        for request in ["PUT /kv/there", "GET /dump", "DELETE /members/1", "GET /nothing"] {
+            assert_eq!(status(request, head), "403", "{request} with {head}");
+        }
+    }
+    assert_eq!(ask(address, "GET", "/kv/there", "", "").2, "yes");
+    for host in ["LocalHost", "localhost:8000", "127.0.0.9:1", "[::1]:7101"] {
+        assert_eq!(status("PUT /kv/there", &format!("host: {host}")), "204", "{host}");
+    }
 }

@@ -1,8 +1,10 @@
 //! Tests what operators do: restore backups, add members and limit the number of open files.
 
 use std::{
+    fs::{self, File, Permissions},
     io::{Read as _, Write as _},
     net::{SocketAddr, TcpStream},
+    os::unix::fs::PermissionsExt as _,
     path::{Path, PathBuf},
     process::{Command, Output, Stdio},
 };
@@ -30,18 +32,18 @@ fn a_backup_founds_a_new_cluster() {
     assert!(String::from_utf8_lossy(&used.stderr).contains("the folder is in use: stop the member"));
     drop(cluster.running.pop());
     assert!(run(&["dump", &data, "-o", &stopped]).status.success());
-    let dump = std::fs::read_to_string(&live).unwrap();
+    let dump = fs::read_to_string(&live).unwrap();
     assert_eq!(dump.lines().next(), Some("{\"wavetank_kv_dump\":1,\"keys\":51}"));
-    assert!(dump == std::fs::read_to_string(&stopped).unwrap());
+    assert!(dump == fs::read_to_string(&stopped).unwrap());
 
     // A dump that fails changes no file, and leaves none behind.
-    let files = || std::fs::read_dir(folder.path()).unwrap().count();
+    let files = || fs::read_dir(folder.path()).unwrap().count();
     let before = files();
     assert!(!run(&["dump", &path("nowhere"), "-o", &live]).status.success());
-    assert!(files() == before && dump == std::fs::read_to_string(&live).unwrap());
-    std::fs::write(path("notes"), "mine").unwrap();
+    assert!(files() == before && dump == fs::read_to_string(&live).unwrap());
+    fs::write(path("notes"), "mine").unwrap();
     assert!(!run(&["dump", &data, "-o", &path("notes")]).status.success());
-    assert_eq!(std::fs::read_to_string(path("notes")).unwrap(), "mine");
+    assert_eq!(fs::read_to_string(path("notes")).unwrap(), "mine");
     assert!(run(&["dump", &data, "-o", &stopped]).status.success(), "an earlier dump is replaced");
     let into_itself = run(&["dump", &data, "-o", &format!("{data}/lock")]);
     assert!(String::from_utf8_lossy(&into_itself.stderr).contains("inside a member's data folder"));
@@ -60,7 +62,7 @@ fn a_backup_founds_a_new_cluster() {
             ":3: this line is damaged",
         ),
     ] {
-        std::fs::write(path("damaged"), damaged).unwrap();
+        fs::write(path("damaged"), damaged).unwrap();
         let refused = restore(&path("damaged"), "1", "1=127.0.0.1:1");
         let error = String::from_utf8_lossy(&refused.stderr).into_owned();
         assert!(!refused.status.success() && error.contains(says), "{error}");
@@ -131,13 +133,13 @@ fn clients_cannot_use_up_the_file_descriptors_of_the_log() {
     // These connections stay open, and are idle once they have their answers.
     let other = |_| {
         let mut client = TcpStream::connect(http).unwrap();
-        client.write_all(b"GET /status HTTP/1.1\r\nhost: a\r\n\r\n").unwrap();
+        client.write_all(b"GET /status HTTP/1.1\r\nhost: localhost\r\n\r\n").unwrap();
         client
     };
     let others = (0..100).map(other).collect::<Vec<_>>();
     let (value, mut answer) = ("v".repeat(1 << 20), Vec::new());
     let request =
-        format!("PUT /kv/long HTTP/1.1\r\nhost: a\r\ncontent-length: {}\r\n\r\n{value}", value.len());
+        format!("PUT /kv/long HTTP/1.1\r\nhost: localhost\r\ncontent-length: {}\r\n\r\n{value}", value.len());
     for _ in 0..70 {
         writer.write_all(request.as_bytes()).unwrap();
         answer.clear();
@@ -150,7 +152,7 @@ fn clients_cannot_use_up_the_file_descriptors_of_the_log() {
         assert!(answer.starts_with(b"HTTP/1.1 204"), "{}", String::from_utf8_lossy(&answer));
     }
     wait("there is a snapshot", || {
-        let files = std::fs::read_dir(data.path()).expect("it has a folder").flatten();
+        let files = fs::read_dir(data.path()).expect("it has a folder").flatten();
         files.into_iter().any(|file| file.file_name().to_string_lossy().starts_with("snapshot"))
     });
     drop(others);
@@ -188,17 +190,97 @@ fn a_leader_whose_disk_hangs_hands_over_and_says_so() {
     let leader = || ask(address(1), "GET", "/status", "", "").json()["leader"].as_u64();
     let sick = leader().expect("a cluster that serves has a leader");
     // A new member still records its cluster, and which formats are in its log.
-    let read = |name: &str| std::fs::read_to_string(data.path().join(format!("n{sick}/{name}"))).unwrap();
+    let read = |name: &str| fs::read_to_string(data.path().join(format!("n{sick}/{name}"))).unwrap();
     wait("it has recorded both", || {
         read("identity").contains(r#""has_log": true"#) && read("boots").contains("format 2")
     });
-    std::fs::write(data.path().join(format!("n{sick}.hangs")), "").unwrap();
+    fs::write(data.path().join(format!("n{sick}.hangs")), "").unwrap();
     (1..=3).filter(|member| *member != sick).for_each(|member| writes(member, b"2"));
     assert!(leader().is_some_and(|leader| leader != sick));
     wait("it says why it is not healthy", || {
         let health = ask(address(sick), "GET", "/health", "", "");
         health.0 == 503 && health.2.contains("this member's disk has not responded for")
     });
-    std::fs::remove_file(data.path().join(format!("n{sick}.hangs"))).unwrap();
+    fs::remove_file(data.path().join(format!("n{sick}.hangs"))).unwrap();
     wait("it has recovered", || ask(address(sick), "GET", "/health", "", "").0 == 200);
+}
+
+fn is_private(path: &Path) -> bool {
+    fs::metadata(path).unwrap().permissions().mode().trailing_zeros() >= 6
+}
+
+fn share(path: &Path) {
+    fs::set_permissions(path, Permissions::from_mode(0o755)).unwrap();
+}
+
+#[test]
+fn only_the_owner_can_read_data_and_dumps() {
+    let mut cluster = Cluster::start(1);
+    let data = cluster.data.path().join("n0");
+    let files = |folder: &Path| fs::read_dir(folder).unwrap().map(|file| file.unwrap().path());
+    let is_all_private = |folder: &Path| is_private(folder) && files(folder).all(|file| is_private(&file));
+    drop(cluster.running.pop());
+    assert!(is_all_private(&data));
+
+    // An operator has copied the folder.
+    let restart_shared = |cluster: &mut Cluster| {
+        files(&data).chain([data.clone()]).for_each(|path| share(&path));
+        cluster.start_member(0, "here");
+        cluster.serves();
+        drop(cluster.running.pop());
+    };
+    restart_shared(&mut cluster);
+    assert!(is_all_private(&data));
+    let notes = data.join("log.txt");
+    fs::write(&notes, "for everyone").unwrap();
+    restart_shared(&mut cluster);
+    assert!(!is_private(&data) && files(&data).all(|file| is_private(&file) != (file == notes)));
+
+    let [replaced, redirected, restored] = ["a", "b", "c"].map(|name| cluster.data.path().join(name));
+    let program = || Command::new(env!("CARGO_BIN_EXE_wavetank-kv"));
+    for file in [&replaced, &redirected] {
+        let output = File::create(file).unwrap();
+        share(file);
+        let mut dump = program();
+        dump.args(["dump", "--uncommitted", "include"]).arg(&data);
+        if *file == replaced {
+            dump.arg("--output").arg(file)
+        } else {
+            dump.stdout(output)
+        };
+        assert!(dump.output().unwrap().status.success() && is_private(file), "{}", file.display());
+    }
+    let mut restore = program();
+    restore
+        .args(["restore", "--id", "1", "--peers", "1=127.0.0.1:1", "--data"])
+        .args([&restored, &redirected]);
+    assert!(restore.output().unwrap().status.success() && is_all_private(&restored));
+}
+
+#[test]
+fn the_operator_decides_about_uncommitted_entries_in_a_folder() {
+    let mut cluster = Cluster::start(2);
+    let leader =
+        ask(cluster.http[0], "GET", "/status", "", "").json()["leader"].as_u64().unwrap() as usize - 1;
+    let mut follower = cluster.running.remove(1 - leader);
+    follower.0.kill().unwrap();
+    follower.0.wait().unwrap();
+    assert_eq!(ask(cluster.http[leader], "PUT", "/kv/unacknowledged", "", "1").0, 503);
+    drop(cluster.running.pop());
+
+    let data = cluster.data.path().join(format!("n{leader}"));
+    let dump = |options: &[&str]| {
+        let output = run(&[&["dump", data.to_str().unwrap()], options].concat());
+        let [dump, notes] = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
+        (output.status.code(), dump, notes)
+    };
+    let (code, nothing, error) = dump(&[]);
+    assert_eq!((code, &*nothing), (Some(1), ""));
+    let count = error.split_once("depends on ").and_then(|(_, rest)| rest.split(' ').next()?.parse().ok());
+    assert!(count.is_some_and(|count: u64| 0 < count) && error.contains("--uncommitted"), "{error}");
+    for (choice, has_write, note) in [("include", true, "includes"), ("exclude", false, "leaves out")] {
+        let (code, dump, notes) = dump(&["--uncommitted", choice]);
+        assert_eq!((code, dump.contains("unacknowledged")), (Some(0), has_write), "{notes}");
+        assert!(dump.contains("there") && notes.contains(note), "{notes}");
+    }
 }
