@@ -79,6 +79,9 @@ pub struct LeftOut {
 /// stopped.
 pub const CUT_OFF: &str = "an event that is cut off at the end of the file";
 
+/// The description used if the file ends between two events, but before the bracket that closes their list.
+pub const UNCLOSED: &str = "the rest of a list that is cut off at the end of the file";
+
 /// The description used for a logged event that is skipped because it appears to be a quotation of
 /// an event.
 pub const NOT_FROM_WRITER: &str = "an event from a logger that does not record the history";

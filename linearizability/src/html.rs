@@ -42,6 +42,27 @@ pub fn page_with<S: Specification>(
     history: &HistoryOf<S>,
     report: &Report,
 ) -> String {
+    assemble(title, remarks, contents(spec, history, report))
+}
+
+/// Like [`page_with`], for a history whose verdict proves nothing. The report shows the verdict
+/// `unknown`, with this reason.
+pub fn inconclusive_page<S: Specification>(
+    title: &str,
+    reason: &str,
+    remarks: &[String],
+    spec: &S,
+    history: &HistoryOf<S>,
+    report: &Report,
+) -> String {
+    let mut data = contents(spec, history, report);
+    data["verdict"] = json!("unknown");
+    data["reason"] = json!(reason);
+    assemble(title, remarks, data)
+}
+
+/// Puts the operations in words, and returns the [`data`] of the page.
+fn contents<S: Specification>(spec: &S, history: &HistoryOf<S>, report: &Report) -> Value {
     let violation =
         if let Verdict::Violation(violation) = &report.verdict { Some(&**violation) } else { None };
     let mut operations = Vec::new();
@@ -54,7 +75,7 @@ pub fn page_with<S: Specification>(
         let input = |input| (keys, spec.show_input(input));
         operations.push(operation.as_ref().map(input, |output| spec.show_output(output)));
     }
-    assemble(title, remarks, data(&operations, history.counts(), history.notes(), &report.verdict))
+    data(&operations, history.counts(), history.notes(), &report.verdict)
 }
 
 /// An operation in words. Its input comes with its keys; without any, it concerns all keys.

@@ -4,7 +4,7 @@
 use serde::de::DeserializeOwned;
 use serde_json::Deserializer;
 
-use super::{CUT_OFF, Contents, ReadError, ReadProblem, shown, words::event_in};
+use super::{CUT_OFF, Contents, ReadError, ReadProblem, UNCLOSED, shown, words::event_in};
 
 const HEADING: &str = "a line before the first event";
 
@@ -101,7 +101,7 @@ impl<'a> JsonValues<'a> {
         contents: &mut Contents,
     ) -> Result<Option<(u64, T)>, ReadError> {
         self.skip_blanks();
-        if self.is_at_end()? {
+        if self.is_at_end(contents)? {
             return Ok(None);
         }
         let line = self.line;
@@ -127,7 +127,7 @@ impl<'a> JsonValues<'a> {
     }
 
     /// Whether there are no more values. In an array, this also reads the comma between two values.
-    fn is_at_end(&mut self) -> Result<bool, ReadError> {
+    fn is_at_end(&mut self, contents: &mut Contents) -> Result<bool, ReadError> {
         if self.place == Place::Alone {
             if 0 < self.taken && self.take(',') {
                 self.skip_blanks();
@@ -146,7 +146,10 @@ impl<'a> JsonValues<'a> {
         let expected = match self.place {
             Place::Closed if is_over => return Ok(true),
             Place::Closed => "no more input after the array",
-            _ if is_over && is_cut_off(self.text) => return Ok(true),
+            _ if is_over && is_cut_off(self.text) => {
+                contents.leave_out(UNCLOSED, self.line);
+                return Ok(true);
+            }
             _ if !is_over && (has_comma || self.place == Place::First) => return Ok(false),
             _ => "a `,` or the closing `]` of the array",
         };

@@ -13,7 +13,7 @@ use std::{
 
 use clap::{Args, ValueEnum};
 use linearizability::{
-    Budget,
+    Budget, Verdict,
     formats::{ReadError, ReadProblem, Subject, invisible_in, jepsen, json_lines},
     printable::printable,
 };
@@ -33,6 +33,7 @@ use super::{
     render::Object,
 };
 use checked::CheckedHistory;
+use doubt::Doubt;
 use otherwise::Otherwise;
 use taken::Taken;
 
@@ -41,6 +42,7 @@ mod taken;
 mod repeats;
 mod recorded;
 mod otherwise;
+mod doubt;
 mod checked;
 
 /// Check whether recorded histories are linearizable
@@ -48,7 +50,8 @@ mod checked;
 /// A history is linearizable if a single copy of the store could have returned the same responses,
 /// with each operation taking effect at some point between its request and its response. If the
 /// history is not linearizable, this command shows the first response that no ordering of the
-/// operations can explain.
+/// operations can explain. A history without a violation is inconclusive if no operation succeeded,
+/// if its end is cut off, or if its timestamps show a violation.
 #[derive(Debug, Args)]
 #[command(after_help = concat!(
     "Examples:\n",
@@ -266,14 +269,22 @@ impl Task<'_> {
         let recorded = &*read(&taken).map_err(|error| self.mistake(&error, subject))?;
         let nodes = self.arguments.budget.unwrap_or(Budget::default().nodes);
         let budget = |nodes| Budget { nodes, ..Budget::default() };
-        let (report, otherwise) = self.within_time(|| {
+        let (report, doubt, otherwise) = self.within_time(|| {
             let report = recorded.judge(budget(nodes), &self.is_late);
+            let judge =
+                |taken: &Taken, nodes| Some(read(taken).ok()?.judge(budget(nodes), &self.is_late).verdict);
+            let doubt = match report.verdict {
+                Verdict::Linearizable { .. } => Doubt::find(&recorded.summary(), || {
+                    judge(&Taken { by_time: true, ..taken.clone() }, nodes)
+                }),
+                Verdict::Violation(_) | Verdict::Unknown { .. } => None,
+            };
             let otherwise = Otherwise::find(&taken, recorded, &report.verdict, |taken| {
-                Some(read(taken).ok()?.judge(budget(nodes.min(MAX_NODES)), &self.is_late).verdict)
+                judge(taken, nodes.min(MAX_NODES))
             });
-            (report, otherwise)
+            (report, doubt, otherwise)
         });
-        Ok(CheckedHistory { task: self, recorded, report, otherwise }.print_and_draw(output))
+        Ok(CheckedHistory { task: self, recorded, report, doubt, otherwise }.print_and_draw(output))
     }
 
     /// Does some work, and watches the time meanwhile.

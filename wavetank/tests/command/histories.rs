@@ -68,10 +68,10 @@ fn a_verdict_that_rests_on_how_a_file_is_read_says_so() {
         .says("the verdict is linearizable. Check with: --initial 0 --nil-unknown");
     wavetank(&["check", &unknown, "--initial", "0", "--nil-unknown"]).exited(0);
     let compared = file("compared.txt", "0 :invoke :cas [nil 2]\n0 :fail :cas [nil 2]\nhello\n0 :invoke :re");
-    let told = wavetank(&["check", &compared, "--verbose"]).exited(0);
+    let told = wavetank(&["check", &compared, "--verbose"]).exited(3);
     told.says("there is a violation at event 2. Check with: --strict-cas")
         .says("skipped: a line without an event, line 3");
-    wavetank(&["check", &compared]).exited(0).says("skipped: an event that is cut off");
+    wavetank(&["check", &compared]).exited(3).says("skipped: an event that is cut off");
     let told = wavetank(&["check", &compared, "--strict-cas", "--json"]).exited(1).last_json();
     assert_eq!((&told["lines"], &told["left_out"][0]["first_line"]), (&4.into(), &3.into()));
     let lock = "0 :invoke :acquire\n0 :ok :acquire\n1 :invoke :acquire\n1 :ok :acquire\n";
@@ -244,7 +244,7 @@ fn events_that_stand_in_another_order_than_their_times_are_sorted_or_doubted() {
             let history = file(&format!("mixed-up-{name}.{kind}"), &text);
             let sorted = wavetank(&["check", &history, "--by-time"]).exited(code);
             if kind == "jsonl" {
-                wavetank(&["check", &history]).exited(1 - code).says(": --by-time");
+                wavetank(&["check", &history]).exited(if reads_first { 3 } else { 1 }).says(": --by-time");
             } else {
                 let told = wavetank(&["check", &history]).exited(code);
                 told.says("so they were sorted by time");
@@ -451,16 +451,18 @@ fn a_character_that_cannot_be_seen_is_named() {
         wavetank(&["check", &file(name, &(text + "\n"))]).exited(2).complains(cause);
     }
     let within = event.replace("\"x\"", "\"x\u{a0}y\"");
-    wavetank(&["check", &file("nbsp-in-key.jsonl", &within)]).exited(0);
+    wavetank(&["check", &file("nbsp-in-key.jsonl", &within)]).exited(3).says("1 operation");
 }
 
 #[test]
-fn a_history_without_a_successful_operation_says_that_nothing_was_checked() {
+fn a_history_without_a_successful_operation_is_inconclusive() {
     let failed = "0\t:invoke\t:write\t1\n0\t:fail\t:write\t1\n1\t:invoke\t:read\tnil\n1\t:info\t:read\tnil\n";
     let vacuous = file("vacuous.txt", failed);
-    wavetank(&["check", &vacuous]).exited(0).says("Nothing was checked");
-    let line = wavetank(&["check", &vacuous, "--json"]).exited(0).last_json();
-    assert_eq!((&line["verdict"], &line["nothing_checked"]), (&"linearizable".into(), &true.into()));
+    let page = path("vacuous.html");
+    wavetank(&["check", &vacuous, "--html", &page]).exited(3).says("nothing was checked");
+    assert!(fs::read_to_string(page).expect("it was written").contains(r#""verdict":"unknown""#));
+    let line = wavetank(&["check", &vacuous, "--json"]).exited(3).last_json();
+    assert_eq!((&line["verdict"], &line["nothing_checked"]), (&"unknown".into(), &true.into()));
 
     let answered = file("not-vacuous.txt", &failed.replace(":fail", ":ok"));
     let line = wavetank(&["check", &answered, "--json"]).exited(0).last_json();
@@ -483,4 +485,41 @@ fn a_request_of_a_second_model_names_the_first() {
                   {"event":"invoke","op":2,"client":2,"input":{"get":{"key":"x"}}}
     "#;
     wavetank(&["check", &file("two-models.jsonl", text)]).exited(2).complains("as a history of a set");
+}
+
+#[test]
+fn a_history_that_is_cut_off_can_fail_but_not_pass() {
+    for (found, code) in [("1", 3), ("2", 1)] {
+        let lines = history(&format!("\"{found}\""));
+        let write = "{:process 0 :type :invoke :f :write :value 1} {:process 0 :type :ok :f :write :value 1}";
+        let read = "{:process 0 :type :invoke :f :read} {:process 0 :type :ok :f :read :value";
+        for (name, text) in [
+            ("event.jsonl", format!("{lines}{{\"event\":\"inv")),
+            ("array.json", format!("[{}", lines.trim().replace('\n', ",\n"))),
+            ("event.edn", format!("{write}\n{read} {found}}}\n{{:process 0 :ty")),
+            ("vector.edn", format!("[{write}\n{read} {found}}}")),
+            ("event.txt", answered("write", "1", "1") + &answered("read", "nil", found) + "0 :invoke :wr"),
+        ] {
+            let cut = file(&format!("cut-{name}"), &text);
+            wavetank(&["check", &cut]).exited(code).says("is cut off at the end of the file");
+        }
+    }
+}
+
+#[test]
+fn timestamps_in_another_order_matter_only_if_they_show_a_violation() {
+    let agreeing = file("agreeing.jsonl", &one_client_after_the_other("jsonl", false, [10, 12], "2"));
+    wavetank(&["check", &agreeing]).exited(0);
+    let from_the_future =
+        file("from-the-future.jsonl", &one_client_after_the_other("jsonl", false, [3, 4], "2"));
+    let line = wavetank(&["check", &from_the_future, "--json"]).exited(3).last_json();
+    assert!(line["reason"].as_str().is_some_and(|reason| reason.contains("show a violation")), "{line}");
+}
+
+#[test]
+fn a_failed_cas_need_not_have_compared() {
+    let text = answered("write", "4", "4") + "0 :invoke :cas [4 6]\n0 :fail :cas [4 6]\n";
+    let refused = file("refused-cas.txt", &text);
+    wavetank(&["check", &refused]).exited(0).says("Check with: --strict-cas");
+    wavetank(&["check", &refused, "--strict-cas"]).exited(1);
 }

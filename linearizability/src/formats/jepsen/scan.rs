@@ -2,7 +2,7 @@
 
 use super::{
     super::{
-        CUT_OFF, Contents, NOT_FROM_WRITER, ReadError, ReadProblem,
+        CUT_OFF, Contents, NOT_FROM_WRITER, ReadError, ReadProblem, UNCLOSED,
         edn::{self, NIL, Value},
         invisible,
         json::{self, JsonValues, Object, is_cut_off},
@@ -102,7 +102,10 @@ impl<'a> Scanner<'a, '_> {
                 Ok(None) if rest.strip_prefix(end).is_some_and(|rest| rest.trim().is_empty()) => {
                     return Ok(());
                 }
-                Ok(None) if rest.is_empty() && is_cut_off(self.text) => return Ok(()),
+                Ok(None) if rest.is_empty() && is_cut_off(self.text) => {
+                    self.contents.leave_out(UNCLOSED, self.line);
+                    return Ok(());
+                }
                 Ok(None) => {
                     let expected = format!("a map or the closing `{end}`");
                     return Err(self.error(ReadProblem::Syntax { expected }));

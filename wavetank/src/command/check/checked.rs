@@ -4,7 +4,7 @@ use std::{path::Path, sync::atomic::Ordering};
 
 use linearizability::{
     Confirmation, OperationId, Precision, Report, UnknownReason, Verdict, Violation,
-    formats::{CUT_OFF, LeftOut, NOT_FROM_WRITER, Order},
+    formats::{CUT_OFF, LeftOut, NOT_FROM_WRITER, Order, UNCLOSED},
     printable::list,
 };
 
@@ -18,6 +18,7 @@ use super::{
         style::{FAILED, OPEN, PASSED},
     },
     Task,
+    doubt::Doubt,
     otherwise::Otherwise,
     recorded::{Recorded, Summary},
 };
@@ -27,21 +28,18 @@ pub(super) struct CheckedHistory<'a> {
     pub(super) task: &'a Task<'a>,
     pub(super) recorded: &'a dyn Recorded,
     pub(super) report: Report,
+    /// Why the history does not pass, although it is linearizable.
+    pub(super) doubt: Option<Doubt>,
     /// A different verdict, if other options for what the file leaves open lead to one.
     pub(super) otherwise: Option<Otherwise>,
 }
 
 impl CheckedHistory<'_> {
-    /// Returns `true` if the history passed only because it has no response that could be wrong.
-    fn is_vacuous(&self) -> bool {
-        matches!(self.report.verdict, Verdict::Linearizable { .. }) && self.recorded.summary().completed == 0
-    }
-
     fn exit(&self) -> Exit {
         match self.report.verdict {
-            Verdict::Linearizable { .. } => Exit::Passed,
+            Verdict::Linearizable { .. } if self.doubt.is_none() => Exit::Passed,
             Verdict::Violation(_) => Exit::Violation,
-            Verdict::Unknown { .. } => Exit::Inconclusive,
+            Verdict::Linearizable { .. } | Verdict::Unknown { .. } => Exit::Inconclusive,
         }
     }
 
@@ -60,12 +58,6 @@ impl CheckedHistory<'_> {
     /// What the verdict rests on, in sentences.
     fn remarks(&self) -> Vec<String> {
         let mut remarks = Vec::new();
-        if self.is_vacuous() {
-            remarks.push(
-                "Nothing was checked: no operation succeeded, and such a history is always linearizable."
-                    .to_owned(),
-            );
-        }
         if let Verdict::Violation(violation) = &self.report.verdict
             && let Precision::AtMost { undecided_keys } = &violation.precision
         {
@@ -92,14 +84,16 @@ impl CheckedHistory<'_> {
     /// Writes the page.
     fn draw(&self, page: &Path, remarks: &[String]) -> Result<(), Mistake> {
         let title = self.task.path.display().to_string();
-        files::write(files::OutputKind::Page, page, &self.recorded.page(&title, remarks, &self.report))
+        let doubt = self.doubt.map(|doubt| format!("The result is inconclusive: {doubt}."));
+        let text = self.recorded.page(&title, doubt.as_deref(), remarks, &self.report);
+        files::write(files::OutputKind::Page, page, &text)
     }
 
     fn print_json(&self, remarks: &[String], output: &mut Output) {
         let (verdict, first_violating_event) = match &self.report.verdict {
-            Verdict::Linearizable { .. } => ("linearizable", None),
+            Verdict::Linearizable { .. } if self.doubt.is_none() => ("linearizable", None),
             Verdict::Violation(violation) => ("violation", Some(violation.first_bad.0)),
-            Verdict::Unknown { .. } => ("unknown", None),
+            Verdict::Linearizable { .. } | Verdict::Unknown { .. } => ("unknown", None),
         };
         let Summary { events, completed, contents, .. } = self.recorded.summary();
         let line = Object::default()
@@ -109,12 +103,14 @@ impl CheckedHistory<'_> {
             .with("lines", contents.lines)
             .with("events", events)
             .with("completed_operations", completed)
-            .with("nothing_checked", self.is_vacuous())
+            .with("nothing_checked", self.doubt == Some(Doubt::NoAnswer))
             .with("left_out", &contents.left_out)
             .with_any("otherwise", self.otherwise.as_ref())
             .with_any("remarks", Some(remarks).filter(|remarks| !remarks.is_empty()));
         output.json(&match &self.report.verdict {
-            Verdict::Linearizable { .. } => line,
+            Verdict::Linearizable { .. } => {
+                line.with_any("reason", self.doubt.map(|doubt| doubt.to_string()))
+            }
             Verdict::Violation(violation) => {
                 let Violation { keys, precision, core, confirmation, story, .. } = &**violation;
                 let undecided_keys = match precision {
@@ -142,9 +138,14 @@ impl CheckedHistory<'_> {
         let operations = count(recorded.summary().operations, "operation");
         let what = format!("{}, {}, {operations}", task.path.display(), task.format.name());
         match verdict {
-            Verdict::Linearizable { .. } => {
-                output.styled(PASSED, "linearizable", format_args!("  {what}"));
-            }
+            Verdict::Linearizable { .. } => match self.doubt {
+                None => output.styled(PASSED, "linearizable", format_args!("  {what}")),
+                Some(doubt) => {
+                    output.styled(OPEN, "unknown", format_args!("  {what}"));
+                    output.line(format_args!("  {doubt}"));
+                    output.hint(doubt.advice());
+                }
+            },
             Verdict::Violation(violation) => {
                 let Violation { first_bad, story, core, precision, .. } = &**violation;
                 let at = if *precision == Precision::Exact { "at" } else { "at or before" };
@@ -199,7 +200,7 @@ impl CheckedHistory<'_> {
             }
         }
         for LeftOut { what, count, first_line, .. } in &contents.left_out {
-            if is_verbose || [CUT_OFF, NOT_FROM_WRITER].contains(what) {
+            if is_verbose || [CUT_OFF, UNCLOSED, NOT_FROM_WRITER].contains(what) {
                 let times = if *count == 1 { String::new() } else { format!("{} times ", number(*count)) };
                 output.line(format_args!("  skipped: {times}{what}, line {first_line}"));
             }

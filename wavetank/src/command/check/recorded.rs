@@ -26,7 +26,8 @@ pub(super) trait Recorded {
 
     fn judge(&self, budget: Budget, stop: &AtomicBool) -> Report;
 
-    fn page(&self, title: &str, remarks: &[String], report: &Report) -> String;
+    /// The HTML report. With a `doubt`, its verdict is unknown.
+    fn page(&self, title: &str, doubt: Option<&str>, remarks: &[String], report: &Report) -> String;
 
     /// See [`Recording::who_did`].
     fn who_did(&self, operations: &[OperationId]) -> Vec<String>;
@@ -156,8 +157,12 @@ impl<S: Specification> Recorded for Typed<S> {
         (self.checker)(&self.specification, &self.recording.history, budget, stop)
     }
 
-    fn page(&self, title: &str, remarks: &[String], report: &Report) -> String {
-        html::page_with(title, remarks, &self.specification, &self.recording.history, report)
+    fn page(&self, title: &str, doubt: Option<&str>, remarks: &[String], report: &Report) -> String {
+        let (specification, history) = (&self.specification, &self.recording.history);
+        match doubt {
+            Some(doubt) => html::inconclusive_page(title, doubt, remarks, specification, history, report),
+            None => html::page_with(title, remarks, specification, history, report),
+        }
     }
 
     fn who_did(&self, operations: &[OperationId]) -> Vec<String> {

@@ -1,0 +1,78 @@
+//! Finds the reasons why a history does not pass, although its events are linearizable.
+//!
+//! A violation that needs `--strict-cas` is no such reason. In Jepsen, `:fail` only means that an
+//! operation had no effect, and many histories that Knossos accepts depend on that.
+
+use std::fmt;
+
+use linearizability::{
+    Verdict,
+    formats::{CUT_OFF, Order, UNCLOSED},
+};
+
+use super::recorded::Summary;
+
+/// Why a linearizable history is inconclusive.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Doubt {
+    NoAnswer,
+    CutOff { line: u64 },
+    ViolationByTime,
+    UnknownByTime,
+}
+
+impl Doubt {
+    /// Returns the first doubt. `judge_by_time` gives the verdict of the events in timestamp order.
+    pub(super) fn find(
+        summary: &Summary<'_>,
+        judge_by_time: impl FnOnce() -> Option<Verdict>,
+    ) -> Option<Self> {
+        if summary.completed == 0 {
+            return Some(Self::NoAnswer);
+        }
+        let mut left_out = summary.contents.left_out.iter();
+        if let Some(end) = left_out.find(|left_out| [CUT_OFF, UNCLOSED].contains(&left_out.what)) {
+            return Some(Self::CutOff { line: end.first_line });
+        }
+        // Correct recordings have small contradictions too, because the clocks of their clients differ.
+        if summary.order != Order::DoubtfulFile {
+            return None;
+        }
+        match judge_by_time() {
+            Some(Verdict::Linearizable { .. }) => None,
+            Some(Verdict::Violation(_)) => Some(Self::ViolationByTime),
+            Some(Verdict::Unknown { .. }) | None => Some(Self::UnknownByTime),
+        }
+    }
+
+    /// What to do next.
+    pub(super) fn advice(self) -> &'static str {
+        match self {
+            Self::NoAnswer => {
+                "check that the clients reach the servers, and that the test records their responses"
+            }
+            Self::CutOff { .. } => {
+                "record the history to its end. To check only the complete events, repair the file's end"
+            }
+            Self::ViolationByTime | Self::UnknownByTime => {
+                "if the timestamps are right, pass --by-time. If the order of the lines is right, remove the timestamps"
+            }
+        }
+    }
+}
+
+impl fmt::Display for Doubt {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let disorder = "the timestamps contradict the order of the lines";
+        match self {
+            Self::NoAnswer => write!(f, "nothing was checked, because no operation succeeded"),
+            Self::CutOff { line } => {
+                write!(f, "the file is cut off in line {line}, so responses may be missing")
+            }
+            Self::ViolationByTime => write!(f, "{disorder}, and show a violation"),
+            Self::UnknownByTime => {
+                write!(f, "{disorder}, and the budget ran out before their order was checked")
+            }
+        }
+    }
+}
