@@ -67,7 +67,7 @@ use crate::{
     random::run::Verdict,
 };
 use position::SearchTurn;
-use scope::Interruption;
+use scope::{CAMPAIGN, Interruption};
 pub use scope::{Possibility, Scope};
 use tree::Tree;
 use worker::{Make, Part, Worker};
@@ -78,6 +78,11 @@ pub use crate::compat::exhaustive::*;
 
 /// The kind of step that is a recovery.
 const RECOVER: &str = "recover";
+
+/// Why a search proves little if its campaigns were all lost, and the usual cause.
+const NO_ELECTION: &str = "no `campaign` won an election, so no change of leader was checked. Time does not \
+    pass in a search, so a server that has a leader may refuse every candidate: set `check_quorum: false` and \
+    `pre_vote: false` in `cluster`";
 
 /// The results of a search so far. Each progress update can be saved to resume the search later.
 /// See [`Begun`].
@@ -103,6 +108,9 @@ pub struct Searched {
     pub ending: Ending,
     /// Why the search proves nothing although it is complete.
     doubt: Option<String>,
+    /// Whether the scope allows campaigns, and no server has become leader yet.
+    #[serde(default)]
+    lacks_election: bool,
     /// For each kind of step that was refused, the first reason.
     refused: BTreeMap<usize, String>,
     /// Which checks were exercised, one bit for each.
@@ -159,6 +167,7 @@ impl Searched {
             unrecognised: None,
             ending: Ending::interrupted(),
             doubt: None,
+            lacks_election: scope.options.iter().any(|option| option.name == CAMPAIGN),
             refused: BTreeMap::new(),
             exercised: begin.checker().checks().exercised(),
             level: 0..1,
@@ -167,7 +176,8 @@ impl Searched {
     }
 
     /// Returns the verdict. A complete search is inconclusive if some event in the scope was never
-    /// possible, because the search then proves nothing about that event.
+    /// possible, because the search then proves nothing about that event. The same holds if the scope
+    /// allows [campaigns](Possibility::campaign), and no server ever became leader.
     pub fn verdict(&self) -> Verdict {
         let never = self.kinds.iter().enumerate().skip(1).find(|(_, (_, times))| *times == 0);
         match (&self.ending, &self.doubt, never) {
@@ -180,6 +190,9 @@ impl Searched {
                 let reason = self.refused.get(&kind).map(|reason| format!(": {reason}")).unwrap_or_default();
                 Verdict::Inconclusive(format!("`{name}` was never possible{reason}"))
             }
+            (Ending::Complete, None, None) if self.lacks_election => {
+                Verdict::Inconclusive(NO_ELECTION.to_owned())
+            }
             (Ending::Complete, None, None) => Verdict::Pass,
         }
     }
@@ -187,6 +200,7 @@ impl Searched {
     /// Adds what was found from a few states, but not the next states.
     fn add(&mut self, part: &mut Part) {
         self.exercised |= part.exercised;
+        self.lacks_election &= !part.has_election;
         for ((_, all), times) in self.kinds.iter_mut().zip(&part.kinds) {
             *all += times;
             self.steps += times;

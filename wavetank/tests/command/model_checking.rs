@@ -104,3 +104,16 @@ fn all_scopes_of_a_folder_are_searched() {
     assert!(files.len() == 2 && files[0].ends_with("one.ron") && files[1].ends_with("two.ron"), "{files:?}");
     fs::remove_dir_all(&folder).expect("it is there");
 }
+
+#[test]
+fn a_search_in_which_no_campaign_can_win_is_inconclusive() {
+    let with_defaults = |name: &str, may: &str| {
+        let rest = format!("script: [elect(n2), settle], may: ({may})");
+        file(name, &format!("Scenario(story: \"s\", cluster: (voters: 2), {rest})"))
+    };
+    let sticky = with_defaults("sticky.ron", "campaign: 1, put: 1");
+    wavetank(&["model-check", &sticky]).exited(3).says("no `campaign` won").says("`check_quorum: false`");
+    for may in ["campaign: 1, in_order: true, steps: [crash(n2)]", "steps: [campaign(n1)]"] {
+        wavetank(&["model-check", &with_defaults("not-sticky.ron", may)]).exited(0);
+    }
+}

@@ -14,6 +14,9 @@ use crate::{
     script::{Scene, Step},
 };
 
+/// The name of [`Possibility::campaign`].
+pub(super) const CAMPAIGN: &str = "campaign";
+
 /// The events that can occur during a search, in addition to message deliveries.
 #[derive(Debug, Default)]
 pub struct Scope {
@@ -112,7 +115,7 @@ impl Possibility {
     /// Triggers an election timeout on any server that is not a leader. No time passes on the other
     /// servers.
     pub fn campaign(times: u8) -> Self {
-        Self::new("campaign", times, |cluster, _| {
+        Self::new(CAMPAIGN, times, |cluster, _| {
             let others = running(cluster).filter(|server| !leads(server));
             others.map(|server| Action::Order { server: server.id, control: Control::Campaign }).collect()
         })

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, iter, ops::Range};
 
-use wavetank_process::StateHasher;
+use wavetank_process::{StateHasher, raft_core::Term};
 
 use super::{
     Ending, Scope,
@@ -28,6 +28,8 @@ pub(super) struct Part {
     pub(super) refused: BTreeMap<usize, String>,
     /// Which checks were exercised, one bit for each.
     pub(super) exercised: u64,
+    /// Whether a step has made a server the leader.
+    pub(super) has_election: bool,
     /// How many of the next states cannot be recognised, and why not.
     pub(super) unrecognised: u64,
     pub(super) why_unrecognised: Option<Unrecognised>,
@@ -205,8 +207,10 @@ impl<'s> Worker<'s> {
     /// Takes a turn. `None` if it is impossible.
     fn take(&mut self, turn: SearchTurn, all: &[Next], now: Position, part: &mut Part) -> Option<Position> {
         let kind = all[usize::from(turn.step)].place();
+        let term_before = term_of_leader(&now.cluster);
         match now.after(self.scope, all, turn, &mut self.hasher) {
             Ok(after) => {
+                part.has_election |= term_before < term_of_leader(&after.cluster);
                 let interruption = turn.interruption.and_then(|(what, _)| self.scope.place_of(what));
                 part.count(kind, interruption, &after);
                 Some(after)
@@ -239,6 +243,11 @@ impl<'s> Worker<'s> {
         let violation = violation.expect("the same steps lead to the same violation");
         Ending::Violation { violation, recording }
     }
+}
+
+/// The latest term that has a leader.
+fn term_of_leader(cluster: &Cluster) -> Option<Term> {
+    Some(cluster.leading_server()?.observation?.term)
 }
 
 /// Whether a cluster recovers.
