@@ -574,17 +574,28 @@ impl Harness {
         gate: &Gate,
         shows_trace: bool,
     ) -> Result<(), Failure> {
+        let scenario = scenario::load(path).map_err(|mistake| Failure::Mistake(Box::new(mistake)))?;
+        single::play_cases(scenario, |case| self.play_case_as_written(&case, path, place, gate, shows_trace))
+    }
+
+    fn play_case_as_written(
+        &self,
+        scenario: &scenario::Scenario,
+        path: &Path,
+        place: &Place,
+        gate: &Gate,
+        shows_trace: bool,
+    ) -> Result<(), Failure> {
         let mistaken = |mistake| Failure::Mistake(Box::new(mistake));
-        let scenario = scenario::load(path).map_err(mistaken)?;
         let breakpoint = shows_trace.then(Breakpoint::from_environment).transpose()?;
         let (Outcome { verdict, trace, events, .. }, tally) =
-            play::play_warned(&scenario, self.tested.subject(), play::TRACE.into());
+            play::play_warned(scenario, self.tested.subject(), play::TRACE.into());
         if shows_trace {
             print_trace(&trace);
         }
         let verdict = verdict.map_err(mistaken)?;
         breakpoint.map_or(Ok(()), |breakpoint| breakpoint.assert_reached(events))?;
-        let name = path.file_stem().unwrap_or_default().to_string_lossy();
+        let name = scenario.name_of_case();
         let violation = match verdict {
             Verdict::Fail(violation) if gate.admits(&violation, Source::Scenario(&name)) => return Ok(()),
             Verdict::Fail(violation) => violation,
@@ -598,7 +609,7 @@ impl Harness {
             }
         };
         let account = Account::of(violation, trace, events);
-        Err(self.broken_scenario(&scenario, path.to_owned(), account, place))
+        Err(self.broken_scenario(scenario, path.to_owned(), account, place))
     }
 
     fn is_accepted(&self, verdict: &Verdict, is_over_budget: bool) -> bool {

@@ -1,7 +1,9 @@
 //! Runs scenarios. The [`Player`] executes the steps, and this module maps a failing step to its
 //! location in the file.
 
-use std::cell::{Cell, OnceCell, RefCell};
+mod situation;
+
+use std::cell::{Cell, LazyCell, OnceCell, RefCell};
 
 use wavetank_sim::{
     checking::{invariants::Warnings, names},
@@ -10,7 +12,7 @@ use wavetank_sim::{
         event::{Event, Fingerprint, What},
     },
     random::run::{self, Report, Verdict},
-    script::{Condition, Failure, Instead, Played, Player, RoleName, ScenarioCluster, Step},
+    script::{Condition, Failure, Instead, Played, Player, Repertoire, RoleName, ScenarioCluster, Step},
 };
 
 use crate::{
@@ -19,8 +21,8 @@ use crate::{
         mistake::{Cause, Mistake},
         scenario::{Refuser, Scenario, Scripted, given},
     },
-    precondition::{self, Moment},
 };
+use situation::Situation;
 
 /// Keeps only the trace.
 pub(crate) const TRACE: Keep = Keep { trace: true, recording: false, messages: false };
@@ -58,7 +60,7 @@ impl Outcome {
 
 /// Runs a scenario and returns its outcome.
 ///
-/// A subject lasts for one run, so this leaves out the `variants` of an exam question. To run them too, pass
+/// A subject lasts for one run, so this leaves out the scenario's `variants`. To run them too, pass
 /// each of its [cases](Scenario::cases).
 pub fn play(scenario: &Scenario, subject: Subject<'_>) -> Outcome {
     play_with(scenario, subject, TRACE, &as_written).0
@@ -158,25 +160,15 @@ pub(crate) struct Asked {
 /// Plays a question of the exam. Its `script` sets the scene, as in [`examine`], and `then` has the
 /// decisive steps. An expectation among these is the rule itself: the question fails if it does not hold.
 pub(crate) fn ask(question: &Scenario, subject: Subject<'_>) -> Asked {
-    // The number of the last event before the decisive steps, once they have begun.
-    let script_end = Cell::new(None);
+    let situation = Situation::of(question);
     let unmet = Cell::new(None);
-    let wrong_state = RefCell::new(None);
-    let check_state = |moment, player: &Player| {
-        let mut preconditions = question.preconditions.iter().enumerate();
-        let found = preconditions.find_map(|(position, (precondition, _))| {
-            Some((position, precondition.unmet_at(moment, player)?))
-        });
-        wrong_state.replace_with(|earlier| earlier.take().or(found));
-    };
     let needless_defeat = OnceCell::new();
     let take = |player: &mut Player, position, scripted: &Scripted| {
         if position < question.script.len() {
             return set_the_scene(question, player, scripted);
         }
         if position == question.script.len() {
-            script_end.set(Some(player.cluster().events()));
-            check_state(Moment::Start, player);
+            situation.begin(player);
         }
         let played = match (take_in_question(question, player, scripted), &scripted.step) {
             // Time has passed, and all those messages have not led to the condition.
@@ -200,7 +192,7 @@ pub(crate) fn ask(question: &Scenario, subject: Subject<'_>) -> Asked {
             )));
         }
         if position + 1 == question.script.len() + question.then.len() {
-            check_state(Moment::End, player);
+            situation.end(player);
         }
         played
     };
@@ -231,19 +223,16 @@ pub(crate) fn ask(question: &Scenario, subject: Subject<'_>) -> Asked {
     if let (Ok(Verdict::Pass), Some(mistake)) = (&outcome.verdict, needless_defeat.into_inner()) {
         outcome.verdict = Err(mistake);
     }
-    if let (Ok(Verdict::Pass), Some(script_end)) = (&outcome.verdict, script_end.get()) {
-        let preconditions = question.preconditions.iter().map(|(precondition, _)| precondition);
-        let missing = || precondition::missing_event(preconditions, &outcome.trace, script_end, &declared);
-        if let Some((position, why)) = wrong_state.take().or_else(missing) {
-            let (_, place) = question.preconditions[position];
-            outcome.verdict = Err(question.mistake(place, "this precondition was not met", why));
-        }
+    if outcome.verdict == Ok(Verdict::Pass)
+        && let Some(mistake) = situation.unmet(&outcome.trace, &declared)
+    {
+        outcome.verdict = Err(mistake);
     }
     Asked {
         outcome,
         warnings: watched.tally.warnings,
         deviations: watched.deviations,
-        was_decisive: script_end.get().is_some(),
+        was_decisive: situation.has_begun(),
         is_unsteered,
     }
 }
@@ -324,7 +313,7 @@ pub fn play_expecting(
 /// When the script has a mistake, such as a step that cannot be taken.
 #[cfg(feature = "cli")]
 pub(crate) fn replay(scenario: &Scenario, subject: Subject<'_>, journal: Journal) -> Result<Report, Mistake> {
-    let (played, _, report) = scenario.play_whole(player(scenario, subject, journal)?, &as_written);
+    let (played, _, report) = scenario.play_whole(subject, journal, &as_written)?;
     played.map(|()| report)
 }
 
@@ -383,6 +372,9 @@ fn as_written(player: &mut Player, _: usize, scripted: &Scripted) -> Played {
     take_step(player, &scripted.step)
 }
 
+/// The mistake in the steps of a run, the skipped steps, and the report.
+type Whole = (Result<(), Mistake>, Vec<String>, Report);
+
 /// What the checks have seen, beside the verdict.
 #[derive(Default)]
 struct Watched {
@@ -429,8 +421,8 @@ fn play_with(
     journal: impl Into<Journal>,
     take: Take<'_>,
 ) -> (Outcome, Watched) {
-    let (played, passed_over, report) = match player(scenario, subject, journal) {
-        Ok(player) => scenario.play_whole(player, take),
+    let (played, passed_over, report) = match scenario.play_whole(subject, journal.into(), take) {
+        Ok(played) => played,
         Err(mistake) => return (Outcome::refused(mistake), Watched::default()),
     };
     let Report { verdict, trace, events, hash, checks, tally, allowed, .. } = report;
@@ -441,10 +433,12 @@ fn play_with(
 }
 
 impl Scenario {
-    /// The same scenario with the steps of `then` at the end of `script`, where none is skipped.
+    /// The same scenario with the steps of `then` at the end of `script`, where none is skipped. The
+    /// caller checks the preconditions, because they refer to `then`.
     fn as_one_script(&self) -> Self {
         let mut whole = self.clone();
         whole.script.append(&mut whole.then);
+        whole.preconditions.clear();
         whole
     }
 
@@ -470,23 +464,36 @@ impl Scenario {
                 played => played,
             },
         };
-        let (played, _, report) = self.play_whole(player(self, subject, keep)?, &take);
+        let (played, _, report) = self.play_whole(subject, keep.into(), &take)?;
         played.map(|()| (report, skipped.take()))
     }
 
-    /// Plays `script` and `then`. Returns the mistake in them, the skipped steps, and the report.
-    fn play_whole(&self, mut player: Player, take: Take<'_>) -> (Result<(), Mistake>, Vec<String>, Report) {
+    /// Plays `script` and `then`.
+    ///
+    /// # Errors
+    /// When the implementation cannot begin as the scenario demands.
+    fn play_whole(&self, subject: Subject<'_>, journal: Journal, take: Take<'_>) -> Result<Whole, Mistake> {
+        let (programs, blank_recorder) = (subject.programs, subject.recorder.blank());
+        let mut player = player(self, subject, journal)?;
         let mut ended = self.play_script(&mut player, take);
         let idle = player.idle_fault().filter(|_| ended == Ok(None));
         let were_lost = idle.is_some_and(|step| player.has_rule_missed_lost_message(step));
         let late_refusal = self.late_refusal(&player).filter(|_| ended == Ok(None));
+        let situation = Situation::of(self);
         if ended == Ok(None) {
+            situation.begin(&player);
             ended = self.play_rest(&mut player);
+            situation.end(&player);
         }
+        let repertoire = Repertoire::of(&player);
+        // A fix may have removed the place at which a failing run was preempted.
+        let idle = idle
+            .or(player.idle_preemptions().next().filter(|_| ended == Ok(None) && self.breaks().is_none()));
+        let idle_in_rest = player.idle_fault().filter(|step| self.script.len() <= *step);
         let steps = self.script.iter().chain(&self.then).collect::<Vec<_>>();
-        let skipped = player.skipped.iter().copied().chain(player.idle_preemptions());
+        let skipped = player.skipped.iter().copied().chain(player.idle_preemptions()).chain(idle_in_rest);
         let passed_over = skipped.map(|step| self.heading(steps[step])).collect();
-        let report = match &ended {
+        let mut report = match &ended {
             Ok(None) => run::conclude(player, self.run_options(Vec::new()), run::RECOVERY_LIMIT),
             Ok(Some(verdict)) => run::end(player.into_cluster(), verdict.clone()),
             Err(mistake) => run::end(player.into_cluster(), Verdict::Inconclusive(mistake.to_string())),
@@ -496,6 +503,7 @@ impl Scenario {
             let reason = match steps[step].step {
                 _ if were_lost => "all messages that matched this rule were lost anyway, as on a cut link",
                 Step::KeepDropping(_) | Step::KeepHolding(_) => "no message matched this rule",
+                Step::Preempt(..) => "no thread reached this place",
                 _ => "the script ended before the step took effect",
             };
             ended = Err(self.mistake(steps[step].place, "this step had no effect", reason));
@@ -503,7 +511,44 @@ impl Scenario {
         if let Some(mistake) = late_refusal.filter(|_| !matches!(report.verdict, Verdict::Fail(_))) {
             ended = Err(mistake);
         }
-        (ended.map(drop), passed_over, report)
+        if ended.is_ok() && report.verdict == Verdict::Pass {
+            let control = || {
+                let recorder = blank_recorder.unwrap_or_else(|| Subject::new(programs).recorder);
+                // A violation would end the control run early, and is no part of this scenario.
+                Repertoire::of_control_run(self.cluster(), Subject { programs, recorder, checks: Vec::new() })
+            };
+            if let Some(mistake) = self.unmatchable_condition(&repertoire, control) {
+                ended = Err(mistake);
+            }
+            // Only a trace shows whether the events happened.
+            if !self.preconditions.is_empty()
+                && !report.trace.is_empty()
+                && let Some(unmet) = situation.unmet(&report.trace, &programs[0].declared())
+            {
+                report.verdict = Verdict::Inconclusive(unmet.without_level());
+            }
+        }
+        Ok((ended.map(drop), passed_over, report))
+    }
+
+    /// Returns the error for the first condition on messages that neither this run nor a `control` run has.
+    fn unmatchable_condition(
+        &self,
+        own: &Repertoire,
+        control: impl FnOnce() -> Repertoire,
+    ) -> Option<Mistake> {
+        let control = LazyCell::new(control);
+        let unmatchable = self.script.iter().chain(&self.then).find(|scripted| {
+            let condition = scripted.step.condition();
+            condition.is_some_and(|it| own.lacks_messages_of(it) && control.lacks_messages_of(it))
+        })?;
+        let advice = format!(
+            "the implementation sent no such message, here or in a separate run with elections, snapshots and \
+             transfers. Its servers send each other {:?}. If it does have this message, cause one earlier in the \
+             script, and then use `reset_counts`",
+            control.peer_kinds()
+        );
+        Some(self.mistake(unmatchable.place, "no message can match this condition", advice))
     }
 
     /// Returns the error for the first step that a server has refused during a later one, unless that is allowed.
@@ -551,6 +596,13 @@ impl Scenario {
                 _ if player.cluster().violation().is_some() => break,
                 Ok(()) => (),
                 Err(failure @ Failure::Expectation(_)) => return self.fail(player, failure, scripted),
+                // A fix can make a step impossible, but it cannot excuse a condition that was never decided.
+                Err(failure @ Failure::Endless(_)) if scripted.step.condition().is_some() => {
+                    return self.fail(player, failure, scripted);
+                }
+                Err(failure) if player.cannot_decide(&scripted.step) => {
+                    return self.fail(player, failure, scripted);
+                }
                 Err(_) => player.skipped.push(position),
             }
         }

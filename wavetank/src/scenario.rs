@@ -7,6 +7,8 @@
 //! - `seed`: a seed for its timers and latencies, as `wavetank run --seeds` reports it;
 //! - `given`: the initial [disk contents](Given) of the servers, if any;
 //! - `script`: the [steps](Step) to execute. The scenario fails if an `expect` step does not hold;
+//! - `variants`: other cases of the scenario. Each says how it differs in `about`, and replaces some
+//!   sections or adds steps in `more`;
 //! - `may`: what can happen after the script. `wavetank model-check` uses this to try [every
 //!   possible run](crate::sim::exhaustive) from that point.
 //!

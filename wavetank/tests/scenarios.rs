@@ -326,7 +326,7 @@ fn a_variant_inherits_the_parts_that_it_leaves_out() {
 }
 
 #[test]
-fn a_question_is_played_without_its_variants() {
+fn one_subject_plays_a_question_without_its_variants() {
     assert_eq!(play_text(WITH_VARIANTS).verdict, Ok(Verdict::Pass));
     let unnamed = scenario::parse("question.ron", &WITH_VARIANTS.replace(r#"about: "alone", "#, ""));
     assert!(unnamed.unwrap_err().expected().contains("`about`"));

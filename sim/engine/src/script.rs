@@ -25,12 +25,15 @@ mod scene;
 mod messages;
 mod evaluation;
 mod sight;
+mod repertoire;
 mod settings;
 mod player;
 
 #[doc(hidden)] // Internal.
 pub use player::LateRefusal;
 pub use player::{Failure, Played, Player};
+#[doc(hidden)] // Internal.
+pub use repertoire::Repertoire;
 pub use scene::Instead;
 #[doc(hidden)] // Internal.
 pub use scene::Scene;

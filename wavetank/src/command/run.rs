@@ -1,5 +1,6 @@
 //! `wavetank run`: runs scenarios and saved runs.
 
+mod case;
 mod ignored;
 
 use std::{
@@ -9,8 +10,6 @@ use std::{
 
 use crate::{
     files::{
-        io,
-        mistake::Place,
         page::{self, Drawing, Row},
         scenario::{self, Scenario},
     },
@@ -29,7 +28,6 @@ use wavetank_sim::{
 use super::{
     dump,
     exit::{Exit, exit_codes},
-    file_kind::FileKind,
     files::{self, OutputKind},
     implementations,
     input::{Seeds, files_and_implementation, implementation_parser, parse_seed, parse_seeds, seed},
@@ -45,12 +43,13 @@ use super::{
     target::Target,
     trace::TracePrinter,
 };
+use case::Case;
 
 /// Run scenarios
 ///
 /// A scenario is a file that describes, step by step, what happens in a cluster and what to expect.
-/// No other faults are injected. If you pass a folder, every .ron file in it is run. A step that is
-/// impossible or has no effect is reported as an error in the file.
+/// No other faults are injected. If you pass a folder, every .ron file in it is run. Each variant of
+/// a scenario is run too. A step that is impossible or has no effect is reported as an error in the file.
 #[derive(Debug, Args)]
 #[command(after_help = concat!(
     "Examples:\n",
@@ -123,11 +122,10 @@ pub(super) fn run(arguments: &Arguments, output: &mut Output) -> Result<Exit, Mi
     let mut warnings = BTreeMap::new();
     let files = scenario_files(paths)?;
     files::assert_kept(&files, &[&arguments.html])?;
-    for path in files {
+    for case in files.iter().flat_map(|path| Case::all_in(path, implementation)) {
         let mut printer = TracePrinter::new(arguments.trace, arguments.json);
         let played = play_seeds(arguments, &gate, |seed| {
-            let played =
-                PlayedFile::of(&path, implementation, arguments.timer_seed, seed, &mut printer, output);
+            let played = PlayedFile::of(&case, arguments.timer_seed, seed, &mut printer, output);
             played.add_warnings(&mut warnings);
             played
         });
@@ -272,7 +270,7 @@ pub(super) fn scenario_files(paths: &[PathBuf]) -> Result<Vec<PathBuf>, Mistake>
     Ok(files)
 }
 
-/// A scenario file and its result.
+/// A [`Case`] and its result.
 struct PlayedFile {
     file: String,
     name: String,
@@ -289,35 +287,15 @@ struct PlayedFile {
 }
 
 impl PlayedFile {
-    /// Plays the run in a file.
+    /// Plays a case.
     fn of(
-        path: &Path,
-        implementation: Option<&str>,
+        case: &Case,
         timer_seed: Option<u64>,
         seed: Option<u64>,
         printer: &mut TracePrinter,
         output: &mut Output,
     ) -> Self {
-        let name = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
-        let file = path.display().to_string();
-        let source = match io::read(path, io::MAX_RUN_BYTES) {
-            Ok(source) => source,
-            Err(error) => {
-                let outcome =
-                    Outcome::refused(crate::files::mistake::Mistake::unreadable(file.clone(), &error));
-                return Self {
-                    file,
-                    name,
-                    target: None,
-                    outcome,
-                    warnings: Vec::new(),
-                    is_known: false,
-                    seed: None,
-                    ignored: Vec::new(),
-                };
-            }
-        };
-        let target = Target::in_text(&file, &source, implementation, FileKind::Scenario);
+        let Case { file, name, target } = case.clone();
         let played = target.and_then(|mut target| {
             if let Some(seed) = timer_seed {
                 target.seed_timers(seed);
@@ -330,7 +308,8 @@ impl PlayedFile {
                     play::play_warned(scenario, target.subject(), journal)
                 }),
                 None => {
-                    let report = printer.stream(output, play::TRACE, |journal| target.play(journal))?;
+                    let report = printer.stream(output, play::TRACE, |journal| target.play(journal));
+                    let report = report.map_err(|mistake| case::in_file(&file, "", mistake))?;
                     let verdict = Ok(replay::verdict_of(&target, &report, None));
                     let Report { trace, events, hash, tally, .. } = report;
                     (Outcome { verdict, passed_over: Vec::new(), trace, events, hash }, tally)
@@ -339,19 +318,8 @@ impl PlayedFile {
             let warnings = target.warnings(&tally.warnings);
             Ok((Some(target), outcome, warnings))
         });
-        let (target, outcome, warnings) = played.unwrap_or_else(|mistake| {
-            let mistake = match mistake {
-                Mistake::Saved(mistake) | Mistake::Scenario(mistake) => mistake,
-                other => crate::files::mistake::Mistake::new(
-                    &file,
-                    &source,
-                    Place::whole(&source),
-                    other.in_a_line(),
-                    "",
-                ),
-            };
-            (None, Outcome::refused(mistake), Vec::new())
-        });
+        let (target, outcome, warnings) =
+            played.unwrap_or_else(|mistake| (None, Outcome::refused(mistake), Vec::new()));
         let seed = target.as_ref().and_then(Target::scenario).and(seed);
         Self { file, name, target, outcome, warnings, is_known: false, seed, ignored: Vec::new() }
     }
@@ -500,12 +468,6 @@ impl PlayedFile {
         {
             output.line(format_args!("  this file turns off these rules: {}", allowed.join(", ")));
         }
-        if self.scenario().is_some_and(Scenario::has_variants) {
-            output.line(format_args!(
-                "  without its variants. The exam runs them too, with --only {}",
-                self.name
-            ));
-        }
         for caveat in self.caveats() {
             output.styled(OPEN, "warning", format_args!(": {caveat}"));
         }
@@ -527,6 +489,7 @@ impl PlayedFile {
     fn print_json(&self, output: &mut Output) {
         let Outcome { verdict, passed_over, events, hash, .. } = &self.outcome;
         let line = Object::default().with("file", &self.file).with("name", &self.name);
+        let line = line.with_any("variant", self.scenario().and_then(|scenario| scenario.variant.as_ref()));
         let line = match verdict {
             Ok(verdict) => line.with_verdict(verdict),
             Err(mistake) => {

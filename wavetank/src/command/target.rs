@@ -62,7 +62,7 @@ impl GivenRun {
                 "if you trust this service file, put --implementation before it",
             ));
         }
-        Target::find(&self.target, self.implementation.given())
+        Target::find(&self.target, self.implementation.given()).map(Target::first_case_to_show)
     }
 
     /// The command that applies a subcommand to the same run.
@@ -193,6 +193,33 @@ impl Target {
         Ok(Self { name: path.to_owned(), options, programs, source, saved_seed, tested })
     }
 
+    /// The run itself, and one for each variant of a scenario.
+    pub(super) fn into_cases(self) -> (Self, Vec<Self>) {
+        let Source::Scenario(scenario) = self.source else { return (self, Vec::new()) };
+        let (first, variants) = scenario.into_cases();
+        let first = Self { source: Source::Scenario(Box::new(first)), ..self };
+        let target = |variant: Scenario| Self {
+            name: first.name.clone(),
+            options: variant.run_options(first.options.programs.clone()),
+            programs: first.programs.clone(),
+            source: Source::Scenario(Box::new(variant)),
+            saved_seed: None,
+            tested: first.tested.clone(),
+        };
+        let variants = variants.into_iter().map(target).collect();
+        (first, variants)
+    }
+
+    /// The case for a subcommand that takes a single run: the first that does not pass, if there is one.
+    fn first_case_to_show(self) -> Self {
+        let (first, variants) = self.into_cases();
+        let passes = |case: &Self| case.play(play::TRACE).is_ok_and(|report| report.verdict == Verdict::Pass);
+        if variants.is_empty() || !passes(&first) {
+            return first;
+        }
+        variants.into_iter().find(|variant| !passes(variant)).unwrap_or(first)
+    }
+
     /// Replaces the timer seed of a scenario. A saved run has its own choices.
     pub(super) fn seed_timers(&mut self, seed: u64) {
         if let Source::Scenario(scenario) = &mut self.source {
@@ -297,7 +324,9 @@ impl Target {
 
     /// The run and its implementation: `seed 17 of raft-core`.
     pub(super) fn title(&self) -> String {
-        format!("{} of {}", self.name, self.implementation())
+        // The path of a variant names it too.
+        let name = self.scenario().map_or(&*self.name, Scenario::path);
+        format!("{name} of {}", self.implementation())
     }
 
     /// A short name for use in file names.

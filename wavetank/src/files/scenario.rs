@@ -57,9 +57,9 @@ pub struct Scenario {
     pub(crate) preconditions: Vec<(Precondition, Place)>,
     /// The server that may refuse a transfer without ending the scenario.
     pub(crate) may_refuse: Option<Refuser>,
-    /// If an exam question has variants: the question without them, and each of them.
+    /// If the scenario has variants: the scenario without them, and each of them.
     cases: Vec<Self>,
-    /// If this is a variant: how it differs from its question.
+    /// If this is a variant: how it differs from its scenario.
     pub(crate) variant: Option<String>,
     /// What can happen after the script, in an exhaustive search.
     may: Option<(May, Place)>,
@@ -144,16 +144,16 @@ impl Scenario {
         self.implementation.is_none() && self.implementation_in_comment.is_some()
     }
 
-    /// Returns the scenarios that the exam runs for this question: the question itself, and then each of its
-    /// `variants`.
+    /// Returns the scenario without its `variants`, and then each of those.
     pub fn cases(&self) -> &[Self] {
         if self.cases.is_empty() { std::slice::from_ref(self) } else { &self.cases }
     }
 
-    /// Whether this is an exam question with further cases, which only the exam plays.
-    #[cfg(feature = "cli")]
-    pub(crate) fn has_variants(&self) -> bool {
-        !self.cases.is_empty()
+    /// Splits the scenario into its [cases](Self::cases). The first one keeps the text of the file, so that
+    /// errors name the right lines.
+    pub(crate) fn into_cases(mut self) -> (Self, Vec<Self>) {
+        let variants = std::mem::take(&mut self.cases).into_iter().skip(1).collect();
+        (self, variants)
     }
 
     /// The scenario's cluster, to play it with other settings.
@@ -386,18 +386,7 @@ pub(crate) fn parse_script(path: &str, source: &str) -> Result<Scenario, Mistake
     validate::validate(&scenario)?;
     scenario.vary_timing(seed.unwrap_or(0));
     if !file.variants.is_empty() {
-        for case in variants::cases(source).map_err(|error| mistake(whole, error))? {
-            if !scenario.cases.is_empty() && (case.about.is_none() || case.is_whole_question) {
-                let expected = "expected `about` in each variant, with a phrase that says how it differs, \
-                                and neither `story` nor `variants`";
-                return Err(scenario.mistake(scenario.place_of("variants"), "invalid variant", expected));
-            }
-            // An error shows lines of the variant's own text, which the file does not have.
-            let shown =
-                case.about.as_ref().map_or_else(|| path.to_owned(), |it| format!("{path}, variant {it:?}"));
-            let parsed = parse_script(&shown, &case.source)?;
-            scenario.cases.push(Scenario { name: scenario.name.clone(), variant: case.about, ..parsed });
-        }
+        scenario.cases = variants::parse(&scenario)?;
     }
     Ok(scenario)
 }

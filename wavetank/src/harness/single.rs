@@ -35,7 +35,7 @@ thread_local! {
 impl Harness {
     /// Runs a script with all checks enabled, and returns the completed run. The script can be a
     /// file, a string or a list of steps; see [`Playable`]. It does not have to contain any
-    /// expectations.
+    /// expectations. If it has `variants`, they must pass too, and the returned run is the one without them.
     ///
     /// ```
     /// # use wavetank_raft_core::RaftCore as MyRaft;
@@ -96,15 +96,8 @@ impl Harness {
         let scenario = scenario.map_err(|mistake| Failure::Script(Box::new(mistake)))?;
         for seed in seeds {
             let varied = Playable { scenario: scenario.with_seed(seed), skipping };
-            let Err(mut failure) = self.play_script(varied, &place, false) else { continue };
-            let note = format!("this happens with seed {seed}");
-            match &mut failure {
-                Failure::Scenario(broken) => broken.account.violation.message += &format!("\n{note}"),
-                Failure::Script(mistake) => **mistake = mistake.clone().with(&note),
-                Failure::Unjudged { reason, .. } => *reason += &format!("; {note}"),
-                _ => (),
-            }
-            return Err(failure);
+            let played = self.play_script(varied, &place, false);
+            played.map_err(|failure| noted(failure, &format!("this happens with seed {seed}")))?;
         }
         Ok(())
     }
@@ -215,11 +208,23 @@ impl Harness {
         place: &Place,
         is_shown: bool,
     ) -> Result<Run, Failure> {
+        let Playable { scenario, skipping } = script;
+        let scenario = scenario.map_err(|mistake| Failure::Script(Box::new(mistake)))?;
+        play_cases(scenario, |case| self.play_case(case, skipping, place, is_shown))
+    }
+
+    fn play_case(
+        &self,
+        case: Scenario,
+        skipping: Skipping,
+        place: &Place,
+        is_shown: bool,
+    ) -> Result<Run, Failure> {
         let mistaken = |mistake| Failure::Script(Box::new(mistake));
-        let scenario = self.fitted(script.scenario.map_err(mistaken)?);
+        let scenario = self.fitted(case);
         let keep = Keep { trace: true, ..Keep::default() };
         let (report, skipped) =
-            scenario.play_in_test(self.tested.subject(), script.skipping, keep).map_err(mistaken)?;
+            scenario.play_in_test(self.tested.subject(), skipping, keep).map_err(mistaken)?;
         if is_shown {
             super::print_trace(&report.trace);
         }
@@ -227,11 +232,11 @@ impl Harness {
             Verdict::Fail(violation) => {
                 skipped::stop_counting(self.tested.name());
                 let account = Account::of(violation, report.trace, report.events);
-                Err(self.broken(&scenario, script.skipping, account, place))
+                Err(self.broken(&scenario, skipping, account, place))
             }
             accepted if self.is_accepted(&accepted, report.tally.is_over_budget) => {
                 self.warn_briefly(&report.tally.warnings);
-                if script.skipping == Skipping::Impossible
+                if skipping == Skipping::Impossible
                     && let Some(warning) = skipped::count(self.tested.name(), &scenario, &skipped)
                 {
                     self.announce(&warning);
@@ -280,4 +285,30 @@ impl Harness {
             self.announce_lines(&warning.lines());
         }
     }
+}
+
+/// Plays a scenario and then each of its variants, up to the first failure. Returns the result of the scenario itself.
+pub(super) fn play_cases<T>(
+    scenario: Scenario,
+    play: impl Fn(Scenario) -> Result<T, Failure>,
+) -> Result<T, Failure> {
+    let (first, variants) = scenario.into_cases();
+    let result = play(first)?;
+    for variant in variants {
+        let note =
+            format!("this happens in the variant {:?}", variant.variant.as_deref().unwrap_or_default());
+        play(variant).map_err(|failure| noted(failure, &note))?;
+    }
+    Ok(result)
+}
+
+/// The same failure of a script, with a note on when it happens.
+fn noted(mut failure: Failure, note: &str) -> Failure {
+    match &mut failure {
+        Failure::Scenario(broken) => broken.account.violation.message += &format!("\n{note}"),
+        Failure::Script(mistake) => **mistake = mistake.clone().with(note),
+        Failure::Unjudged { reason, .. } => *reason += &format!("; {note}"),
+        _ => (),
+    }
+    failure
 }

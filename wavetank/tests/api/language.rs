@@ -75,6 +75,11 @@ fn errors_say_what_to_write() {
         ("snapshot(n1), compact(n1)", "n1 refuses: no snapshot covers an entry of its log;"),
         (r#"reset_counts, expect(sent(kind: "Vote", at_most: 0))"#, r#""RequestVote""#),
         (r#"expect(not(queued(kind: "Vote")))"#, "may have another name"),
+        ("expect(not(sent(kind: AppendEntries, to: c1)))", "no message can match"),
+        ("expect(sent(kind: Request, from: n2, at_most: 0))", "no message can match"),
+        ("expect(not(queued(from: c1, to: c1)))", "no message can match"),
+        ("expect(sent(at_least: 0))", "use `at_most`"),
+        ("expect(not(waiting(c1)))", "c1 has not sent a request"),
         ("expect(not(queued(nth: 1, nth_last: 1)))", "but not both"),
         ("cut(from: n1, to: n2), keep_dropping(to: n2), wake(n1)", "lost anyway"),
         ("keep_dropping(to: c2), start_load()", "c2 does not exist"),
@@ -233,4 +238,63 @@ fn a_step_does_not_wait_for_what_time_can_only_make_false() {
     let bounded =
         r#"reset_counts, run_until(condition: sent(to: n2, at_least: 2, at_most: 3), within: "1s")"#;
     harness().play(after_election(bounded));
+}
+
+/// Expects that no such message is sent while nothing happens.
+fn absence_of(kind: &str) -> [String; 2] {
+    [format!("expect(sent(kind: {kind:?}, at_most: 0))"), format!("expect(not(queued(kind: {kind:?})))")]
+}
+
+#[test]
+fn every_message_of_the_core_can_be_expected_to_be_absent() {
+    let kinds =
+        "RequestPreVote RequestPreVoteReply RequestVote RequestVoteReply AppendEntries AppendEntriesReply
+        Heartbeat HeartbeatReply TimeoutNow InstallSnapshot SnapshotChunk SnapshotChunkReply Propose ReadIndex
+        ReadIndexReply TransferLeader Request Reply";
+    let steps = kinds.split_whitespace().flat_map(absence_of).collect::<Vec<_>>().join(", ");
+    harness()
+        .play(format!(r#"Scenario(story: "s", cluster: (voters: 2, pre_vote: false), script: [{steps}])"#));
+}
+
+#[test]
+fn a_message_that_is_never_sent_cannot_be_expected_to_be_absent() {
+    use planted::witness::{Design, Variant, program};
+    let other = Harness::implementation(program(Variant { design: Design::Plain, bug: None }));
+    for steps in ["Heartbeat", "HeartbeatReply", "RequestPreVote", "Tcp"].into_iter().flat_map(absence_of) {
+        let error = other.try_play(after_election(&steps)).expect_err(&steps).to_string();
+        assert!(error.contains("no message can match") && error.contains("AppendEntries"), "{error}");
+    }
+    other.play(absence_of("RequestVote").join(", "));
+}
+
+#[test]
+fn steps_after_a_fix_are_skipped_but_undecidable_conditions_are_not() {
+    let then = |steps: &str| {
+        harness().try_play(format!(r#"Scenario(story: "s", breaks: Liveness, then: [elect(n1), {steps}])"#))
+    };
+    then(r#"deliver(kind: "Gossip"), keep_dropping(kind: "Gossip"), restart(n1)"#).unwrap();
+    for (steps, advice) in [
+        (r#"expect(not(sent(kind: "Gossip")))"#, "may have another name"),
+        (r#"expect(not(sent(kind: "InstallSnapshotReply")))"#, "no message can match"),
+        (r#"run_until(condition: not(campaigned(n1)), within: "1s")"#, "time cannot make"),
+    ] {
+        let error = then(steps).expect_err(steps).to_string();
+        assert!(error.contains(advice), "{error}");
+    }
+}
+
+#[test]
+fn a_test_plays_every_variant() {
+    let with = |leader: &str| {
+        format!(
+            r#"Scenario(story: "s", script: [elect(n1), settle], variants: [
+            (about: "at once", more: [expect(leader(n1))]),
+            (about: "after a transfer", more: [transfer(to: n2), settle, expect(leader({leader}))])])"#
+        )
+    };
+    harness().play_seeds(with("n2"), 0..3);
+    let failure = harness().try_play(with("n1")).unwrap_err();
+    assert!(failure.to_string().contains(r#"in the variant "after a transfer""#), "{failure}");
+    let Failure::Scenario(broken) = failure else { panic!("{failure}") };
+    assert!(matches!(harness().try_play(&broken.path), Err(Failure::Scenario(_))));
 }

@@ -62,3 +62,68 @@ fn an_ignored_setting_excuses_only_the_step_that_needs_it() {
     run(written, &["--known", &known]).exited(0).says("1 known");
     run("expect(leader(n2))", &[]).exited(1).says("`forward_requests`, which is not passed");
 }
+
+const WITH_VARIANTS: &str = r#"Scenario(
+    story: "s",
+    implementation: "raft-core",
+    seed: 3,
+    script: [elect(n2), settle],
+    variants: [
+        (about: "after a transfer", more: [transfer(to: n3), settle, expect(leader(n2))]),
+        (about: "alone", cluster: (voters: 2), more: [expect(voters(n2, [n1, n2]))]),
+    ],
+)"#;
+
+#[test]
+fn each_variant_is_played_and_reported() {
+    let wrong = file("wrong_variant.ron", WITH_VARIANTS);
+    let told = wavetank(&["run", &wrong]).exited(1);
+    told.says("wrong_variant, after a transfer: expectation failed").says("2 passed, 1 failed");
+    let lines = wavetank(&["run", &wrong, "--json"]).exited(1).json();
+    let results = lines[..3].iter().map(|line| (line["variant"].as_str(), line["verdict"].as_str().unwrap()));
+    let expected = [(None, "pass"), (Some("after a transfer"), "fail"), (Some("alone"), "pass")];
+    assert_eq!(Vec::from_iter(results), expected);
+    wavetank(&["replay", &wrong]).exited(1).says("after a transfer");
+
+    let right = file("right_variants.ron", &WITH_VARIANTS.replace("leader(n2)", "leader(n3)"));
+    wavetank(&["run", &right, "--seeds", "3"]).exited(0).says("3 passed");
+    wavetank(&["replay", &right]).exited(0);
+}
+
+#[test]
+fn a_known_variant_does_not_excuse_another() {
+    let known = path("known_variants.ron");
+    _ = fs::remove_file(&known);
+    let one = file("two_variants.ron", WITH_VARIANTS);
+    wavetank(&["run", &one, "--known", &known, "--accept"]).exited(0);
+    wavetank(&["run", &one, "--known", &known]).exited(0);
+    let renamed = file("two_variants.ron", &WITH_VARIANTS.replace("after a transfer", "in another case"));
+    wavetank(&["run", &renamed, "--known", &known]).exited(1);
+}
+
+#[test]
+fn variants_are_validated_and_limited() {
+    let with = |fields: &str, variant: &str, times: usize| {
+        let variants = format!(r#"(about: "a", {variant}),"#).repeat(times);
+        let text = format!(r#"Scenario(story: "s", {fields}, variants: [{variants}])"#);
+        wavetank(&["run", &file("invalid_variants.ron", &text)]).exited(2)
+    };
+    with("script: [repeat(900, [settle]), expect(no_leader)]", "", 12).complains("too large");
+    with(&format!("breaks: Panic, seen: [{:?}]", "x".repeat(100_000)), "", 50).complains("too large");
+    with("script: [expect(no_leader)]", "script: [settle]", 1).complains("has no expectations");
+    with("may: (campaign: 1)", "", 1).complains("cannot be combined with `may`");
+}
+
+#[test]
+fn a_run_that_misses_its_precondition_is_inconclusive() {
+    let with = |precondition: &str| {
+        let rest = format!("breaks: Liveness, then: [elect(n1), settle], preconditions: [{precondition}]");
+        wavetank(&["run", &file("precondition.ron", &format!(r#"Scenario(story: "s", {rest})"#))])
+    };
+    for met in ["at_start(no_leader)", "at_end(leader(n1))", "arrives(message: vote_request, to: n2)"] {
+        with(met).exited(0);
+    }
+    for unmet in ["at_start(leader(n1))", "at_end(no_leader)", "arrives(message: vote_request, to: n1)"] {
+        with(unmet).exited(3).says("this precondition was not met");
+    }
+}

@@ -72,6 +72,9 @@ impl Scene<'_> {
         if expected.is_empty() {
             return Err(Instead::Unjudged("`at_least` is greater than `at_most`".to_owned()));
         }
+        if expected == (0..=u64::MAX) {
+            return Err(Instead::Unjudged("every number is at least 0: use `at_most`".to_owned()));
+        }
         let filter = self.filter(messages)?;
         let interceptor = self.cluster.network().interceptor.as_ref();
         Err(Instead::Otherwise(match interceptor.map_or(0, |interceptor| interceptor.sent(&filter)) {

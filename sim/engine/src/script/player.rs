@@ -401,7 +401,7 @@ impl Player {
         }
     }
 
-    fn scene(&self) -> Scene<'_> {
+    pub(super) fn scene(&self) -> Scene<'_> {
         Scene { cluster: &self.cluster, past: &self.past }
     }
 

@@ -369,19 +369,20 @@ impl Scene<'_> {
         let id = ClientId(name.0);
         let unknown = |_| Instead::Unjudged(format!("there is no {id}"));
         let position = self.cluster.find_client(id).map_err(unknown)?;
-        let status = self.cluster.client(position).status();
-        if status.is_some_and(expected) {
+        // Without a request, a negation such as `not(waiting(c2))` would hold whatever the servers do.
+        let silent = || Instead::Unjudged(format!("{id} has not sent a request"));
+        let status = self.cluster.client(position).status().ok_or_else(silent)?;
+        if expected(status) {
             return Ok(());
         }
         Err(Instead::Otherwise(match status {
-            None => format!("{id} has not sent a request"),
-            Some(Operation::Open) => format!("{id} is still waiting for an answer"),
-            Some(Operation::Done(answer)) => match self.cluster.recorder().answer(answer) {
+            Operation::Open => format!("{id} is still waiting for an answer"),
+            Operation::Done(answer) => match self.cluster.recorder().answer(answer) {
                 Ok(words) => format!("{id} got the answer {words:?}"),
                 Err(error) => format!("{id} got an answer that cannot be decoded: {error}"),
             },
-            Some(Operation::Refused { .. }) => format!("{id}'s request was refused"),
-            Some(Operation::TimedOut) => format!("{id}'s request timed out"),
+            Operation::Refused { .. } => format!("{id}'s request was refused"),
+            Operation::TimedOut => format!("{id}'s request timed out"),
         }))
     }
 }

@@ -5,7 +5,7 @@
 
 use wavetank_process::{Observation, service_branches::STATUS_REPORTED};
 
-use super::{Condition, Kind, RoleName, scene::Scene};
+use super::{Condition, Kind, Player, RoleName, Step, scene::Scene};
 use crate::{cluster::implementation::Capability, environment::time::Time};
 
 /// Something that not every implementation shows.
@@ -123,6 +123,16 @@ impl Condition {
             "time cannot make this condition true, so the step would end immediately or never. Let time pass with \
              `run_for`, and then use `expect`",
         )
+    }
+}
+
+impl Player {
+    /// Whether no run of this implementation can decide the step's condition, or end its wait.
+    #[doc(hidden)] // Internal.
+    pub fn cannot_decide(&self, step: &Step) -> bool {
+        let Some(condition) = step.condition() else { return false };
+        let waits = matches!(step, Step::RunUntil { .. } | Step::RunAmong { .. });
+        (waits && condition.futile_wait().is_some()) || condition.blind_spot(&self.scene()).is_some()
     }
 }
 

@@ -53,6 +53,11 @@ impl Scenario {
         super::text::scenario(&self.story, None, check, &self.whole_script(), 0)
     }
 
+    /// The name under which its results are reported, and its failures are known.
+    pub(crate) fn name_of_case(&self) -> String {
+        self.variant.as_ref().map_or_else(|| self.name.clone(), |about| format!("{}, {about}", self.name))
+    }
+
     /// Whether a file contains exactly this scenario.
     pub(crate) fn has_file(&self) -> bool {
         self.path != NO_FILE && !self.is_edited

@@ -6,18 +6,18 @@ use ron::{Error, value::RawValue};
 use serde::Deserialize;
 use wavetank_sim::script::{Server, Step, language};
 
-use super::{PARSE_ERROR, Scripted};
+use super::{PARSE_ERROR, Scenario, Scripted};
 use crate::files::mistake::{Mistake, Place};
 
-/// The most steps to which `repeat` may extend a script.
-const MAX_STEPS: usize = 10_000;
+/// The most steps to which `repeat` or variants may extend a script.
+pub(super) const MAX_STEPS: usize = 10_000;
 
-/// The most bytes of steps and remarks to which `repeat` may extend a script.
-const MAX_BYTES: usize = 4_000_000;
+/// The most bytes of steps and remarks to which `repeat` or variants may extend a script.
+pub(super) const MAX_BYTES: usize = 4_000_000;
 
 /// The size of a list of steps, including those inside `together`.
 #[derive(Clone, Copy, Default)]
-struct Size {
+pub(super) struct Size {
     steps: usize,
     bytes: usize,
 }
@@ -28,6 +28,16 @@ impl Size {
             steps: self.steps + step.all().len(),
             bytes: self.bytes + (place.end - place.start) + remark.len(),
         }
+    }
+
+    /// Adds the steps and the text of a variant. It counts as one more step, since it may have none.
+    pub(super) fn with_case(self, case: &Scenario) -> Self {
+        let with_text = Self { steps: self.steps + 1, bytes: self.bytes + case.source.len() };
+        case.script.iter().chain(&case.then).fold(with_text, Self::with)
+    }
+
+    pub(super) fn is_excessive(self) -> bool {
+        MAX_STEPS < self.steps || MAX_BYTES < self.bytes
     }
 }
 

@@ -278,6 +278,15 @@ impl Scenario {
 
     /// The same scenario, unless it would pass whatever happens.
     pub(super) fn with_expectation(self) -> Result<Self, Mistake> {
+        match &self.cases[..] {
+            [] => self.require_expectation()?,
+            // The scenario's own script may only prepare its variants.
+            [_, variants @ ..] => variants.iter().try_for_each(Self::require_expectation)?,
+        }
+        Ok(self)
+    }
+
+    fn require_expectation(&self) -> Result<(), Mistake> {
         let expects = |step| {
             matches!(
                 step,
@@ -291,8 +300,7 @@ impl Scenario {
         let has_aim = self.breaks.is_some() || self.may.is_some() || self.steps().any(expects);
         let expected =
             "expected at least one `expect(..)`, a `breaks` field, or a `may` section for model checking";
-        self.require(has_aim, self.place_of("script"), "the scenario has no expectations", expected)?;
-        Ok(self)
+        self.require(has_aim, self.place_of("script"), "the scenario has no expectations", expected)
     }
 }
 

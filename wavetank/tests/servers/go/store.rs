@@ -115,6 +115,12 @@ fn a_goroutine_is_held_at_a_file_operation() {
 }
 
 #[test]
+fn a_place_that_no_goroutine_reaches_is_an_error() {
+    let report = store("").play(&[WAIT, r#"preempt(n1, "putt+5:rename")"#, PUT, "resume(n1)", WAIT]);
+    report.is_rejected(&["no thread reached this place"]);
+}
+
+#[test]
 fn a_power_loss_names_what_it_undoes() {
     store("no-sync").play(&[WAIT, PUT, POWER_LOSS]).passes().shows(&["n1 loses the file x.value"]);
 }

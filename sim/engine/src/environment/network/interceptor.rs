@@ -82,6 +82,11 @@ impl Interceptor {
         self.sent.values_mut().for_each(|count| *count = 0);
     }
 
+    /// The ends and the kinds of all messages since the script began.
+    pub(crate) fn routes(&self) -> impl Iterator<Item = ([Endpoint; 2], &'static str)> {
+        self.sent.keys().copied()
+    }
+
     /// The kinds of all messages between servers since the script began.
     pub(crate) fn peer_kinds(&self) -> BTreeSet<&'static str> {
         let between_servers =

@@ -1,0 +1,59 @@
+//! Watches whether a run meets the `preconditions` of its scenario.
+
+use std::cell::{Cell, RefCell};
+
+use wavetank_process::Declaration;
+use wavetank_sim::{cluster::event::Event, script::Player};
+
+use crate::{
+    files::{mistake::Mistake, scenario::Scenario},
+    precondition::{self, Moment},
+};
+
+/// What one run has shown of the situation that a scenario needs.
+pub(super) struct Situation<'s> {
+    scenario: &'s Scenario,
+    /// The number of the last event before the steps of `then`, once they have begun.
+    script_end: Cell<Option<u64>>,
+    /// The position of the first precondition on a state that was not met, and the reason.
+    wrong_state: RefCell<Option<(usize, String)>>,
+}
+
+impl<'s> Situation<'s> {
+    pub(super) fn of(scenario: &'s Scenario) -> Self {
+        Self { scenario, script_end: Cell::new(None), wrong_state: RefCell::new(None) }
+    }
+
+    /// Call this before the first step of `then`.
+    pub(super) fn begin(&self, player: &Player) {
+        self.script_end.set(Some(player.cluster().events()));
+        self.check_state(Moment::Start, player);
+    }
+
+    /// Call this after the last step of `then`.
+    pub(super) fn end(&self, player: &Player) {
+        self.check_state(Moment::End, player);
+    }
+
+    pub(super) fn has_begun(&self) -> bool {
+        self.script_end.get().is_some()
+    }
+
+    fn check_state(&self, moment: Moment, player: &Player) {
+        let mut preconditions = self.scenario.preconditions.iter().enumerate();
+        let found = preconditions.find_map(|(position, (precondition, _))| {
+            Some((position, precondition.unmet_at(moment, player)?))
+        });
+        self.wrong_state.replace_with(|earlier| earlier.take().or(found));
+    }
+
+    /// Returns the error for a precondition that the finished run has not met.
+    pub(super) fn unmet(&self, trace: &[Event], declared: &Declaration) -> Option<Mistake> {
+        let script_end = self.script_end.get()?;
+        let preconditions = self.scenario.preconditions.iter().map(|(precondition, _)| precondition);
+        let missing = || precondition::missing_event(preconditions, trace, script_end, declared);
+        let (position, why) = self.wrong_state.take().or_else(missing)?;
+        let (_, place) = self.scenario.preconditions[position];
+        Some(self.scenario.mistake(place, "this precondition was not met", why))
+    }
+}
