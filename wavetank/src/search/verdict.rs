@@ -67,16 +67,20 @@ impl Search<'_> {
 
     fn work_undone(&self, summary: &Summary) -> Option<String> {
         let Enough::Events(wanted) = self.seeds.as_ref()?.enough else { return None };
-        let percent = 100 * summary.events / wanted;
         // Failures and signals end a search early too, and have their own reports.
         let has_timed_out = summary.failed.is_empty() && !self.interrupt.is_due();
-        (has_timed_out && percent < LEAST_WORK_PERCENT).then(|| {
-            format!(
-                "the random runs timed out when {percent}% complete. Choose their time with --until, or skip \
-                 them with --until 0"
-            )
-        })
+        too_little_work(summary.events, wanted).filter(|_| has_timed_out)
     }
+}
+
+fn too_little_work(done: u64, wanted: u64) -> Option<String> {
+    let percent = 100 * done / wanted;
+    (percent < LEAST_WORK_PERCENT).then(|| {
+        format!(
+            "the random runs timed out when {percent}% complete. Choose their time with --until, or skip them \
+             with --until 0"
+        )
+    })
 }
 
 pub(super) fn nothing_verified(summary: &Summary) -> Option<String> {
@@ -141,5 +145,22 @@ impl Runs {
         } else {
             SearchOutcome::Passed
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_time_limit_that_leaves_most_work_undone_makes_passing_runs_inconclusive() {
+        let outcome = |events| {
+            let runs =
+                Runs { summary: Summary { passed: 8, events, ..Summary::default() }, ..Runs::default() };
+            let doubts = Vec::from_iter(too_little_work(events, 1_000));
+            Findings { runs: Some(runs), doubts, ..Findings::default() }.outcome()
+        };
+        assert_eq!(outcome(499), SearchOutcome::Inconclusive);
+        assert_eq!(outcome(500), SearchOutcome::Passed);
     }
 }

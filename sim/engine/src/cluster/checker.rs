@@ -106,18 +106,16 @@ impl Checker {
         if self.is_bystander(server) {
             return None;
         }
-        // Unless its design is declared, a leader that steps down may rightly have ignored what it has received.
-        let may_be_deaf = || {
+        // Unless its design is declared, a leader that steps down may have a reason that the check cannot see.
+        let may_step_down = || {
             let leader = &observed[position(server)];
             let steps_down = matches!(fact, Fact::Observed { before, now } if before.term == now.term);
-            steps_down
-                && !leader.gives_up_as_etcd
-                && self.progress.may_have_missed_replies(position(server), leader)
+            steps_down && !leader.gives_up_as_etcd && self.progress.may_step_down(position(server), leader)
         };
         let is_excused = |check: &str| {
             excuses(&self.mistakes, check)
                 || names::is_about_time(check) && may_be_late()
-                || check == names::STEP_DOWN && may_be_deaf()
+                || check == names::STEP_DOWN && may_step_down()
         };
         self.checks.check(fact, position(server), observed, &is_excused)
     }

@@ -12,8 +12,8 @@ use wavetank_process::{
 };
 
 use super::{
-    Broken, Progress, Step,
-    obligations::{DEAF_TIMEOUTS, Duty, Moment, Obligation},
+    Broken, Progress, Step, Watched,
+    obligations::{DEAF_TIMEOUTS, Duty, Late, Moment, Obligation},
 };
 use crate::checking::{
     audit::DurableState,
@@ -28,6 +28,8 @@ const HALVES_KEPT: usize = 24;
 #[derive(Clone)]
 pub(super) struct Office {
     began: LocalTime,
+    /// Whether a reply has had a later term.
+    is_superseded: bool,
     /// An entry of its term, usually the first.
     pub(super) own_entry: Option<LogIndex>,
     /// The highest index at which a follower has named an entry of another term, in an
@@ -52,6 +54,8 @@ pub(super) struct Follower {
     acknowledged: LogIndex,
     /// The last input that was a rejection, or a reply that the leader may not have read.
     doubtful: Option<u64>,
+    /// The last input that was an acknowledgement which a later one has overtaken.
+    overtaken: Option<u64>,
     /// The last message that shows that the server can be reached.
     heard: Moment,
     /// The last such message that followed a silence of half an election timeout.
@@ -66,6 +70,7 @@ impl Office {
     pub(super) fn new(step: &Step<'_>, now: Moment) -> Self {
         Self {
             began: now.clock,
+            is_superseded: false,
             own_entry: None,
             foreign_entry: LogIndex(0),
             members: Arc::clone(step.server.shared_members()),
@@ -109,6 +114,7 @@ impl Office {
         let is_current = message.term == step.now.term && !step.server.discards_reply;
         let is_reply = is_current && message.known_kind().is_reply_to_leader();
         follower.has_replied |= is_reply;
+        self.is_superseded |= is_later_reply(message, step.now.term);
         // Other designs may count any message.
         if is_reply || !step.server.gives_up_as_etcd {
             let since = follower.heard.clock.max(self.began);
@@ -119,6 +125,9 @@ impl Office {
         }
         match message.promise {
             Promise::Holds { index } if is_reply && self.foreign_entry < index => {
+                if index < follower.acknowledged {
+                    follower.overtaken = Some(now.inputs);
+                }
                 follower.acknowledged = follower.acknowledged.max(index);
             }
             _ if message.is_named(MessageKind::AppendEntriesReply) => follower.doubtful = Some(now.inputs),
@@ -199,6 +208,10 @@ impl Office {
     }
 }
 
+fn is_later_reply(message: &Description, term: Term) -> bool {
+    term < message.term && message.known_kind().is_reply_to_leader()
+}
+
 /// Tells whether a follower may have been removed and added again since the leader's last step, even by a single
 /// change.
 fn leavers(step: &Step<'_>, before: &Observation) -> impl Fn(NodeId) -> bool {
@@ -269,10 +282,19 @@ impl Progress {
         }
     }
 
-    /// Whether this server leads, but may not have read the replies of a quorum. A leader with remote calls
-    /// discards a reply that comes late, or after an earlier call has failed.
-    pub(crate) fn may_have_missed_replies(&self, position: usize, server: &ObservedServer) -> bool {
-        let Some(office) = &self.servers[position].office else { return false };
+    /// Whether this server leads, and may have a reason to step down although replies arrive. A leader with remote
+    /// calls discards a reply that comes late, or after an earlier call has failed. Some leaders step down for a later
+    /// term without entering it.
+    pub(crate) fn may_step_down(&self, position: usize, server: &ObservedServer) -> bool {
+        let Watched { office: Some(office), shown: Some(shown), message, .. } = &self.servers[position]
+        else {
+            return false;
+        };
+        if office.is_superseded
+            || message.as_ref().is_some_and(|(_, message)| is_later_reply(message, shown.term))
+        {
+            return true;
+        }
         let Some(((long_ago, _), (lately, _))) = office.past.front().zip(office.past.back()) else {
             return false;
         };
@@ -347,21 +369,37 @@ impl Progress {
         }
         let broken = uncommitted("commit-prompt", step, index, &holders);
         // The leader may yet commit at a heartbeat.
+        let late = Late { holders, messages: long_ago.messages..self.transit.sent() };
         for commit in self.obligations.of_server(id).filter(|it| matches!(it.duty, Duty::Commit(..))) {
-            commit.duty = Duty::Commit(index, Some(holders.clone()));
+            commit.duty = Duty::Commit(index, Some(Box::new(late.clone())));
             commit.is_waived = false;
         }
         Some(broken)
     }
+
+    /// Describes a leader whose heartbeats have passed without a commit that was late already. By now it shows
+    /// whether an earlier call has failed, or has held up the acknowledgements behind it.
+    pub(super) fn missing_commit(
+        &self,
+        step: &Step<'_>,
+        index: LogIndex,
+        late: &Late,
+        began: Moment,
+    ) -> Option<Broken> {
+        let id = step.server.id;
+        let office = self.servers[step.position].office.as_ref()?;
+        let is_undisturbed = |other: &NodeId| {
+            let is_in_order = office.followers.get(other).is_none_or(|it| it.overtaken < Some(began.inputs));
+            is_in_order && self.transit.has_delivered([id, *other], &late.messages)
+        };
+        let holders = BTreeSet::from_iter(late.holders.iter().copied().filter(is_undisturbed));
+        let is_owed = office.members.is_quorum(|other| holders.contains(&other));
+        is_owed.then(|| uncommitted("acknowledged-committed", step, index, &holders))
+    }
 }
 
 /// Describes a leader that has not committed an entry, although these servers hold it.
-pub(super) fn uncommitted(
-    rule: &'static str,
-    step: &Step<'_>,
-    index: LogIndex,
-    holders: &BTreeSet<NodeId>,
-) -> Broken {
+fn uncommitted(rule: &'static str, step: &Step<'_>, index: LogIndex, holders: &BTreeSet<NodeId>) -> Broken {
     let message = format!(
         "{}, the leader of {}, has not committed its entry at index {index}, although it knows that {} hold it, \
          which is a majority of {}",

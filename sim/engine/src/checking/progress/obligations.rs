@@ -3,7 +3,7 @@
 //! Time alone proves little, because a server may be paused or wait for its disk. So an obligation is only
 //! overdue if its server was awake for long enough, and has handled enough inputs.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, ops::Range};
 
 use wavetank_process::{
     LocalTime,
@@ -53,11 +53,19 @@ pub(super) struct Moment {
     pub(super) messages: u64,
 }
 
+/// What was known when a commit became late.
+#[derive(Clone)]
+pub(super) struct Late {
+    /// The servers that had acknowledged the entry.
+    pub(super) holders: BTreeSet<NodeId>,
+    /// The numbers of the messages that were recent then.
+    pub(super) messages: Range<u64>,
+}
+
 /// What a server has to do.
 #[derive(Clone)]
 pub(super) enum Duty {
-    /// If the commit is late already, this has the servers that were known to hold the entry.
-    Commit(LogIndex, Option<BTreeSet<NodeId>>),
+    Commit(LogIndex, Option<Box<Late>>),
     Answer(Request),
     Campaign,
     StepDown,
