@@ -46,6 +46,8 @@ part_workspace() {
     else
         programs=$(grep -vx -- --test=power_loss <<< "$programs")
         not_tested "power losses on real files, and other ignored tests. This needs FUSE"
+        step "a power-loss test fails without FUSE" tests_named passes_only_with_fuse \
+            cargo_wide test --test power_loss --
         step "programs of releases" tests_named "programs_of_releases services::" \
             cargo_wide test --test stored_data -- --ignored
     fi

@@ -30,7 +30,8 @@ const STORY: &str = "story.txt";
 const NUMBER: &str = "number";
 
 const HOW_TO_GET_FUSE: &str = "On Linux, install the package fuse3. A container also needs \
-    --device /dev/fuse --cap-add SYS_ADMIN --security-opt apparmor=unconfined.";
+    --device /dev/fuse --cap-add SYS_ADMIN --security-opt apparmor=unconfined. \
+    Where that is not possible, give the test the attribute `ignore`.";
 
 /// The reason why a test did not pass.
 #[derive(Debug)]

@@ -33,9 +33,6 @@ const POWER_LOSSES: &str = "WAVETANK_POWER_LOSSES";
 /// The variable that limits the seconds for reducing a failure.
 const SHRINK: &str = "WAVETANK_SHRINK";
 
-/// The variable that makes a test fail where there is no FUSE.
-const REQUIRED: &str = "WAVETANK_REQUIRE_FUSE";
-
 /// How long a test runs before it says how far it is, and how often it does so then.
 const PROGRESS: Duration = Duration::from_secs(10);
 
@@ -122,24 +119,20 @@ impl PowerLoss {
         self
     }
 
-    /// Runs the test. If FUSE is unavailable, prints a message that nothing was tested and returns.
+    /// Runs the test.
     ///
     /// The store runs in subprocesses, which re-execute the current binary up to this call. This
     /// method must therefore be called on the test function's thread. Any code before the call also
     /// runs in each subprocess, with a different working directory.
     ///
     /// # Panics
-    /// Panics with a failure report if the store loses data. Also panics if FUSE is unavailable and
-    /// `WAVETANK_REQUIRE_FUSE` is set.
+    /// Panics with a failure report if the store loses data. Also panics if the store could not be
+    /// tested, for example because FUSE is unavailable.
     #[track_caller]
     pub fn run(self) {
         let place = Place::here();
         match self.test(&place) {
             Ok(report) => println!("{}: {report}", place.name()),
-            Err(failure @ Failure::NotTested(_)) if env::var_os(REQUIRED).is_none() => {
-                // Test runners capture `println!` and `eprintln!`, but not direct writes to stderr.
-                _ = writeln!(io::stderr(), "{}: {failure}\nSet {REQUIRED}=1 to fail instead.", place.name());
-            }
             Err(failure) => panic!("{failure}"),
         }
     }

@@ -1,7 +1,7 @@
 //! The disks behave like a real file system until their power fails, and then keep what the manual
 //! pages promise. Stores that rely on more are found.
 //!
-//! All tests here need FUSE, and fail without it.
+//! All tests here but one need FUSE, and fail without it.
 
 #[path = "power_loss/like_a_real_one.rs"]
 mod like_a_real_one;

@@ -2,13 +2,13 @@
 
 use std::{
     cell::RefCell,
-    env, fs, io,
+    env, fs, io, panic,
     path::Path,
-    process::{Command, Output, Stdio},
+    process::{self, Command, Output, Stdio},
     thread,
 };
 
-use power_loss::{Failure, PowerLoss, Report};
+use power_loss::{Disks, Failure, PowerLoss, Report};
 
 use super::stores::Files;
 
@@ -102,4 +102,16 @@ fn only_a_missing_fuse_leaves_a_store_untested() {
     let told = String::from_utf8_lossy(&output.stderr);
     let reason = io::Error::from_raw_os_error(20).to_string();
     assert!(!output.status.success() && told.contains(&reason) && !told.contains("NOT TESTED"), "{told}");
+}
+
+/// CI also runs this on machines without FUSE.
+#[test]
+fn a_correct_store_passes_only_with_fuse() {
+    let run = || PowerLoss::new(Files::open, Files::replace_and_sync, Files::read).power_losses(5).run();
+    let result = panic::catch_unwind(run).map_err(|payload| payload.downcast::<String>().unwrap());
+    let root = env::temp_dir().join(format!("power-loss-probe-{}", process::id()));
+    match Disks::mount(&root, 0) {
+        Ok(_) => result.unwrap(),
+        Err(_) => assert!(result.unwrap_err().contains("NOT TESTED")),
+    }
 }
