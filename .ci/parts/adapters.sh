@@ -103,5 +103,6 @@ part_openraft() {
 }
 
 part_tokio_without_flags() {
-    step "tokio" env RUSTFLAGS= cargo test --locked --no-fail-fast --package wavetank-tokio
+    step "it compiles, and refuses to run" tests_named without_the_flags \
+        env RUSTFLAGS= cargo test --locked --package wavetank-tokio --test system --
 }

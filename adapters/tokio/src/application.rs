@@ -94,7 +94,7 @@ pub trait Application: Send + Sync + Sized + 'static {
     fn declare(_declaration: &mut Declaration) {}
 
     /// Returns the tonic RPCs that carry terms and promises. Unlisted RPCs still work, but the
-    /// checks cannot inspect them.
+    /// checks cannot inspect them. Each listed path is a coverage point, which some run must call.
     #[cfg(feature = "tonic")]
     fn rpcs() -> Vec<crate::grpc::Rpc> {
         Vec::new()

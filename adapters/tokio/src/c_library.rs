@@ -55,8 +55,10 @@ mod waits;
 mod descriptors;
 mod locks;
 mod maps;
+mod real_files;
 mod files;
 mod folders;
+mod sockets;
 
 /// The function of the C library with this name. It is looked up once.
 fn look_up(found: &AtomicPtr<c_void>, name: &CStr) -> *mut c_void {
@@ -169,20 +171,5 @@ replace! {
         bits.fill(0);
         bits[0] = 1;
         Some(0)
-    }
-
-    /// Refuses connections, and the other sockets of `tokio::net`, which do not block. The remaining ones
-    /// are real: a logger may need them.
-    fn socket(domain: c_int, kind: c_int, protocol: c_int) -> c_int {
-        const ADVICE: &str = "Send messages through `Network`, or use the `tonic` feature";
-        system::now()?;
-        let is_tcp = matches!(domain, libc::AF_INET | libc::AF_INET6) && kind & !libc::SOCK_CLOEXEC == libc::SOCK_STREAM;
-        if is_tcp || kind & libc::SOCK_NONBLOCK != 0 {
-            refuse("opens a socket", ADVICE);
-            return Some(fail(libc::ENETDOWN));
-        }
-        let deed = if domain == libc::AF_UNIX { "opens a real Unix socket" } else { "opens a real socket" };
-        warn(deed, || format!("Its traffic bypasses fault injection and the checks. {ADVICE}"));
-        None
     }
 }

@@ -8,7 +8,7 @@ use std::{
 
 use wavetank_process::{CrashInfo, Unsupported};
 
-use crate::{caller::caller, warning};
+use crate::caller::caller;
 
 /// What ends a run.
 #[derive(Debug)]
@@ -28,12 +28,21 @@ impl Fatal {
     /// Tells the simulator. Only its own thread may call this.
     pub(crate) fn report(self) -> ! {
         match self {
-            Self::Crash(crash) => {
-                warning::of_failure(&crash.report);
-                panic::panic_any(*crash)
-            }
+            Self::Crash(crash) => panic::panic_any(*crash),
             Self::Unsupported(words) => panic::panic_any(Unsupported(words)),
         }
+    }
+}
+
+/// Ends the run if a compiler flag is missing. Without `tokio_unstable`, tasks are not [ordered](crate::order), so
+/// bugs would pass. Without `rustix_use_libc`, some crates bypass the simulated disk.
+///
+/// This is no compile error, because documentation and linters are often built with other flags.
+pub(crate) fn require_flags() {
+    if !cfg!(all(tokio_unstable, rustix_use_libc)) {
+        let words = "was compiled without `--cfg tokio_unstable --cfg rustix_use_libc`. Add these flags to \
+            `build.rustflags` in .cargo/config.toml. If you set `RUSTFLAGS`, add them there instead";
+        Fatal::Unsupported(words.to_owned()).report();
     }
 }
 
@@ -48,7 +57,7 @@ enum Starts {
 thread_local! {
     /// `None` outside `Application::open`.
     static OPENING: Cell<Option<Starts>> = const { Cell::new(None) };
-    /// The error for a thread that was refused in `Application::open`.
+    /// The first thing that was refused in `Application::open`.
     static REFUSED: Cell<Option<Fatal>> = const { Cell::new(None) };
 }
 
@@ -57,7 +66,7 @@ thread_local! {
 /// not start threads every time.
 ///
 /// # Panics
-/// When `open` panics, or a thread was refused to it. The refusal may be the cause of that panic, so it
+/// When `open` panics, or something was refused to it. The refusal may be the cause of that panic, so it
 /// is reported instead.
 pub(crate) fn while_opening<R>(open: impl Fn() -> R) -> R {
     OPENING.set(Some(Starts::Allowed));
@@ -72,14 +81,16 @@ pub(crate) fn while_opening<R>(open: impl Fn() -> R) -> R {
     if let Some(fatal) = REFUSED.take() {
         fatal.report();
     }
-    opened.unwrap_or_else(|payload| {
-        warning::of_failure(payload.downcast_ref::<String>().map_or("", String::as_str));
-        panic::resume_unwind(payload)
-    })
+    opened.unwrap_or_else(|payload| panic::resume_unwind(payload))
 }
 
 pub(crate) fn is_opening() -> bool {
     OPENING.get().is_some()
+}
+
+/// Ends the run when `Application::open` returns.
+pub(crate) fn refuse_while_opening(fatal: Fatal) {
+    REFUSED.set(REFUSED.take().or(Some(fatal)));
 }
 
 /// This thread is about to start another one. Returns whether that is refused, because it is in
@@ -89,7 +100,7 @@ pub(crate) fn refuses_thread() -> bool {
     if is_refused {
         let advice =
             "`Application::open` is also used to read disk copies. Start threads in `Application::start`";
-        REFUSED.set(Some(Fatal::unsupported("starts a thread", advice)));
+        refuse_while_opening(Fatal::unsupported("starts a thread", advice));
     } else if is_opening() {
         OPENING.set(Some(Starts::Happened));
     }

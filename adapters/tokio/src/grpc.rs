@@ -10,10 +10,12 @@
 //! [stream](crate::Network::open). If the call or stream fails, the client receives the status
 //! `Unavailable`.
 //!
-//! As in tonic, an RPC ends with `Cancelled` when the timeout set by `Request::set_timeout`
-//! expires. A handler is dropped when its caller stops waiting, unless the cancellation is lost or
-//! the caller crashes. If no timeout is set, a unary RPC listed in `rpcs` ends with `Unavailable`
-//! after one election timeout.
+//! As in tonic, an RPC ends with `Cancelled` when the timeout set by `Request::set_timeout` or
+//! [`Channel::timeout`] expires. A handler is dropped when its caller stops waiting, unless the
+//! cancellation is lost or the caller crashes.
+//!
+//! Without a timeout, an RPC waits as long as its handler runs, or its server is down or unreachable.
+//! A lost message acts like a broken connection, which the caller notices only once it can reach the server.
 
 mod rpc;
 mod unused;
@@ -33,6 +35,7 @@ pub use client::{Channel, Connector, channel, connector};
 pub(crate) use packet::render;
 pub use rpc::Rpc;
 pub use server::serve;
+pub(crate) use unused::declare_paths;
 
 use crate::{threads, wire::Wire};
 

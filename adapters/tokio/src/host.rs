@@ -190,6 +190,11 @@ impl Tasks {
         if answering.is_some() {
             order::arrange(&mut builder, count_turn);
             builder.start_paused(true).on_thread_park(end_work);
+        } else {
+            #[cfg(tokio_unstable)]
+            builder
+                .on_before_task_poll(|_| panics::set_unwound(false))
+                .on_task_terminate(|_| panics::task_or_thread_ends());
         }
         let runtime = builder.worker_threads(1).enable_time().build();
         let runtime = runtime.expect("a runtime without IO needs nothing from the system");

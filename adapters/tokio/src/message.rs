@@ -117,8 +117,10 @@ pub(crate) enum MessageType {
     GrpcAnswer,
     /// The caller has given up.
     GrpcCancel,
-    /// The handler of a call still runs.
-    GrpcAlive,
+    /// Asks whether the receiver can be reached. Its number is that of the sender's latest call or stream.
+    GrpcProbe,
+    /// Answers a probe, with its number. The body lists the calls whose handlers still run.
+    GrpcRunning,
 }
 
 /// What a stream carries.
@@ -164,7 +166,8 @@ impl Message {
             | MessageType::Answer
             | MessageType::Single
             | MessageType::GrpcCancel
-            | MessageType::GrpcAlive => false,
+            | MessageType::GrpcProbe
+            | MessageType::GrpcRunning => false,
         }
     }
 
@@ -185,7 +188,9 @@ impl Message {
     ) -> String {
         let body = match self.way {
             MessageType::Answer => serde_json::from_slice(&self.body).ok(),
-            MessageType::GrpcCancel | MessageType::GrpcAlive => return self.tag.kind.clone(),
+            MessageType::GrpcCancel | MessageType::GrpcProbe | MessageType::GrpcRunning => {
+                return self.tag.kind.clone();
+            }
             MessageType::Stream(_, part) if part.signal != Signal::Item => return self.tag.kind.clone(),
             _ => match message::decode::<C>(&self.body).ok().and_then(|call| serde_json::to_value(call).ok())
             {

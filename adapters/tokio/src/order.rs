@@ -7,7 +7,10 @@
 //!
 //! - Tasks that respond to servers and clients run as soon as they are ready, before all other
 //!   tasks.
-//! - A task that has accessed files yields to other tasks. This requires `tokio_unstable`.
+//! - A task that has accessed files yields to other tasks. So does a new task, if an earlier one that was
+//!   spawned by the same line of code has accessed files.
+//!
+//! tokio cannot skip a task's turn, so a task yields only at one of tokio's locks, channels or timers.
 //!
 //! Invariant: tasks really do run in this order, and tokio does not guarantee any other. A Raft
 //! that waits for its writes therefore never causes a false positive.
@@ -22,17 +25,18 @@ pub(crate) fn arrange(builder: &mut Builder, after_turn: fn(tokio::task::Id)) {
     builder.event_interval(1);
     #[cfg(tokio_unstable)]
     builder
+        .on_task_spawn(|task| writers::spawned(task.id(), task.spawned_at()))
         .on_before_task_poll(|task| {
             crate::panics::set_unwound(false);
             writers::before_turn(task.id());
         })
         .on_after_task_poll(move |task| {
-            writers::after_turn(task.id());
+            writers::after_turn(task.id(), task.spawned_at());
             after_turn(task.id());
         })
         .on_task_terminate(|task| {
-            crate::panics::task_ends();
-            writers::forget(task.id());
+            crate::panics::task_or_thread_ends();
+            writers::ends(task.id());
         });
 }
 
@@ -40,7 +44,9 @@ pub(crate) fn arrange(builder: &mut Builder, after_turn: fn(tokio::task::Id)) {
 mod writers {
     use std::{
         cell::{Cell, RefCell},
+        collections::BTreeSet,
         hash::{BuildHasherDefault, DefaultHasher},
+        panic::Location,
         pin::pin,
         task::{Context, Waker},
     };
@@ -55,39 +61,69 @@ mod writers {
     /// more task. Without a limit, two writers would wait for each other for ever.
     const MOST_DELAYS: u32 = 8;
 
-    /// The tasks that have used files, and how often each was delayed since its last full turn. A Raft may
-    /// spawn thousands. The hasher takes none of the server's random numbers.
+    /// A line may spawn both writers and senders, in a wrapper of `tokio::spawn`. With fewer delays, its
+    /// senders still overtake the tasks that are known to write.
+    const MOST_DELAYS_OF_NEW_TASK: u32 = MOST_DELAYS / 2;
+
+    /// Where a task was spawned.
+    type Origin = &'static Location<'static>;
+
+    #[derive(Default)]
+    struct Writer {
+        /// If not, only its origin suggests that it will.
+        has_used_files: bool,
+        /// How often it was delayed since its last full turn.
+        delays: u32,
+    }
+
+    /// A Raft may spawn thousands. The hasher takes none of the server's random numbers.
     #[expect(clippy::disallowed_types, reason = "it is never iterated")]
-    type Writers = std::collections::HashMap<Id, u32, BuildHasherDefault<DefaultHasher>>;
+    type Writers = std::collections::HashMap<Id, Writer, BuildHasherDefault<DefaultHasher>>;
 
     thread_local! {
         static WRITERS: RefCell<Writers> = const { RefCell::new(Writers::with_hasher(BuildHasherDefault::new())) };
+        /// The origins of the tasks that have used files.
+        static ORIGINS: RefCell<BTreeSet<Origin>> = const { RefCell::new(BTreeSet::new()) };
         /// The number of file operations when the present turn began.
         static OPERATIONS: Cell<u64> = const { Cell::new(0) };
+        /// The task that has ended last. tokio reports that before the end of its turn.
+        static ENDED: Cell<Option<Id>> = const { Cell::new(None) };
+    }
+
+    pub(super) fn spawned(task: Id, origin: Origin) {
+        if ORIGINS.with_borrow(|origins| origins.contains(origin)) {
+            WRITERS.with_borrow_mut(|writers| writers.insert(task, Writer::default()));
+        }
     }
 
     pub(super) fn before_turn(task: Id) {
         OPERATIONS.set(count_operations());
         WRITERS.with_borrow_mut(|writers| {
-            let Some(delays) = writers.get_mut(&task) else { return };
+            let Some(writer) = writers.get_mut(&task) else { return };
+            let most = if writer.has_used_files { MOST_DELAYS } else { MOST_DELAYS_OF_NEW_TASK };
             let others_can_run = 0 < Handle::current().metrics().worker_local_queue_depth(0);
-            if others_can_run && *delays < MOST_DELAYS {
-                *delays += 1;
+            if others_can_run && writer.delays < most {
+                writer.delays += 1;
                 spend_budget();
             } else {
-                *delays = 0;
+                writer.delays = 0;
             }
         });
     }
 
-    pub(super) fn after_turn(task: Id) {
+    pub(super) fn after_turn(task: Id, origin: Origin) {
         let has_used_files = OPERATIONS.get() < count_operations();
-        if has_used_files {
-            WRITERS.with_borrow_mut(|writers| _ = writers.entry(task).or_default());
+        if !has_used_files {
+            return;
+        }
+        ORIGINS.with_borrow_mut(|origins| origins.insert(origin));
+        if ENDED.get() != Some(task) {
+            WRITERS.with_borrow_mut(|writers| writers.entry(task).or_default().has_used_files = true);
         }
     }
 
-    pub(super) fn forget(task: Id) {
+    pub(super) fn ends(task: Id) {
+        ENDED.set(Some(task));
         WRITERS.with_borrow_mut(|writers| writers.remove(&task));
     }
 

@@ -58,14 +58,13 @@ fn note(payload: &dyn Any, place: &str) {
     AFTER_PANIC.get()();
 }
 
-/// Notes whether this thread has unwound in the present turn of a task.
+/// Notes whether this thread has unwound in its present turn, or in that of a task.
 pub(crate) fn set_unwound(has_unwound: bool) {
     HAS_UNWOUND.set(has_unwound);
 }
 
-/// A task ends. If it has unwound, it has panicked.
-#[cfg_attr(not(tokio_unstable), expect(dead_code, reason = "only the flag shows when a task ends"))]
-pub(crate) fn task_ends() {
+/// A task or thread ends. If it has unwound, it has panicked.
+pub(crate) fn task_or_thread_ends() {
     if HAS_UNWOUND.replace(false) {
         note_unless_seen();
     }

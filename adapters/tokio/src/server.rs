@@ -31,7 +31,6 @@ use crate::{
     restoring::Stored,
     system,
     view::LogView,
-    warning,
     wire::Wire,
 };
 
@@ -182,13 +181,10 @@ impl<A: Application> Process for Tokio<A> {
         let awake = context.now().0.saturating_sub(self.now.0).min(self.tick);
         self.now = context.now();
         if input == Input::Start {
+            fatal::require_flags();
             match open_for_checks::<A>(&self.boot, self.now.0) {
                 Ok(storage) => self.phase = Phase::Opened(storage),
-                Err(error) => {
-                    let reason = error.to_string();
-                    warning::of_failure(&reason);
-                    context.emit(Output::Halt { reason });
-                }
+                Err(error) => context.emit(Output::Halt { reason: error.to_string() }),
             }
             return;
         }
@@ -217,8 +213,7 @@ impl<A: Application> Process for Tokio<A> {
             context.emit_after(0, Output::ControlRefused { reason: reason.clone() });
         }
         for (operations, output) in parts.wire.take_outputs() {
-            if let Output::Halt { reason } = &output {
-                warning::of_failure(reason);
+            if matches!(output, Output::Halt { .. }) {
                 context.emit_after(operations, output);
                 // Discard the outputs that other tasks produced after the halt.
                 self.phase = Phase::Off;
@@ -319,6 +314,8 @@ impl<A: Application> Server for Tokio<A> {
     fn declare(declaration: &mut Declaration) {
         declaration.integration = wavetank_process::Integration::Tokio;
         A::declare(declaration);
+        #[cfg(feature = "tonic")]
+        grpc::declare_paths(&A::rpcs(), declaration);
     }
 
     fn boot(boot: Boot, tick: u64) -> Self {

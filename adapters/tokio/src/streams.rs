@@ -6,7 +6,8 @@
 //! item therefore breaks its stream.
 //!
 //! An idle side periodically sends a keepalive with the number of items it has sent. This lets the
-//! other side also detect the loss of the last item, a crash or a partition.
+//! other side also detect the loss of the last item, a crash or a partition. gRPC has no such keepalive,
+//! so its streams stay open while the peer is silent, until that answers a [probe](crate::wire).
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -95,6 +96,10 @@ impl Stream {
         if self.received < self.announced {
             self.missed_since.get_or_insert(now);
         }
+    }
+
+    fn is_silent(&self, now: u64, patience: u64) -> bool {
+        self.heard_at + SILENCES * patience <= now
     }
 
     /// Whether this side neither sends nor listens any more.
@@ -221,22 +226,38 @@ impl Streams {
 
     /// Forgets the streams that are over, breaks those that have waited too long, and keeps the others alive.
     pub(crate) fn pass_time(&mut self, now: u64) {
-        let has_passed = |since: u64, times: u64| since + times * self.patience <= now;
+        let has_passed = |since: u64| since + self.patience <= now;
         let mut due = Vec::new();
         self.open.retain(|id, stream| {
-            let has_lost_item = stream.missed_since.is_some_and(|since| has_passed(since, 1));
+            let has_lost_item = stream.missed_since.is_some_and(has_passed);
+            let is_silent = stream.is_silent(now, self.patience);
             if stream.is_over() {
                 self.closed.insert(*id);
                 return false;
-            } else if has_lost_item || has_passed(stream.heard_at, SILENCES) {
+            } else if has_lost_item || is_silent && stream.protocol == Protocol::Calls {
                 due.push((*id, Signal::Reset));
-            } else if has_passed(stream.sent_at, 1) {
+            } else if !is_silent && has_passed(stream.sent_at) {
                 due.push((*id, Signal::Alive));
             }
             true
         });
         for (id, signal) in due {
             self.signal(id, signal, now);
+        }
+    }
+
+    fn silent(&self, now: u64) -> impl Iterator<Item = StreamId> {
+        self.open.iter().filter(move |(_, stream)| stream.is_silent(now, self.patience)).map(|(id, _)| *id)
+    }
+
+    pub(crate) fn silent_peers(&self, now: u64) -> impl Iterator<Item = NodeId> {
+        self.silent(now).map(|id| id.peer)
+    }
+
+    /// This peer can be reached, so the streams on which it is silent are broken.
+    pub(crate) fn reset_silent(&mut self, peer: NodeId, now: u64) {
+        for id in Vec::from_iter(self.silent(now).filter(|id| id.peer == peer)) {
+            self.signal(id, Signal::Reset, now);
         }
     }
 }

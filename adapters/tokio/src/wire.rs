@@ -1,15 +1,19 @@
 //! Connects a server's tasks to the simulator. Tracks the messages they have sent and the responses
 //! they are waiting for.
+//!
+//! gRPC has no timeout of its own, and TCP hides the loss of a message. Here, nothing is sent twice, so a loss
+//! must end the RPC. A server therefore *probes* a peer that it has waited for too long, and ends the RPC only
+//! when the peer responds, as a reset of the connection would. An unreachable peer keeps the RPC waiting.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     fmt,
     sync::{Arc, Mutex},
     time::Duration,
 };
 
 use bytes::Bytes;
-use tokio::sync::oneshot;
+use tokio::{sync::oneshot, time::timeout};
 use wavetank_process::{Output, fs, message, raft_core::NodeId};
 
 use crate::{
@@ -18,8 +22,8 @@ use crate::{
     system::{self, lock},
 };
 
-/// How often a slow handler says that it still runs, in the time for which its caller waits.
-const SIGNS_OF_LIFE: u32 = 4;
+/// How often a peer is probed in an election timeout.
+const PROBES: u32 = 4;
 
 /// The error returned when a call is not answered in time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,7 +40,7 @@ impl std::error::Error for Unanswered {}
 /// The connections of one incarnation of a server.
 pub(crate) struct Wire {
     pub(crate) server: NodeId,
-    /// How long a call waits for its answer, or for a sign that its handler still runs.
+    /// How long a call waits for its answer. An RPC probes its server after this time.
     limit: Duration,
     state: Mutex<Traffic>,
 }
@@ -49,13 +53,15 @@ struct Traffic {
     streams: Streams,
     /// The number of the latest call or stream.
     last_number: u64,
+    /// When probes may next be sent, on the server's clock.
+    next_probes: u64,
 }
 
 /// A task that waits for an answer.
 struct Caller {
     answer: oneshot::Sender<Bytes>,
-    /// Whether the handler has said that it still runs, since the task last looked.
-    is_served: bool,
+    /// The server to probe, once an RPC has waited too long.
+    overdue_at: Option<NodeId>,
 }
 
 /// A task that answers an RPC.
@@ -92,6 +98,39 @@ impl Traffic {
         self.emit(Output::Send { to, bytes: message::encode(message) });
     }
 
+    /// Sends a message about calls. It has no term.
+    fn signal(&mut self, to: NodeId, number: u64, way: MessageType, kind: &str, body: Bytes) {
+        self.send(to, &Message { number, way, tag: Tag::new(kind, 0), body });
+    }
+
+    /// Probes each peer that an RPC has waited for too long.
+    fn probe(&mut self, now: u64, interval: Duration) {
+        if now < self.next_probes {
+            return;
+        }
+        let waiting = self.callers.values().filter(|caller| !caller.answer.is_closed());
+        let of_calls = waiting.filter_map(|caller| caller.overdue_at);
+        for peer in BTreeSet::from_iter(of_calls.chain(self.streams.silent_peers(now))) {
+            self.signal(peer, self.last_number, MessageType::GrpcProbe, "RpcProbe", Bytes::new());
+            self.next_probes = now + interval.as_nanos() as u64;
+        }
+    }
+
+    fn answer_probe(&mut self, from: NodeId, probe: &Message) {
+        let is_running = |handler: &&Handler| handler.caller == from && !handler.is_wanted.is_closed();
+        let running = Vec::from_iter(self.handlers.iter().filter(is_running).map(|handler| handler.number));
+        self.signal(from, probe.number, MessageType::GrpcRunning, "RpcProbeReply", message::encode(&running));
+    }
+
+    /// Fails the overdue calls that a peer does not handle: their request or their answer was lost.
+    fn fail_lost_calls(&mut self, from: NodeId, reply: &Message) {
+        let Ok(running) = message::decode::<Vec<u64>>(&reply.body) else { return };
+        self.callers.retain(|number, caller| {
+            let was_probed = caller.overdue_at == Some(from) && *number <= reply.number;
+            !was_probed || running.contains(number)
+        });
+    }
+
     fn next_number(&mut self) -> u64 {
         self.last_number += 1;
         self.last_number
@@ -122,6 +161,7 @@ impl Wire {
             handlers: Vec::new(),
             streams,
             last_number: incarnation << 32,
+            next_probes: 0,
         };
         Arc::new(Self { server, limit: election_timeout, state: Mutex::new(state) })
     }
@@ -155,52 +195,37 @@ impl Wire {
             let mut state = lock(&self.state);
             let number = state.next_number();
             state.callers.retain(|_, caller| !caller.answer.is_closed());
-            state.callers.insert(number, Caller { answer: caller, is_served: false });
+            state.callers.insert(number, Caller { answer: caller, overdue_at: None });
             state.send(to, &Message { number, way, tag: tag.sent_by(self.server), body });
             number
         };
-        let mut cancel = Cancel(None);
-        if matches!(way, MessageType::GrpcCall) {
-            let wire = Arc::clone(self);
-            cancel.0 = Some(Box::new(move || wire.signal(to, number, MessageType::GrpcCancel, "RpcCancel")));
+        if !matches!(way, MessageType::GrpcCall) {
+            return timeout(self.limit, answer).await.ok().and_then(Result::ok).ok_or(Unanswered);
         }
-        let answer = loop {
-            match tokio::time::timeout(self.limit, &mut answer).await {
-                Ok(answer) => break answer.ok(),
-                Err(_) if self.take_sign_of_life(number) => (),
-                Err(_) => break None,
+        let wire = Arc::clone(self);
+        let tell =
+            move || lock(&wire.state).signal(to, number, MessageType::GrpcCancel, "RpcCancel", Bytes::new());
+        let cancel = Cancel(Some(Box::new(tell)));
+        let answer = match timeout(self.limit, &mut answer).await {
+            Ok(answer) => answer,
+            Err(_) => {
+                lock(&self.state).callers.entry(number).and_modify(|caller| caller.overdue_at = Some(to));
+                answer.await
             }
         };
-        // The limit is ours, and not the Raft's. So it does not end the handler.
         cancel.done();
-        answer.ok_or(Unanswered)
+        answer.map_err(|_| Unanswered)
     }
 
-    fn take_sign_of_life(&self, call: u64) -> bool {
-        lock(&self.state).callers.get_mut(&call).is_some_and(|caller| std::mem::take(&mut caller.is_served))
-    }
-
-    /// Sends a message about a call. It has no term.
-    fn signal(&self, to: NodeId, number: u64, way: MessageType, kind: &str) {
-        lock(&self.state).send(to, &Message { number, way, tag: Tag::new(kind, 0), body: Bytes::new() });
-    }
-
-    /// Waits until the caller gives this call up. If it `is_patient`, it is told meanwhile that the handler
-    /// still runs.
-    pub(crate) async fn cancelled(&self, caller: NodeId, number: u64, is_patient: bool) {
-        let (is_wanted, mut cancelled) = oneshot::channel();
+    /// Counts a handler as running, and waits until the caller gives its call up.
+    pub(crate) async fn cancelled(&self, caller: NodeId, number: u64) {
+        let (is_wanted, cancelled) = oneshot::channel();
         {
             let handlers = &mut lock(&self.state).handlers;
             handlers.retain(|handler| !handler.is_wanted.is_closed());
             handlers.push(Handler { caller, number, is_wanted });
         }
-        if !is_patient {
-            _ = cancelled.await;
-            return;
-        }
-        while tokio::time::timeout(self.limit / SIGNS_OF_LIFE, &mut cancelled).await.is_err() {
-            self.signal(caller, number, MessageType::GrpcAlive, "RpcAlive");
-        }
+        _ = cancelled.await;
     }
 
     /// Answers a call. A message that was sent one way gets no answer.
@@ -211,7 +236,8 @@ impl Wire {
             MessageType::Answer
             | MessageType::GrpcAnswer
             | MessageType::GrpcCancel
-            | MessageType::GrpcAlive
+            | MessageType::GrpcProbe
+            | MessageType::GrpcRunning
             | MessageType::Single
             | MessageType::Stream(..) => return,
         };
@@ -242,8 +268,13 @@ impl Wire {
                 _ = lock(&self.state).callers.remove(&message.number)?.answer.send(message.body);
                 None
             }
-            MessageType::GrpcAlive => {
-                lock(&self.state).callers.get_mut(&message.number)?.is_served = true;
+            MessageType::GrpcProbe => {
+                lock(&self.state).answer_probe(from, &message);
+                None
+            }
+            MessageType::GrpcRunning => {
+                lock(&self.state).fail_lost_calls(from, &message);
+                self.with_streams(|streams, now| streams.reset_silent(from, now));
                 None
             }
             MessageType::GrpcCancel => {
@@ -259,9 +290,10 @@ impl Wire {
         }
     }
 
-    /// Lets the streams notice that time has passed.
+    /// Lets the streams and RPCs notice that time has passed.
     pub(crate) fn pass_time(&self) {
         self.with_streams(Streams::pass_time);
+        lock(&self.state).probe(system::now().unwrap_or_default(), self.limit / PROBES);
     }
 
     fn ends(self: &Arc<Self>, Opened { id, inbox, is_there }: Opened) -> (Outlet, Inbox) {

@@ -51,7 +51,6 @@ fn a_correct_raft_passes() {
 
 /// In this run, a leader steps down just after the answer to a call that has timed out.
 #[test]
-#[cfg_attr(not(tokio_unstable), ignore = "needs `--cfg tokio_unstable`")]
 fn an_answer_that_comes_too_late_is_not_heard() {
     let _shared = HOOK.read();
     let seed = 1_798_380_321_556;
@@ -91,7 +90,6 @@ fn an_answer_that_does_not_wait_for_the_writer_is_found() {
 
 /// The calls are sent by tasks that start after the writer was woken.
 #[test]
-#[cfg_attr(not(tokio_unstable), ignore = "needs `--cfg tokio_unstable`")]
 fn a_call_that_does_not_wait_for_the_writer_is_found() {
     struct CampaignsFromMemory;
     impl Design for CampaignsFromMemory {
@@ -104,6 +102,23 @@ fn a_call_that_does_not_wait_for_the_writer_is_found() {
     let _shared = HOOK.read();
     let told = violation::<CampaignsFromMemory>();
     assert!(told.starts_with("Promises") && told.contains("its RequestVote for"), "{told}");
+}
+
+#[test]
+fn a_call_that_does_not_wait_for_a_spawned_writer_is_found() {
+    struct Spawns<const WAITS: bool>;
+    impl<const WAITS: bool> Design for Spawns<WAITS> {
+        const HAS_WRITER: bool = true;
+        const SPAWNS_WRITERS: bool = true;
+
+        fn waits_for(write: &Persist, id: NodeId) -> bool {
+            WAITS || write.hard_state.is_none_or(|state| state.vote() != Some(id))
+        }
+    }
+    let _shared = HOOK.read();
+    let told = violation::<Spawns<false>>();
+    assert!(told.starts_with("Promises") && told.contains("its RequestVote for"), "{told}");
+    correct::<Spawns<true>>().seeds(0..20).run();
 }
 
 #[test]

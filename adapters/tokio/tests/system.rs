@@ -256,6 +256,55 @@ fn real_sockets_cause_one_warning_each() {
 }
 
 #[test]
+fn a_socket_is_refused_when_it_receives() {
+    struct Receives;
+    impl Deed for Receives {
+        async fn on_start() {
+            let socket = std::net::UdpSocket::bind("127.0.0.1:0").unwrap();
+            socket.send_to(b"vote", socket.local_addr().unwrap()).unwrap();
+            _ = socket.recv_from(&mut [0; 4]);
+        }
+    }
+    struct Listens;
+    impl Deed for Listens {
+        async fn on_start() {
+            let path = std::env::temp_dir().join(format!("listens-{}", std::process::id()));
+            _ = std::os::unix::net::UnixListener::bind(&path);
+            fs::remove_file(path).unwrap();
+        }
+    }
+    struct WakesItself;
+    impl Deed for WakesItself {
+        async fn on_start() {
+            let (mut sender, mut receiver) = std::os::unix::net::UnixStream::pair().unwrap();
+            sender.write_all(b"!").unwrap();
+            receiver.read_exact(&mut [0]).unwrap();
+        }
+    }
+    let test = || {
+        play::<WakesItself>();
+        assert!(report::<Receives>().contains("receives from a real socket in `"));
+        assert!(report::<Listens>().contains("listens on a real socket in `"));
+    };
+    // A process warns of real sockets only once.
+    let Some(said) = child::stderr_of(&[], test) else { return };
+    assert!(said.ends_with("it has passed"), "{said}");
+}
+
+/// The part `tokio-without-flags` of CI runs this.
+#[test]
+#[cfg(not(all(tokio_unstable, rustix_use_libc)))]
+fn without_the_flags_nothing_is_run() {
+    struct Harmless;
+    impl Deed for Harmless {}
+    let report = report::<Harmless>();
+    assert!(report.contains("--cfg tokio_unstable --cfg rustix_use_libc"), "{report}");
+    let harness = Harness::server::<Tokio<Idle<Harmless>>>();
+    assert!(harness.try_play("settle").unwrap_err().to_string().contains("RUSTFLAGS"));
+    assert!(std::panic::catch_unwind(|| Harness::server::<Tokio<Idle<Harmless>>>().exam()).is_err());
+}
+
+#[test]
 fn observe_sees_the_clock_of_its_server() {
     static SEEN: Mutex<Vec<Duration>> = Mutex::new(Vec::new());
     fn now() -> Duration {

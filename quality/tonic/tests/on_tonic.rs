@@ -31,6 +31,7 @@ use tonic::{
     codegen::BoxStream,
     transport::{Channel, Endpoint},
 };
+use wavetank::Failure;
 use wavetank_tokio::{
     Network, Tag,
     grpc::{self, Rpc},
@@ -124,6 +125,11 @@ fn unary_rpcs_on_our_channel() {
         }
     }
     passes_and_repeats::<Unary>(correct::<Unary>());
+    // An RPC that is never called may have a wrong path, which would hide its messages from the checks.
+    let failure = correct::<Unary>().seeds(0..1).try_run().unwrap_err();
+    let Failure::Idle { checks, .. } = &failure else { panic!("{failure}") };
+    let uncalled = Vec::from_iter(checks.iter().filter(|idle| idle.starts_with("/raft.")));
+    assert_eq!(uncalled, ["/raft.Post/Exchange"]);
     assert!(
         correct::<Unary>().play("campaign(n1), settle").messages().contains("n1 → n2  RequestVote { bytes:")
     );

@@ -15,7 +15,7 @@ use wavetank_process::fs;
 use super::{
     buffer_at,
     descriptors::{self, Open, done, find, resolve, returned},
-    elements, fail, maps, refuse, waits, warn,
+    elements, fail, maps, real_files, refuse, waits, warn,
 };
 
 /// Opens a file or folder, and returns its descriptor.
@@ -37,7 +37,22 @@ pub(super) fn open(path: PathBuf, flags: c_int) -> io::Result<c_int> {
     if has(libc::O_DSYNC) {
         refuse("opens a file with `O_SYNC` or `O_DSYNC`", "Call `sync_data` after each write instead");
     }
-    Ok(descriptors::add(Arc::new(Open { file, path, listing: Default::default() })))
+    let open = Open { file, path, listing: Default::default() };
+    if has(libc::O_TRUNC) {
+        maps::show_length(&open, 0);
+    }
+    Ok(descriptors::add(Arc::new(open)))
+}
+
+/// Opens a path, which begins at `folder` if it is relative. `None` on the real disk.
+unsafe fn open_at(folder: c_int, path: *const c_char, flags: c_int) -> Option<c_int> {
+    // SAFETY: the caller passes a path.
+    let Some(simulated) = (unsafe { resolve(folder, path) }) else {
+        // SAFETY: as above.
+        unsafe { real_files::note_open(folder, path, flags) };
+        return None;
+    };
+    Some(returned(simulated.and_then(|path| open(path, flags))))
 }
 
 /// A number of bytes that were read or written, as the C library returns it.
@@ -49,7 +64,7 @@ fn count(result: io::Result<usize>) -> isize {
 fn write_on(open: &Open, bytes: &[u8]) -> io::Result<usize> {
     let written = (&open.file).write(bytes)?;
     let end = (&open.file).stream_position()?;
-    maps::note_write(open, end.saturating_sub(written as u64)..end);
+    maps::show_write(open, end.saturating_sub(written as u64), &bytes[..written]);
     Ok(written)
 }
 
@@ -80,12 +95,12 @@ unsafe fn metadata(
 replace! {
     fn open64(path: *const c_char, flags: c_int, mode: mode_t) -> c_int {
         // SAFETY: the caller passes a path.
-        Some(returned(unsafe { resolve(AT_FDCWD, path) }?.and_then(|path| open(path, flags))))
+        unsafe { open_at(AT_FDCWD, path, flags) }
     }
 
     fn openat64(folder: c_int, path: *const c_char, flags: c_int, mode: mode_t) -> c_int {
         // SAFETY: the caller passes a path.
-        Some(returned(unsafe { resolve(folder, path) }?.and_then(|path| open(path, flags))))
+        unsafe { open_at(folder, path, flags) }
     }
 
     fn close(descriptor: c_int) -> c_int {
@@ -113,10 +128,10 @@ replace! {
 
     fn pwrite64(descriptor: c_int, bytes: *const u8, length: usize, offset: off64_t) -> isize {
         let open = find(descriptor)?;
-        let start = offset as u64;
-        maps::note_write(&open, start..start.saturating_add(length as u64));
         // SAFETY: the caller passes this many bytes.
-        Some(count(open.file.write_at(unsafe { elements(bytes, length) }, start)))
+        let bytes = unsafe { elements(bytes, length) };
+        let written = open.file.write_at(bytes, offset as u64);
+        Some(count(written.inspect(|written| maps::show_write(&open, offset as u64, &bytes[..*written]))))
     }
 
     fn writev(descriptor: c_int, parts: *const libc::iovec, number: c_int) -> isize {
@@ -143,7 +158,8 @@ replace! {
     }
 
     fn ftruncate64(descriptor: c_int, length: off64_t) -> c_int {
-        Some(done(find(descriptor)?.file.set_len(length as u64)))
+        let open = find(descriptor)?;
+        Some(done(open.file.set_len(length as u64).inspect(|()| maps::show_length(&open, length as u64))))
     }
 
     fn fsync(descriptor: c_int) -> c_int {

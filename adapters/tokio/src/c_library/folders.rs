@@ -60,6 +60,8 @@ unsafe fn rename_at(paths: [(c_int, *const c_char); 2], flags: c_uint) -> Option
             // SAFETY: as above.
             let to = unsafe { descriptors::path_at(paths[1].1) }?;
             descriptors::warn_of_real_file("renames a real file", || to.to_owned());
+            // SAFETY: as above.
+            unsafe { super::real_files::note_rename(paths[1].0, paths[1].1) };
             return None;
         }
         _ => return Some(fail(libc::EXDEV)),

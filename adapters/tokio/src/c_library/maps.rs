@@ -1,11 +1,12 @@
-//! Memory maps of simulated files. Each map is a copy, so unlike a real shared map it does not
-//! reflect later writes. Such a write triggers a warning.
+//! Memory maps of simulated files. Each map is a copy. Later changes of the file are also made in its shared
+//! maps, so that these are never stale.
 
 use std::{
     ffi::{c_int, c_void},
     io,
     ops::Range,
     os::unix::fs::FileExt,
+    ptr,
     sync::Mutex,
 };
 
@@ -15,7 +16,7 @@ use wavetank_process::fs;
 use super::{
     buffer_at,
     descriptors::{FileId, Open, find, returned},
-    refuse, warn,
+    fail, refuse,
 };
 use crate::{system::lock, threads};
 
@@ -23,6 +24,14 @@ struct SharedMap {
     file: FileId,
     part: Range<u64>,
     address: usize,
+}
+
+impl SharedMap {
+    /// Whether the map has some of this memory.
+    fn is_in(&self, memory: *mut c_void, length: usize) -> bool {
+        let end = self.address + (self.part.end - self.part.start) as usize;
+        self.address < memory.addr().saturating_add(length) && memory.addr() < end
+    }
 }
 
 /// An allocator may call `munmap` while this is locked. So it is locked only in `with_current`, which
@@ -34,7 +43,7 @@ fn copy(file: &fs::File, length: usize, offset: u64) -> io::Result<*mut c_void> 
     let access = libc::PROT_READ | libc::PROT_WRITE;
     let kind = libc::MAP_PRIVATE | libc::MAP_ANONYMOUS;
     // SAFETY: this asks for new memory.
-    let memory = unsafe { libc::mmap(std::ptr::null_mut(), length, access, kind, -1, 0) };
+    let memory = unsafe { libc::mmap(ptr::null_mut(), length, access, kind, -1, 0) };
     if memory == libc::MAP_FAILED {
         return Err(io::Error::last_os_error());
     }
@@ -43,20 +52,30 @@ fn copy(file: &fs::File, length: usize, offset: u64) -> io::Result<*mut c_void> 
     Ok(memory)
 }
 
-/// This part of a file was written.
-pub(super) fn note_write(open: &Open, written: Range<u64>) {
-    let is_missed = threads::with_current(|thread| {
-        let overlaps = |part: &Range<u64>| part.start.max(written.start) < part.end.min(written.end);
-        lock(&MAPS).iter().any(|map| map.file == open.id(thread) && overlaps(&map.part))
+/// Calls `change` with what each shared map has of this part of a file, and with the offset of that in the part.
+fn change_maps(open: &Open, part: Range<u64>, change: impl Fn(&mut [u8], usize)) {
+    threads::with_current(|thread| {
+        for map in lock(&MAPS).iter().filter(|map| map.file == open.id(thread)) {
+            let start = map.part.start.max(part.start);
+            let length = map.part.end.min(part.end).saturating_sub(start);
+            if 0 < length {
+                let first = ptr::with_exposed_provenance_mut(map.address + (start - map.part.start) as usize);
+                // SAFETY: a map is listed only while its memory exists, and no other thread of its server runs.
+                change(unsafe { buffer_at(first, length as usize) }, (start - part.start) as usize);
+            }
+        }
     });
-    if is_missed == Some(true) {
-        warn("writes to a mapped part of a file", || {
-            format!(
-                "The map of {} is a copy and still has the old bytes. Remap the file, or use `read_exact_at`",
-                open.path.display()
-            )
-        });
-    }
+}
+
+/// These bytes were written to a file.
+pub(super) fn show_write(open: &Open, offset: u64, bytes: &[u8]) {
+    let written = offset..offset.saturating_add(bytes.len() as u64);
+    change_maps(open, written, |mapped, skipped| mapped.copy_from_slice(&bytes[skipped..][..mapped.len()]));
+}
+
+/// A file's length was set.
+pub(super) fn show_length(open: &Open, length: u64) {
+    change_maps(open, length..u64::MAX, |mapped, _| mapped.fill(0));
 }
 
 replace! {
@@ -70,13 +89,22 @@ replace! {
         let copied = copy(&open.file, length, start);
         if let Ok(memory) = copied && is_shared {
             let part = start..start.saturating_add(length as u64);
-            threads::with_current(|thread| lock(&MAPS).push(SharedMap { file: open.id(thread), part, address: memory.addr() }));
+            threads::with_current(|thread| lock(&MAPS).push(SharedMap { file: open.id(thread), part, address: memory.expose_provenance() }));
         }
         Some(returned(copied.map(|memory| memory as isize)) as *mut c_void)
     }
 
     fn munmap(memory: *mut c_void, length: usize) -> c_int {
-        threads::with_current(|_| lock(&MAPS).retain(|map| map.address != memory.addr()));
+        threads::with_current(|_| lock(&MAPS).retain(|map| !map.is_in(memory, length)));
         None
+    }
+
+    /// The copy would move or grow, without the file's bytes.
+    fn mremap(memory: *mut c_void, length: usize, new_length: usize, flags: c_int, to: *mut c_void) -> *mut c_void {
+        let is_of_file = threads::with_current(|_| lock(&MAPS).iter().any(|map| map.is_in(memory, length)))?;
+        is_of_file.then(|| {
+            refuse("resizes the map of a file", "Map the file again instead");
+            fail::<isize>(libc::ENOMEM) as *mut c_void
+        })
     }
 }

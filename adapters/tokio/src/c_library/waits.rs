@@ -18,7 +18,7 @@ use wavetank_process::logging;
 
 use super::{fail, refuse};
 use crate::{
-    fatal,
+    fatal, panics,
     system::{self, lock},
     threads::{self, Member},
 };
@@ -41,10 +41,15 @@ extern "C" fn launch(launch: *mut c_void) -> *mut c_void {
     // SAFETY: `start_member` has made this box, and given it away.
     let Launch { member, seed, logs, start, argument } = *unsafe { Box::from_raw(launch.cast::<Launch>()) };
     member.begin(seed);
+    let run = || {
+        let result = start(argument);
+        panics::task_or_thread_ends();
+        result
+    };
     if !logs {
-        return start(argument);
+        return run();
     }
-    let (result, lines) = logging::collect(|| start(argument));
+    let (result, lines) = logging::collect(run);
     threads::with_current(|thread| thread.log(lines));
     result
 }
@@ -69,6 +74,10 @@ unsafe fn start_member(thread: *mut pthread_t, attributes: *const pthread_attr_t
 
 /// Waits in turns. `None` if no other thread could use the turn: then the caller really waits.
 pub(super) fn wait(deadline: Option<u64>, condition: impl Fn() -> bool + Send + 'static) -> Option<()> {
+    // A thread that has caught an unwind and goes on has not ended by it.
+    if !std::thread::panicking() {
+        panics::set_unwound(false);
+    }
     threads::with_current(|thread| thread.is_one_of_several().then(|| thread.wait(deadline, condition)))?
 }
 

@@ -8,6 +8,7 @@ use std::{
     pin::Pin,
     sync::Arc,
     task::{Context, Poll},
+    time::Duration,
 };
 
 use bytes::Bytes;
@@ -40,6 +41,7 @@ pub struct Channel {
     wire: Arc<Wire>,
     rpcs: Arc<[Rpc]>,
     to: NodeId,
+    timeout: Option<Duration>,
 }
 
 /// Creates a channel to another server, as in `RaftClient::new(channel(2))`.
@@ -48,7 +50,7 @@ pub struct Channel {
 /// Panics if the current thread does not belong to a simulated server, or if `to` is 0.
 pub fn channel(to: u64) -> Channel {
     let grpc = Grpc::current();
-    Channel { wire: Arc::clone(&grpc.wire), rpcs: Arc::clone(&grpc.rpcs), to: peer(to) }
+    Channel { wire: Arc::clone(&grpc.wire), rpcs: Arc::clone(&grpc.rpcs), to: peer(to), timeout: None }
 }
 
 impl fmt::Debug for Channel {
@@ -58,9 +60,15 @@ impl fmt::Debug for Channel {
 }
 
 impl Channel {
+    /// Limits how long each RPC waits for its response, like tonic's `Endpoint::timeout`.
+    #[must_use]
+    pub fn timeout(self, timeout: Duration) -> Self {
+        Self { timeout: Some(timeout), ..self }
+    }
+
     /// The first packet of the response, and the stream of the others. `None` if no response comes.
     async fn exchange(self, request: Outgoing) -> Option<(Packet, Option<Inbox>)> {
-        unused::note_call(&self.rpcs, &request.path);
+        unused::note_call(&self.wire, &self.rpcs, &request.path);
         if Rpc::find(&self.rpcs, &request.path).is_some_and(|rpc| rpc.is_unary) {
             let request = request.whole().await.ok()?;
             let call = self.wire.call(
@@ -93,13 +101,14 @@ impl<B: http_body::Body<Data = Bytes> + Send + 'static> Service<Request<B>> for 
     fn call(&mut self, request: Request<B>) -> Self::Future {
         let (head, body) = request.into_parts();
         let request = Outgoing::new(head.uri.path(), true, &head.headers, body);
-        let timeout = request.headers.as_ref().and_then(Fields::timeout);
+        let of_request = request.headers.as_ref().and_then(Fields::timeout);
+        let timeout = of_request.into_iter().chain(self.timeout).min();
         let exchange = self.clone().exchange(request);
         Box::pin(async move {
             let failure = |code, words| (Outgoing::failure(head.uri.path(), code, words), None);
             let (first, stream) = match within(timeout, exchange).await {
                 Some(Some(response)) => response,
-                Some(None) => failure(UNAVAILABLE, "no response in time"),
+                Some(None) => failure(UNAVAILABLE, "the connection is broken"),
                 None => failure(CANCELLED, EXPIRED),
             };
             let (headers, body) = Body::of(first, stream);

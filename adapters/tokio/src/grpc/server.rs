@@ -69,7 +69,7 @@ impl Grpc {
     pub(crate) async fn answer(&self, from: NodeId, call: Message) {
         let request = Packet::decode(&call.body);
         let asked = request.message().cloned();
-        let gone = self.wire.cancelled(from, call.number, request.timeout().is_some());
+        let gone = self.wire.cancelled(from, call.number);
         let handler = async {
             match self.respond(request, None).await {
                 Ok(response) => response.whole().await,

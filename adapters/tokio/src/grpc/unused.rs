@@ -1,7 +1,7 @@
-//! Warns about a possibly incorrect path in [`rpcs`](crate::Application::rpcs), which would disable
-//! checks. The warning is printed if a listed RPC was never called but unlisted ones were.
+//! Finds incorrect paths in [`rpcs`](crate::Application::rpcs), which would disable checks.
 //!
-//! Some RPCs are rare, so this can only be determined when the process exits.
+//! Each listed path is a coverage point, so a test fails if no run calls it. A warning names the unlisted
+//! paths that were called instead. Some RPCs are rare, so it is printed only when the process exits.
 
 #![expect(unsafe_code, reason = "only the C library calls a function when the process ends")]
 
@@ -10,13 +10,29 @@ use std::{
     sync::{Mutex, Once},
 };
 
+use wavetank_process::{Declaration, Output};
+
 use super::rpc::Rpc;
-use crate::{system::lock, warning};
+use crate::{system::lock, warning, wire::Wire};
 
 /// For each list of paths: the paths that servers with this list have called.
 static CALLED: Mutex<BTreeMap<Vec<&'static str>, BTreeSet<String>>> = Mutex::new(BTreeMap::new());
 
-pub(super) fn note_call(rpcs: &[Rpc], path: &str) {
+/// Adds the paths to the coverage points.
+pub(crate) fn declare_paths(rpcs: &[Rpc], declaration: &mut Declaration) {
+    /// A declaration needs a list that lasts. Equal lists are leaked only once.
+    static LISTS: Mutex<BTreeSet<&[&str]>> = Mutex::new(BTreeSet::new());
+    let mut points = declaration.moments.to_vec();
+    points.extend(rpcs.iter().map(|rpc| rpc.path));
+    let mut lists = lock(&LISTS);
+    declaration.moments = lists.get(&*points).copied().unwrap_or_else(|| points.leak());
+    lists.insert(declaration.moments);
+}
+
+pub(super) fn note_call(wire: &Wire, rpcs: &[Rpc], path: &str) {
+    if let Some(rpc) = Rpc::find(rpcs, path) {
+        wire.emit(Output::Reached { branch: rpc.path });
+    }
     static REGISTERED: Once = Once::new();
     // SAFETY: the function lasts as long as the process.
     REGISTERED.call_once(|| _ = unsafe { libc::atexit(warn) });

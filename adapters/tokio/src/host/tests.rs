@@ -44,7 +44,6 @@ fn tasks_run_until_all_wait_and_time_passes_only_from_outside() {
 }
 
 #[test]
-#[cfg_attr(not(tokio_unstable), ignore = "needs `--cfg tokio_unstable`")]
 fn time_passes_for_a_task_that_never_waits() {
     let host = start(1);
     let said = Said::default();
@@ -275,7 +274,11 @@ fn log_lines_of_threads_are_collected() {
 
 /// The payload with which the simulator learns of a task that does this.
 fn fatal<T: 'static>(action: fn()) -> T {
-    let host = start(1);
+    fatal_on(Flavor::CurrentThread, action)
+}
+
+fn fatal_on<T: 'static>(flavor: Flavor, action: fn()) -> T {
+    let host = Host::start(1, flavor, ());
     let run = || host.run(LocalTime(0), move || drop(tokio::spawn(async move { action() })));
     *panic::catch_unwind(AssertUnwindSafe(run)).unwrap_err().downcast().unwrap()
 }
@@ -314,20 +317,28 @@ fn panics_of_tasks_are_reported_with_their_place() {
         panic!("after it took ours")
     });
     assert!(told.contains("tests.rs:") && told.ends_with("after it took ours"), "{told}");
-    if cfg!(tokio_unstable) {
-        static KEPT: Mutex<Option<panics::AnyHook>> = Mutex::new(None);
-        let told = reported(|| {
-            *KEPT.lock().unwrap() = Some(panic::take_hook());
-            panic!("while it keeps ours")
-        });
-        panic::set_hook(KEPT.lock().unwrap().take().unwrap());
-        assert!(told.contains("known only to the Raft's own panic hook"), "{told}");
+    let unseen: [(Flavor, fn()); 4] = [
+        (Flavor::CurrentThread, || panic!("in a task")),
+        (Flavor::Worker, || panic!("in a task")),
+        (Flavor::CurrentThread, || drop(tokio::task::spawn_blocking(|| panic!("in blocking code")))),
+        (Flavor::CurrentThread, || drop(thread::spawn(|| panic!("in a thread")))),
+    ];
+    for (flavor, action) in unseen {
+        // The Raft keeps our hook, and never calls it.
+        let kept = panic::take_hook();
+        let told = panic::catch_unwind(|| fatal_on::<CrashInfo>(flavor, action).report);
+        panic::set_hook(kept);
+        assert!(told.unwrap().contains("known only to the Raft's own panic hook"));
     }
 }
 
 #[test]
-fn a_task_may_unwind_without_a_panic() {
+fn a_task_or_thread_may_unwind_without_a_panic() {
     start(1).run(LocalTime(0), || {
+        thread::spawn(|| {
+            panic::catch_unwind(|| panic::resume_unwind(Box::new("cancelled"))).unwrap_err();
+            thread::yield_now();
+        });
         tokio::spawn(async {
             panic::catch_unwind(|| panic::resume_unwind(Box::new("cancelled"))).unwrap_err();
             tokio::task::yield_now().await;

@@ -26,6 +26,8 @@ use wavetank_tokio::{
 pub(crate) trait Design: Send + Sync + 'static {
     /// Whether a task of its own writes to the disk.
     const HAS_WRITER: bool = false;
+    /// Whether each write has a task of its own, instead of one writer for all.
+    const SPAWNS_WRITERS: bool = false;
     /// Whether a response has the term that the server had before the call.
     const ANSWERS_WITH_EARLIER_TERM: bool = false;
     /// Whether a request for a leadership transfer hangs, instead of being refused.
@@ -101,9 +103,12 @@ pub(crate) struct Server<D> {
 
 /// A write, and where to say that it is durable.
 type Order = (Persist, oneshot::Sender<()>);
+type Orders = Arc<tokio::sync::Mutex<mpsc::UnboundedReceiver<Order>>>;
 
-async fn write_all(storage: Arc<Mutex<Store>>, mut orders: mpsc::UnboundedReceiver<Order>) {
-    while let Some((write, done)) = orders.recv().await {
+async fn write_some(storage: Arc<Mutex<Store>>, orders: Orders, count: usize) {
+    let mut orders = orders.lock().await;
+    for _ in 0..count {
+        let Some((write, done)) = orders.recv().await else { return };
         storage.lock().unwrap().write(&write);
         _ = done.send(());
     }
@@ -117,6 +122,8 @@ struct Task {
     network: Network<Message>,
     inputs: mpsc::UnboundedSender<Input>,
     writer: mpsc::UnboundedSender<Order>,
+    /// Each spawned writer takes the next of these, so that the writes stay in order.
+    orders: Orders,
     /// The servers that have called.
     callers: BTreeMap<NodeId, oneshot::Sender<Bytes>>,
     /// The clients, by their commands.
@@ -162,6 +169,9 @@ impl Task {
         let waits = D::waits_for(&write, self.settings.boot.id);
         let (done, written) = oneshot::channel();
         _ = self.writer.send((write, done));
+        if D::SPAWNS_WRITERS {
+            tokio::spawn(write_some(Arc::clone(&self.storage), Arc::clone(&self.orders), 1));
+        }
         if waits {
             _ = written.await;
         }
@@ -242,7 +252,10 @@ impl<D: Design> Application for Server<D> {
         let raft = RaftCore::start(&settings.boot, storage.lock().unwrap().recovered())?;
         let (inputs, received) = mpsc::unbounded_channel();
         let (writer, orders) = mpsc::unbounded_channel();
-        tokio::spawn(write_all(Arc::clone(&storage), orders));
+        let orders = Arc::new(tokio::sync::Mutex::new(orders));
+        if !D::SPAWNS_WRITERS {
+            tokio::spawn(write_some(Arc::clone(&storage), Arc::clone(&orders), usize::MAX));
+        }
         let task = Task {
             raft,
             settings,
@@ -250,6 +263,7 @@ impl<D: Design> Application for Server<D> {
             network,
             inputs: inputs.clone(),
             writer,
+            orders,
             callers: BTreeMap::new(),
             clients: BTreeMap::new(),
         };

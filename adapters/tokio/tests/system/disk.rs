@@ -4,9 +4,9 @@
 
 use std::{
     fs::{self, File},
-    io::{self, Write},
+    io::{self, Seek, SeekFrom, Write},
     os::{fd::AsRawFd, unix::fs::FileExt},
-    path::Path,
+    path::{Path, PathBuf},
     ptr,
     sync::Mutex,
     thread,
@@ -14,9 +14,10 @@ use std::{
 
 use fs4::fs_std::FileExt as Locks;
 use tempfile::NamedTempFile;
-use wavetank_tokio::{DISK, process};
+use wavetank::Harness;
+use wavetank_tokio::{DISK, Tokio, process};
 
-use crate::{Deed, child::stderr_of, play};
+use crate::{Deed, Idle, child::stderr_of, play};
 
 const LOG: &str = "/simulated/log";
 
@@ -65,30 +66,87 @@ fn real_files_cause_one_warning() {
 }
 
 #[test]
-fn only_a_write_that_a_map_would_show_causes_a_warning() {
-    fn map(file: &File) -> *mut libc::c_void {
-        // SAFETY: this asks for new memory.
-        unsafe { libc::mmap64(ptr::null_mut(), 4, libc::PROT_READ, libc::MAP_SHARED, file.as_raw_fd(), 0) }
+fn a_real_file_is_refused_when_it_is_read_back() {
+    fn path(name: &str) -> PathBuf {
+        Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("real-{}.{name}", std::process::id()))
     }
+    struct Logs;
+    impl Deed for Logs {
+        async fn on_start() {
+            let level = fs::read(path("settings")).unwrap();
+            File::options().create(true).append(true).open(path("log")).unwrap().write_all(&level).unwrap();
+        }
+    }
+    struct Stores;
+    impl Deed for Stores {
+        async fn on_start() {
+            _ = fs::read(path("vote"));
+            fs::write(path("new"), "n1").unwrap();
+            fs::rename(path("new"), path("vote")).unwrap();
+        }
+    }
+    let test = || {
+        fs::write(path("settings"), "debug").unwrap();
+        play::<Logs>();
+        let report = Harness::server::<Tokio<Idle<Stores>>>().try_play(r#"run_for("100ms")"#);
+        ["settings", "log", "vote"].into_iter().for_each(|name| fs::remove_file(path(name)).unwrap());
+        let report = report.unwrap_err().to_string().split_whitespace().collect::<Vec<_>>().join(" ");
+        assert!(report.contains("reads back a real file") && report.contains(".vote"), "{report}");
+    };
+    // The rename causes a warning.
+    let Some(said) = stderr_of(&[], test) else { return };
+    assert!(said.ends_with("it has passed"), "{said}");
+}
+
+/// What a shared map shows after each change of its file.
+fn use_map(path: &Path) -> Vec<Vec<u8>> {
+    const PAGE: usize = 4_096;
+    const LENGTH: usize = 4;
+    let offset = PAGE as u64;
+    fs::write(path, [b'a'; PAGE + LENGTH]).unwrap();
+    let mapped = File::open(path).unwrap();
+    // SAFETY: this asks for new memory.
+    let memory = unsafe {
+        libc::mmap64(
+            ptr::null_mut(),
+            LENGTH,
+            libc::PROT_READ,
+            libc::MAP_SHARED,
+            mapped.as_raw_fd(),
+            PAGE as _,
+        )
+    };
+    // SAFETY: the map has this length, and the file reaches into it.
+    let look = || unsafe { memory.cast::<[u8; LENGTH]>().read_volatile() }.to_vec();
+    let mut seen = vec![look()];
+    let mut file = File::options().write(true).open(path).unwrap();
+    file.write_all_at(b"bcd", offset - 1).unwrap();
+    seen.push(look());
+    file.seek(SeekFrom::Start(offset + 3)).unwrap();
+    file.write_all(b"efg").unwrap();
+    seen.push(look());
+    file.set_len(offset + 1).unwrap();
+    seen.push(look());
+    File::create(path).unwrap().set_len(offset + 1).unwrap();
+    seen.push(look());
+    // SAFETY: nothing refers to the map.
+    unsafe { libc::munmap(memory, LENGTH) };
+    file.write_all_at(b"h", offset).unwrap();
+    seen
+}
+
+#[test]
+fn a_map_shows_writes_as_on_the_real_disk() {
+    static SEEN: Mutex<Vec<Vec<u8>>> = Mutex::new(Vec::new());
     struct Maps;
     impl Deed for Maps {
         async fn on_start() {
-            let mut harmless = File::create_new("/simulated/harmless").unwrap();
-            harmless.write_all(b"four").unwrap();
-            let memory = map(&harmless);
-            harmless.write_all(b"more").unwrap();
-            // SAFETY: nothing refers to the map.
-            unsafe { libc::munmap(memory, 4) };
-            harmless.write_all_at(b"F", 0).unwrap();
-
-            fs::write(LOG, "four").unwrap();
-            map(&File::open(LOG).unwrap());
-            File::options().write(true).open(LOG).unwrap().write_all(b"F").unwrap();
+            let seen = use_map(Path::new(LOG));
+            *SEEN.lock().unwrap() = seen;
         }
     }
-    let Some(said) = stderr_of(&[], play::<Maps>) else { return };
-    assert!(said.ends_with("it has passed"), "{said}");
-    assert_eq!(said.matches("The map of log is a copy").count(), 1, "{said}");
+    play::<Maps>();
+    assert_eq!(*SEEN.lock().unwrap(), use_map(NamedTempFile::new().unwrap().path()));
 }
 
 #[test]
@@ -153,7 +211,7 @@ fn locks_are_those_of_the_real_disk() {
 }
 
 #[test]
-fn crates_on_rustix_work_or_the_flag_is_named() {
+fn crates_on_rustix_use_the_simulated_disk() {
     struct Persists;
     impl Deed for Persists {
         async fn on_start() {
@@ -170,13 +228,6 @@ fn crates_on_rustix_work_or_the_flag_is_named() {
             assert!(Locks::try_lock_exclusive(&File::create(LOG).unwrap()).unwrap());
         }
     }
-    let both = || {
-        let persisted = std::panic::catch_unwind(play::<Persists>);
-        play::<LocksInOpen>();
-        persisted.unwrap();
-    };
-    let Some(said) = stderr_of(&[], both) else { return };
-    let has_flag = cfg!(rustix_use_libc);
-    assert_eq!(said.ends_with("it has passed"), has_flag, "{said}");
-    assert_eq!(said.matches("rustix_use_libc").count(), if has_flag { 0 } else { 2 }, "{said}");
+    play::<Persists>();
+    play::<LocksInOpen>();
 }

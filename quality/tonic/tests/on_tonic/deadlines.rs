@@ -1,4 +1,4 @@
-//! Timeouts of requests, and handlers whose caller has gone.
+//! Timeouts of requests, requests without one, and handlers whose caller has gone.
 
 use std::{io, sync::Mutex, time::Duration};
 
@@ -29,12 +29,12 @@ impl<const IS_LISTED: bool> Slow<IS_LISTED> {
         TOLD[usize::from(IS_LISTED)].lock().unwrap().push(words);
     }
 
-    async fn call(to: u64, name: &'static str, limit: Option<Duration>) {
+    async fn call(channel: grpc::Channel, name: &'static str, limit: Option<Duration>) {
         let mut request = Request::new(Payload { bytes: name.into() });
         if let Some(limit) = limit {
             request.set_timeout(limit);
         }
-        let response = OtherClient::new(grpc::channel(to)).echo(request).await;
+        let response = OtherClient::new(channel).echo(request).await;
         Self::tell(format!("{name}: {:?}", response.map_or_else(|status| status.code(), |_| Code::Ok)));
     }
 }
@@ -71,11 +71,14 @@ impl<const IS_LISTED: bool> Application for Slow<IS_LISTED> {
         grpc::serve(OtherServer::new(Self(unit)));
         if settings.id() == 1 {
             tokio::spawn(async move {
-                Self::call(2, "short", Some(unit / 2)).await;
-                _ = timeout(unit / 2, Self::call(2, "dropped", None)).await;
-                Self::call(2, "long", Some(100 * unit)).await;
-                Self::call(3, "lost", Some(100 * unit)).await;
-                Self::call(2, "plain", None).await;
+                let [up, down] = [2, 3].map(|to| move || grpc::channel(to));
+                Self::call(up(), "short", Some(unit / 2)).await;
+                _ = timeout(unit / 2, Self::call(up(), "dropped", None)).await;
+                Self::call(up(), "long", Some(100 * unit)).await;
+                Self::call(up(), "plain", None).await;
+                Self::call(down(), "lost", Some(4 * unit)).await;
+                Self::call(down().timeout(unit), "limited", None).await;
+                Self::call(down(), "endless", None).await;
             });
         }
         Ok(Self(unit))
@@ -94,14 +97,19 @@ impl<const IS_LISTED: bool> Application for Slow<IS_LISTED> {
     }
 }
 
-fn told<const IS_LISTED: bool>() -> String {
-    Harness::server::<Tokio<Slow<IS_LISTED>>>().play(r#"crash(n3), run_for("5s")"#);
-    TOLD[usize::from(IS_LISTED)].lock().unwrap().join(", ")
+fn told<const IS_LISTED: bool>(steps: &str) -> String {
+    Harness::server::<Tokio<Slow<IS_LISTED>>>().play(steps);
+    std::mem::take(&mut *TOLD[usize::from(IS_LISTED)].lock().unwrap()).join(", ")
 }
 
 #[test]
-fn a_timeout_is_obeyed_and_a_handler_ends_with_its_caller() {
-    let same = "short: Cancelled, long is handled, long: Ok, lost: Unavailable";
-    assert_eq!(told::<true>(), format!("{same}, plain: Unavailable, plain is handled"));
-    assert_eq!(told::<false>(), format!("{same}, plain is handled, plain: Ok"));
+fn an_rpc_ends_only_by_its_own_timeout_or_by_word_from_its_server() {
+    const DOWN: &str = r#"crash(n3), run_for("5s")"#;
+    let expected = "short: Cancelled, long is handled, long: Ok, plain is handled, plain: Ok, \
+        lost: Cancelled, limited: Cancelled";
+    for told in [told::<true>, told::<false>] {
+        assert_eq!(told(DOWN), expected);
+        let back = format!(r#"{DOWN}, restart(n3), run_for("1s")"#);
+        assert_eq!(told(&back), format!("{expected}, endless: Unavailable"));
+    }
 }
