@@ -95,7 +95,7 @@ impl Commands {
     /// so `R` must not contain a `HashSet`.
     ///
     /// If a run has so many unanswered commands that a reply takes too long to check, its later replies are
-    /// not checked. Such a run counts as inconclusive, which does not fail the test.
+    /// not checked. Such a run is inconclusive. A test accepts that in at most one in ten random runs.
     ///
     /// If a command has several possible results, implement [`Workload`] instead.
     pub fn specification<C, K, M, R>(

@@ -255,10 +255,8 @@ pub struct Harness {
     seeds: Range<u64>,
     /// Accepted reasons for inconclusive runs; a part of the reason is enough.
     inconclusive: Vec<String>,
-    /// Whether a run is accepted in which the linearizability checker has used up its budget.
+    /// Whether the linearizability checker may use up its budget in one of many random runs.
     may_exceed_budget: bool,
-    /// Whether the user's `state` function decides what replicas are compared by.
-    is_application: bool,
     /// Checks that need not be exercised, and faults that need not take effect.
     idle: BTreeSet<String>,
     /// Where files about failed runs are written, if not to the usual places.
@@ -385,7 +383,6 @@ impl Harness {
             seeds: 0..SEEDS,
             inconclusive: Vec::new(),
             may_exceed_budget: false,
-            is_application: false,
             idle: BTreeSet::new(),
             directory: None,
             known_failures: None,
@@ -599,7 +596,7 @@ impl Harness {
         let violation = match verdict {
             Verdict::Fail(violation) if gate.admits(&violation, Source::Scenario(&name)) => return Ok(()),
             Verdict::Fail(violation) => violation,
-            accepted if self.is_accepted(&accepted, tally.is_over_budget) => {
+            accepted if self.is_accepted(&accepted) => {
                 gate.note_clean(Source::Scenario(&name));
                 self.warn_briefly(&tally.warnings);
                 return Ok(());
@@ -612,11 +609,15 @@ impl Harness {
         Err(self.broken_scenario(scenario, path.to_owned(), account, place))
     }
 
-    fn is_accepted(&self, verdict: &Verdict, is_over_budget: bool) -> bool {
+    /// Whether a test of many random runs accepts this one.
+    fn is_accepted_among_many(&self, verdict: &Verdict, is_over_budget: bool) -> bool {
+        self.is_accepted(verdict) || is_over_budget && self.may_exceed_budget
+    }
+
+    fn is_accepted(&self, verdict: &Verdict) -> bool {
         match verdict {
             Verdict::Pass => true,
             Verdict::Fail(_) => false,
-            Verdict::Inconclusive(_) if is_over_budget && self.may_exceed_budget => true,
             Verdict::Inconclusive(reason) => self.inconclusive.iter().any(|words| reason.contains(words)),
         }
     }
@@ -638,7 +639,7 @@ impl Harness {
             println!("seed {seed}: {}", report::describe(&options, &report).join("; "));
             print_trace(&report.trace);
         }
-        if !self.is_accepted(&report.verdict, report.tally.is_over_budget) {
+        if !self.is_accepted(&report.verdict) {
             return Err(
                 self.shrunk_failure(self.failed_run(options, seed, report, Origin::Replayed, place), kept)
             );

@@ -25,6 +25,8 @@ pub(crate) struct Tested {
     pub(crate) checks: Vec<MakeCheck>,
     pub(crate) model: FaultModel,
     pub(crate) has_strict_disks: bool,
+    /// Whether the user supplies the commands, and the `state` by which replicas are compared.
+    pub(crate) is_application: bool,
 }
 
 impl Tested {
@@ -35,6 +37,7 @@ impl Tested {
             checks: Vec::new(),
             model: FaultModel::default(),
             has_strict_disks: false,
+            is_application: false,
         }
     }
 

@@ -20,7 +20,9 @@ impl Harness {
     /// Replicas must have equal states at equal indexes. Replies are only checked if the commands have a
     /// [specification](Commands::specification).
     pub fn application<S: Server>(commands: Commands) -> Self {
-        Self { is_application: true, ..Self::server::<S>() }.commands(commands)
+        let mut harness = Self::server::<S>();
+        harness.tested.is_application = true;
+        harness.commands(commands)
     }
 
     /// This is not generic, so the checker is compiled with this crate instead of with each test.

@@ -65,7 +65,7 @@ impl Harness {
         let searched = searched.map_err(unsearched)?;
         match searched.verdict() {
             Verdict::Fail(_) => Err(self.found(&scenario, searched, place)),
-            verdict if self.is_accepted(&verdict, false) => Ok(searched),
+            verdict if self.is_accepted(&verdict) => Ok(searched),
             unjudged => Err(Failure::Unjudged { path: path.to_owned(), reason: unjudged.to_string() }),
         }
     }

@@ -203,8 +203,9 @@ impl Harness {
 
     /// The first inconclusive run that is not allowed.
     fn first_unjudged<'s>(&self, summary: &'s Summary) -> Option<&'s Outcome> {
-        let is_accepted =
-            |run: &&Outcome| self.is_accepted(&run.verdict, summary.over_budget.contains(&run.seed));
+        let is_accepted = |run: &&Outcome| {
+            self.is_accepted_among_many(&run.verdict, summary.over_budget.contains(&run.seed))
+        };
         summary.inconclusive.iter().find(|run| !is_accepted(run))
     }
 
@@ -247,15 +248,6 @@ impl Harness {
             self.announce(&format!(
                 "not tested in {name}: the replies, since no specification predicts them"
             ));
-        }
-        // This check counts as exercised even if all the states that it has compared are one constant.
-        let has_compared =
-            summary.checks.get(names::STATE_MACHINE_SAFETY).is_some_and(|check| 0 < check.non_trivial);
-        if self.is_application && has_compared && !summary.has_state_changed {
-            self.announce_lines(&report::warning(&format!(
-                "the `state` of {name} never changed, so replicas that differ are not noticed. Return the \
-                 data itself from `state`, and generate commands that change it"
-            )));
         }
         if let Some(evidence) = summary.evidence(&*self.tested.program) {
             let warnings = evidence

@@ -169,7 +169,7 @@ impl Harness {
             options.tank.drift_ppm.truncate(options.tank.voters as usize);
         }
         let report = run::run(&options, self.tested.subject(), seed, Keep::default());
-        if self.is_accepted(&report.verdict, report.tally.is_over_budget) {
+        if self.is_accepted_among_many(&report.verdict, report.tally.is_over_budget) {
             self.warn_briefly(&report.tally.warnings);
             return Ok(report);
         }
@@ -234,7 +234,7 @@ impl Harness {
                 let account = Account::of(violation, report.trace, report.events);
                 Err(self.broken(&scenario, skipping, account, place))
             }
-            accepted if self.is_accepted(&accepted, report.tally.is_over_budget) => {
+            accepted if self.is_accepted(&accepted) => {
                 self.warn_briefly(&report.tally.warnings);
                 if skipping == Skipping::Impossible
                     && let Some(warning) = skipped::count(self.tested.name(), &scenario, &skipped)

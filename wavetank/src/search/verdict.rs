@@ -2,7 +2,10 @@
 //!
 //! A search without failures can still fail to pass, because it has not tested the essentials.
 
-use wavetank_sim::random::{explore::Summary, trial::Feature};
+use wavetank_sim::{
+    checking::names,
+    random::{explore::Summary, trial::Feature},
+};
 
 use super::{
     Findings, Search, gaps,
@@ -18,6 +21,10 @@ const LEAST_WORK_PERCENT: u64 = 50;
 
 /// A Raft may refuse or lose many membership changes in a run with faults, but not this many in a row.
 const MANY_CHANGES: u64 = 50;
+
+/// In at most this share of an application's runs, the check of the replies may use up its budget. A correct
+/// application has a few such runs with any affordable budget, because the search is exponential.
+const MOST_UNCHECKED_PERCENT: u64 = 10;
 
 impl Search<'_> {
     /// Describes each feature that the implementation declares, and refuses in a cluster without faults.
@@ -49,6 +56,10 @@ impl Search<'_> {
         let mut doubts = Vec::from_iter(nothing_verified(summary));
         doubts.extend(self.work_undone(summary));
         doubts.extend(self.changes_without_effect(summary));
+        if self.tested.is_application {
+            doubts.extend(constant_state(summary));
+            doubts.extend(unchecked_replies(summary));
+        }
         doubts
     }
 
@@ -88,6 +99,28 @@ pub(super) fn nothing_verified(summary: &Summary) -> Option<String> {
         "no run passed: each ended early, so these runs verify nothing. Run more seeds, or leave out the fault \
          that the known failure needs"
             .to_owned()
+    })
+}
+
+fn constant_state(summary: &Summary) -> Option<String> {
+    // This check counts as exercised even if all the states that it has compared are one constant.
+    let has_compared =
+        summary.checks.get(names::STATE_MACHINE_SAFETY).is_some_and(|check| 0 < check.non_trivial);
+    (has_compared && !summary.has_state_changed).then(|| {
+        "the application's `state` never changed, so replicas that differ are not noticed. Return the data itself \
+         from `state`, not a lock around it, and generate commands that change it"
+            .to_owned()
+    })
+}
+
+fn unchecked_replies(summary: &Summary) -> Option<String> {
+    let unchecked = summary.over_budget.len() as u64;
+    let runs = summary.runs();
+    (MOST_UNCHECKED_PERCENT * runs < 100 * unchecked).then(|| {
+        format!(
+            "in {unchecked} of {runs} runs, the check of the replies used up its budget and skipped the rest. Spread \
+             the commands over more keys, or generate fewer different commands"
+        )
     })
 }
 

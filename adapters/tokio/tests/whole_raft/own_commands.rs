@@ -2,7 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    env, io, process,
+    io,
 };
 
 use serde::{Deserialize, Serialize};
@@ -146,17 +146,43 @@ fn without_retries_no_command_is_applied_twice() {
 }
 
 #[test]
-fn a_constant_state_passes() {
-    assert_eq!(lossy_runs(Commands::new(|_| Command::Nothing)), Ok(()));
+fn a_constant_state_does_not_pass() {
+    let failure = lossy_runs(Commands::new(|_| Command::Nothing)).unwrap_err();
+    assert!(failure.contains("`state` never changed"), "{failure}");
+}
+
+/// The last reply is wrong. The checker would have to try every order of the unanswered commands to show that.
+#[test]
+fn replies_that_were_not_checked_do_not_pass() {
+    let remember = |seen: &mut Vec<String>, command: &Command| {
+        let Command::Register(name) = command else { return 1 };
+        seen.push(name.clone());
+        0
+    };
+    let commands = Commands::new(|client| Command::Register(client.value()));
+    let harness = harness(commands.specification(|_: &Command| (), remember));
+    let unanswered = (0..10).map(|name| format!(r##"ask(to: n3, command: r#"{{"Register":"{name}"}}"#),"##));
+    let steps = format!(
+        r##"campaign(n1), settle, crash(n3), {} ask(to: n1, command: r#""Visit""#), settle"##,
+        String::from_iter(unanswered)
+    );
+    let failure = harness.try_play(steps.as_str()).unwrap_err().to_string();
+    assert!(failure.contains("budget"), "{failure}");
 }
 
 #[test]
-fn only_a_constant_state_gets_a_warning() {
-    let warns = |test: &str| {
-        let output = process::Command::new(env::current_exe().unwrap()).arg(test).output().unwrap();
-        assert!(String::from_utf8_lossy(&output.stdout).contains("1 passed"), "{output:?}");
-        String::from_utf8_lossy(&output.stderr).contains("never changed")
+fn a_search_does_not_pass_if_many_of_its_runs_were_not_checked() {
+    // This model is correct, but each order of the commands gives it another state.
+    let remember = |seen: &mut Vec<String>, command: &Command| {
+        let Command::Add { key } = command else { unreachable!() };
+        seen.push(key.clone());
+        seen.iter().filter(|other| *other == key).count()
     };
-    assert!(warns("a_constant_state_passes"));
-    assert!(!warns("without_retries_no_command_is_applied_twice"));
+    let commands = additions().without_retries().specification(|_: &Command| (), remember);
+    let model = FaultModel { voters: Amount::exactly(3), ..FaultModel::default() };
+    let failure = harness(commands).faults(model).seeds(0..8).try_run().unwrap_err();
+    assert!(
+        matches!(&failure, Failure::NothingTested { reason } if reason.contains("its budget")),
+        "{failure}"
+    );
 }
