@@ -5,7 +5,6 @@ mod machine;
 use std::{
     any::type_name,
     io::{self, Cursor},
-    sync::Arc,
 };
 
 use bytes::Bytes;
@@ -16,7 +15,6 @@ use openraft::{
     storage::{RaftLogStorage, RaftStateMachine},
 };
 use serde::{Serialize, de::DeserializeOwned};
-use tokio::sync::{Mutex, MutexGuard};
 use wavetank_tokio::{State, process::RequestId};
 
 use crate::{
@@ -27,7 +25,6 @@ use crate::{
     types::{Types, from_json, to_json},
 };
 
-pub(crate) use machine::STATE_CHANGED;
 pub use machine::Watched;
 
 /// An application on openraft. Implement this trait for a unit struct in your test.
@@ -95,7 +92,6 @@ pub trait Application: Sized + 'static {
 pub struct Server<A: Application> {
     pub(crate) raft: Raft<A::Types, Watched<A>>,
     pub(crate) metrics: WatchReceiverOf<A::Types, RaftMetrics<A::Types>>,
-    pub(crate) machine: Arc<Mutex<A::Machine>>,
     pub(crate) storage: Storage,
     pub(crate) connections: Connections,
     pub(crate) shared: Shared,
@@ -107,15 +103,8 @@ impl<A: Application> Server<A> {
         &self.raft
     }
 
-    /// Locks the state machine for a read. No entries are applied while the guard exists.
-    ///
-    /// This waits for `apply` to return, which hides a response that is sent before its effect is visible. If
-    /// your handlers read through a handle of their own, use [`shared`](Self::shared) instead.
-    pub async fn machine(&self) -> MutexGuard<'_, A::Machine> {
-        self.machine.lock().await
-    }
-
-    /// Returns the value that [`shared`](crate::shared()) has created for this server.
+    /// Returns the value that [`shared`](crate::shared()) has created for this server. Read the state
+    /// machine through such a handle, as your real handlers do.
     ///
     /// # Panics
     /// Panics if there is no value of this type.

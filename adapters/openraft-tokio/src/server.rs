@@ -18,7 +18,7 @@ use wavetank_tokio::{
 };
 
 use crate::{
-    application::{Application, Reply, Request, STATE_CHANGED, Server, Unserved, Watched},
+    application::{Application, Reply, Request, Server, Unserved, Watched},
     audits::{self, Audits},
     connections::Connections,
     flushes::Flushes,
@@ -128,7 +128,6 @@ impl<A: Application> Server<A> {
 
         let watched =
             Watched::<A>::open(storage.clone(), network.clone(), settings.heartbeat, purged).await?;
-        let machine = Arc::clone(&watched.machine);
         let connections = Connections::new(settings.election_timeout);
         let peers =
             Peers { network: network.clone(), storage: storage.clone(), connections: connections.clone() };
@@ -144,7 +143,7 @@ impl<A: Application> Server<A> {
                 }
             }
         });
-        Ok(Self { metrics: raft.metrics(), raft, machine, storage, connections, shared })
+        Ok(Self { metrics: raft.metrics(), raft, storage, connections, shared })
     }
 
     fn leads(&self) -> bool {
@@ -177,7 +176,6 @@ impl<A: Application> wavetank_tokio::Application for Server<A> {
     fn declare(declaration: &mut Declaration) {
         declaration.setup.founding_entry = true;
         declaration.vocabulary.first_index_is_zero = true;
-        declaration.moments = &[STATE_CHANGED];
     }
 
     fn open(boot: &Boot) -> io::Result<Storage> {

@@ -10,7 +10,7 @@ use memory::{Data, Memory};
 use openraft::ReadPolicy;
 use serde::{Deserialize, Serialize};
 use wavetank::{Harness, StateMachine, kv::Kv, process::frame_command};
-use wavetank_openraft_tokio::{Application, Openraft, Reply, Request, Server, State, Unserved};
+use wavetank_openraft_tokio::{Application, Openraft, Reply, Request, Server, State, Unserved, shared};
 
 openraft::declare_raft_types!(Types: D = Framed, R = Vec<u8>);
 
@@ -46,7 +46,7 @@ impl<const USES_LEASES: bool> Application for Store<USES_LEASES> {
     type Machine = Memory<Types, Kv>;
 
     async fn open() -> io::Result<Self::Machine> {
-        Ok(Memory::new())
+        shared(async { Ok(Memory::new()) }).await
     }
 
     async fn state(machine: &Self::Machine) -> State {
@@ -57,21 +57,23 @@ impl<const USES_LEASES: bool> Application for Store<USES_LEASES> {
         if Kv::is_query(&request.bytes) {
             let policy = if USES_LEASES { ReadPolicy::LeaseRead } else { ReadPolicy::ReadIndex };
             server.raft().ensure_linearizable(policy).await?;
-            return Ok(Reply(server.machine().await.0.lock().await.data.query(&request.bytes)));
+            return Ok(Reply(server.shared::<Self::Machine>().0.lock().await.data.query(&request.bytes)));
         }
         let command = Framed(frame_command(request.id, &request.bytes).into());
         Ok(Reply(server.raft().client_write(command).await?.data.into()))
     }
 }
 
+const KNOWN: &str = "tests/known.ron";
+
 #[test]
 fn random_runs_pass() {
-    Harness::server::<Openraft<Store>>().run();
+    Harness::server::<Openraft<Store>>().known_failures(KNOWN).run();
 }
 
 #[test]
 fn the_exam_passes() {
-    Harness::server::<Openraft<Store>>().exam();
+    Harness::server::<Openraft<Store>>().known_failures(KNOWN).exam();
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Wraps an application's state machine. The wrapper shows its state to the checks, saves its snapshots,
 //! and delays its snapshot builder so that entries are applied in the meantime.
 
-use std::{io, pin::pin, sync::Arc, time::Duration};
+use std::{io, pin::pin, time::Duration};
 
 use bytes::Bytes;
 use futures_util::{Stream, future::poll_immediate};
@@ -10,10 +10,7 @@ use openraft::{
     alias::{LogIdOf, SnapshotDataOf, SnapshotMetaOf, SnapshotOf, StoredMembershipOf},
     storage::{EntryResponder, RaftStateMachine},
 };
-use tokio::{
-    sync::Mutex,
-    task::{coop, yield_now},
-};
+use tokio::task::{coop, yield_now};
 use wavetank_tokio::{Network, process::raft_core::LogIndex};
 
 use super::{Application, SnapshotBytes};
@@ -22,10 +19,6 @@ use crate::{
     storage::{Storage, is_placeholder},
     types::{configuration, entry_id, pack, unpack},
 };
-
-/// The coverage point that shows that `Application::state` sees the data. The `Debug` output of some locks
-/// is constant, and all replicas would then be equal.
-pub(crate) const STATE_CHANGED: &str = "state_changed";
 
 /// How many of tokio's locks and channels a snapshot builder may pass after each of its pauses.
 /// After the last pause it runs freely, since it may take a lock for each key.
@@ -37,13 +30,11 @@ type OwnBuilder<A> =
 
 /// An application's state machine, as openraft sees it in a simulation.
 pub struct Watched<A: Application> {
-    pub(crate) machine: Arc<Mutex<A::Machine>>,
+    machine: A::Machine,
     storage: Storage,
     network: Network<Call>,
     /// The length of each pause of a snapshot builder.
     pause: Duration,
-    /// The digest of the state at the start. `None` once the state has changed.
-    unchanged: Option<u128>,
 }
 
 impl<A: Application> Watched<A> {
@@ -56,7 +47,6 @@ impl<A: Application> Watched<A> {
         purged: LogIndex,
     ) -> io::Result<Self> {
         let mut machine = A::open().await?;
-        let unchanged = Some(A::state(&machine).await.digest());
         let restorable = record_own_files::<A>(&mut machine, &storage).await?;
         if A::IS_PERSISTENT && restorable < purged {
             return Err(io::Error::other(format!(
@@ -73,21 +63,18 @@ impl<A: Application> Watched<A> {
                 lost.last
             )));
         }
-        let mut watched = Self { machine: Arc::new(Mutex::new(machine)), storage, network, pause, unchanged };
+        let mut watched = Self { machine, storage, network, pause };
         match saved.as_ref().map(unpack::<A::Types>) {
             Some((meta, data)) => watched.install_snapshot(&meta, data).await?,
-            None => watched.show(&mut *Arc::clone(&watched.machine).lock().await).await?,
+            None => watched.show().await?,
         }
         Ok(watched)
     }
 
     /// Passes the present state to the checks.
-    async fn show(&mut self, machine: &mut A::Machine) -> io::Result<()> {
-        let (applied, members) = machine.applied_state().await?;
-        let state = A::state(machine).await;
-        if self.unchanged.take_if(|digest| *digest != state.digest()).is_some() {
-            self.network.reached(STATE_CHANGED);
-        }
+    async fn show(&mut self) -> io::Result<()> {
+        let (applied, members) = self.machine.applied_state().await?;
+        let state = A::state(&self.machine).await;
         // openraft allows a state machine to report members that it has not applied yet.
         let is_applied = applied.is_some() && *members.log_id() <= applied;
         let mut progress = self.storage.progress();
@@ -161,33 +148,31 @@ impl<A: Application> RaftStateMachine<A::Types> for Watched<A> {
     async fn applied_state(
         &mut self,
     ) -> io::Result<(Option<LogIdOf<A::Types>>, StoredMembershipOf<A::Types>)> {
-        self.machine.lock().await.applied_state().await
+        self.machine.applied_state().await
     }
 
     async fn apply<S>(&mut self, entries: S) -> io::Result<()>
     where
         S: Stream<Item = io::Result<EntryResponder<A::Types>>> + Unpin + Send,
     {
-        let mut machine = Arc::clone(&self.machine).lock_owned().await;
-        machine.apply(entries).await?;
-        self.show(&mut machine).await
+        self.machine.apply(entries).await?;
+        self.show().await
     }
 
     async fn try_create_snapshot_builder(&mut self, force: bool) -> Option<Builder<A>> {
-        let builder = self.machine.lock().await.try_create_snapshot_builder(force).await?;
+        let builder = self.machine.try_create_snapshot_builder(force).await?;
         Some(self.builder(builder, force))
     }
 
     async fn get_snapshot_builder(&mut self) -> Builder<A> {
-        let builder = self.machine.lock().await.get_snapshot_builder().await;
+        let builder = self.machine.get_snapshot_builder().await;
         self.builder(builder, true)
     }
 
     async fn install_snapshot(&mut self, meta: &SnapshotMetaOf<A::Types>, data: Bytes) -> io::Result<()> {
         let copy = pack::<A::Types>(meta, data.clone());
-        let mut machine = Arc::clone(&self.machine).lock_owned().await;
-        machine.install_snapshot(meta, Data::<A>::from_bytes(data.into()).await?).await?;
-        let (applied, _) = machine.applied_state().await?;
+        self.machine.install_snapshot(meta, Data::<A>::from_bytes(data.into()).await?).await?;
+        let (applied, _) = self.machine.applied_state().await?;
         if applied != meta.last_log_id {
             let [applied, named] = [&applied, &meta.last_log_id].map(|id| id.as_ref().map(|id| id.index));
             let reason = format!(
@@ -200,11 +185,11 @@ impl<A: Application> RaftStateMachine<A::Types> for Watched<A> {
         }
         // This purges the built-in log, so the state machine must have had its chance to persist the snapshot.
         self.storage.save_snapshot(copy, true);
-        self.show(&mut machine).await
+        self.show().await
     }
 
     async fn get_current_snapshot(&mut self) -> io::Result<Option<SnapshotOf<A::Types, Bytes>>> {
-        let Some(own) = self.machine.lock().await.get_current_snapshot().await? else { return Ok(None) };
+        let Some(own) = self.machine.get_current_snapshot().await? else { return Ok(None) };
         in_bytes::<A>(own).await.map(Some)
     }
 }

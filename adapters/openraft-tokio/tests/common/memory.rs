@@ -27,6 +27,12 @@ pub(crate) trait Data<C: Types>: Default + Send + 'static {
 
 pub(crate) struct Memory<C: Types, D>(pub(crate) Arc<Mutex<Inner<C, D>>>);
 
+impl<C: Types, D> Clone for Memory<C, D> {
+    fn clone(&self) -> Self {
+        Self(Arc::clone(&self.0))
+    }
+}
+
 pub(crate) struct Inner<C: Types, D> {
     pub(crate) data: D,
     applied: SnapshotMetaOf<C>,
@@ -89,7 +95,7 @@ impl<C: Types<R: Default>, D: Data<C>> RaftStateMachine<C> for Memory<C, D> {
     }
 
     async fn get_snapshot_builder(&mut self) -> Self {
-        Self(Arc::clone(&self.0))
+        self.clone()
     }
 
     async fn install_snapshot(&mut self, meta: &SnapshotMetaOf<C>, snapshot: Vec<u8>) -> io::Result<()> {

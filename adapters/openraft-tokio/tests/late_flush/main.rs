@@ -56,7 +56,6 @@ impl Application for Sum {
     async fn serve(server: &Server<Self>, request: Request) -> Result<Reply, Unserved> {
         let total = server.raft().client_write(request.decode()).await?.data;
         let visible = server.shared::<Self>().total();
-        assert!(total <= server.machine().await.total(), "`machine` has not waited for `apply`");
         assert!(total <= visible, "a completed write is not visible");
         Ok(Reply::new(&total))
     }
