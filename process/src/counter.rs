@@ -10,6 +10,8 @@ use crate::service_branches::interned;
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Counter {
     Warning(String),
+    /// See [`Notice::Doubt`](crate::service::Notice::Doubt).
+    Doubt(String),
     Gap(Gap),
     /// The assertion with this name must hold in some run.
     AssertionWanted(String),
@@ -27,6 +29,8 @@ pub enum Counter {
     },
     /// A kind of input of a Raft, and the state in which it has arrived.
     Input(String),
+    /// A client has called this long operation or maintenance task. Some runs leave those out.
+    Tried(String),
     /// A server had this value of a setting.
     Setting {
         name: String,
@@ -47,12 +51,14 @@ impl Counter {
     pub fn key(&self) -> &'static str {
         interned(&match self {
             Self::Warning(text) => format!("warning: {text}"),
+            Self::Doubt(text) => format!("doubt: {text}"),
             Self::Gap(Gap::Feature(name)) => format!("refused: {name}"),
             Self::Gap(Gap::Unmounted(path)) => format!("refused: unmounted {path}"),
             Self::AssertionWanted(name) => format!("assertion_wanted: {name}"),
             Self::AssertionHeld(name) => format!("assertion_held: {name}"),
             Self::LoggedProblem(line) => format!("logged_problem: {line}"),
             Self::ClientError(error) => format!("client_error: {error}"),
+            Self::Tried(name) => format!("tried: {name}"),
             Self::Input(input) => format!("input: {input}"),
             Self::CrashPlace(hash) => format!("crash_place: {hash:x}"),
             Self::ServedWithout { server, founders } => format!("served_without: n{server} of {founders}"),
@@ -65,6 +71,7 @@ impl Counter {
         let (kind, data) = key.split_once(": ")?;
         Some(match kind {
             "warning" => Self::Warning(data.into()),
+            "doubt" => Self::Doubt(data.into()),
             "refused" => Self::Gap(match data.strip_prefix("unmounted ") {
                 Some(path) => Gap::Unmounted(path.into()),
                 None => Gap::Feature(data.into()),
@@ -73,6 +80,7 @@ impl Counter {
             "assertion_held" => Self::AssertionHeld(data.into()),
             "logged_problem" => Self::LoggedProblem(data.into()),
             "client_error" => Self::ClientError(data.into()),
+            "tried" => Self::Tried(data.into()),
             "input" => Self::Input(data.into()),
             "crash_place" => Self::CrashPlace(u64::from_str_radix(data, 16).ok()?),
             "served_without" => {
@@ -89,6 +97,10 @@ impl Counter {
 
     pub fn warning(&self) -> Option<&str> {
         if let Self::Warning(text) = self { Some(text) } else { None }
+    }
+
+    pub fn doubt(&self) -> Option<&str> {
+        if let Self::Doubt(text) = self { Some(text) } else { None }
     }
 
     pub fn gap(&self) -> Option<&Gap> {
@@ -122,12 +134,14 @@ mod tests {
     fn counters_keep_their_released_keys() {
         for (counter, key) in [
             (Counter::Warning("slow: n1".into()), "warning: slow: n1"),
+            (Counter::Doubt("a".into()), "doubt: a"),
             (Counter::Gap(Gap::Feature("fork".into())), "refused: fork"),
             (Counter::Gap(Gap::Unmounted("/etc/a".into())), "refused: unmounted /etc/a"),
             (Counter::AssertionWanted("a".into()), "assertion_wanted: a"),
             (Counter::AssertionHeld("a".into()), "assertion_held: a"),
             (Counter::LoggedProblem("a".into()), "logged_problem: a"),
             (Counter::ClientError("Get: a".into()), "client_error: Get: a"),
+            (Counter::Tried("a".into()), "tried: a"),
             (Counter::CrashPlace(255), "crash_place: ff"),
             (Counter::ServedWithout { server: 2, founders: 3 }, "served_without: n2 of 3"),
             (Counter::Setting { name: "a".into(), value: "b=c".into() }, "setting: a=b=c"),

@@ -68,6 +68,8 @@ pub enum Notice {
     Incremented(crate::counter::Counter),
     /// Something that does not fail the run, but that the user has to know. An example may follow a colon.
     Warning(String),
+    /// Like a warning, but a check may have missed a violation. A search or a scenario is then inconclusive.
+    Doubt(String),
     /// The server has logged its first line.
     FirstLine,
     /// The process has logged this much more.

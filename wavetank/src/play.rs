@@ -494,7 +494,10 @@ impl Scenario {
         let skipped = player.skipped.iter().copied().chain(player.idle_preemptions()).chain(idle_in_rest);
         let passed_over = skipped.map(|step| self.heading(steps[step])).collect();
         let mut report = match &ended {
-            Ok(None) => run::conclude(player, self.run_options(Vec::new()), run::RECOVERY_LIMIT),
+            Ok(None) => {
+                player.recover_for_check();
+                run::conclude(player, self.run_options(Vec::new()), run::RECOVERY_LIMIT)
+            }
             Ok(Some(verdict)) => run::end(player.into_cluster(), verdict.clone()),
             Err(mistake) => run::end(player.into_cluster(), Verdict::Inconclusive(mistake.to_string())),
         };

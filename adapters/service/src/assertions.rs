@@ -85,7 +85,7 @@ pub(crate) fn notices(line: &str) -> Vec<Notice> {
         Ok(Line { antithesis_sdk: Some(_), .. }) => vec![Notice::Counted(ASSERTIONS_ON)],
         Err(error) if !line.trim().is_empty() => vec![
             Notice::Counted(ASSERTION_UNREADABLE),
-            Notice::Warning(format!("an assertion cannot be read, and may have failed: {error}")),
+            Notice::Doubt(format!("an assertion cannot be read, and may have failed: {error}")),
         ],
         _ => Vec::new(),
     }

@@ -208,8 +208,8 @@ impl System for Linux {
             }
         };
         let is_late = self.kernel.has_unfinished_line(Channel::RaftFacts);
-        let warning = is_late.then(|| Notice::Warning(UNFINISHED_FACT.to_owned()));
-        self.kernel.take_remarks().into_iter().map(notice).chain(warning).collect()
+        let doubt = is_late.then(|| Notice::Doubt(UNFINISHED_FACT.to_owned()));
+        self.kernel.take_remarks().into_iter().map(notice).chain(doubt).collect()
     }
 
     fn take_last_text(&mut self) -> Option<(String, String)> {

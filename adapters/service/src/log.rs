@@ -11,7 +11,7 @@ use wavetank_pipe::crash::{
     Cause, Death, LAST_MOMENT, PrintedLine, Stack, has_uncaught, legacy::ServiceEnd, thread_panic,
 };
 use wavetank_process::{
-    CrashCause, Service,
+    CrashCause, CrashInfo, Service,
     counter::Counter,
     log_line::{first_words, level_of, template_of, without_colours},
     logging::Level,
@@ -63,8 +63,8 @@ pub(crate) struct Log {
     /// The last line that matches an expected exit, and the number of messages since.
     announcement: Option<Line>,
     later_messages: usize,
-    /// The beginning of a panic that has not ended the process so far.
-    panic: Option<Line>,
+    /// The report of a panic that has not ended the process so far, and what has followed it.
+    panic: Vec<Line>,
     problems: BTreeSet<String>,
     unreported_lines: u64,
     unreported_bytes: u64,
@@ -161,8 +161,9 @@ impl Log {
                 self.announcement = Some(line.clone());
                 self.later_messages = 0;
             }
-            if let Some(panic) = thread_panic(&line.text).filter(|_| is_of_server) {
-                self.panic.get_or_insert(Line { text: example(panic), ..line });
+            let is_of_panic = !self.panic.is_empty() || thread_panic(&line.text).is_some();
+            if is_of_server && is_of_panic && self.panic.len() < KEPT_LINES {
+                self.panic.push(line.clone());
             }
             if let Some(lines) = &mut self.lines_of_shutdown {
                 *lines += usize::from(is_of_server);
@@ -205,25 +206,47 @@ impl Log {
         self.uptime += LAST_MOMENT;
     }
 
-    /// `rest` is the time for which the process will now do nothing by itself.
-    pub(crate) fn take_notices(&mut self, rest: Duration) -> Vec<Notice> {
-        let mut notices = Vec::new();
-        if let Some(panic) = self.panic.take_if(|panic| LAST_MOMENT <= self.uptime + rest - panic.uptime) {
-            notices.push(Notice::Warning(format!(
-                "a server has survived a panic in one of its threads: {}",
-                panic.text
-            )));
+    /// The process has exited as expected, so a panic in its last moment is a part of that exit.
+    pub(crate) fn excuse_panic(&mut self) {
+        self.panic.clear();
+    }
+
+    /// Returns the panic of a thread, once it is clear that the process does not end with it. `rest` is the time
+    /// for which the process will now do nothing by itself.
+    pub(crate) fn take_survived_panic(&mut self, rest: Duration) -> Option<CrashInfo> {
+        let began = self.panic.first()?.uptime;
+        if self.uptime + rest - began < LAST_MOMENT {
+            return None;
         }
-        if REPORTED_BYTES <= self.unreported_bytes {
-            let last =
-                self.of_client.back().into_iter().chain(self.of_server.back()).max_by_key(|it| it.uptime);
-            notices.push(Notice::Printed {
-                lines: mem::take(&mut self.unreported_lines),
-                bytes: mem::take(&mut self.unreported_bytes),
-                last_line: last.map(|line| example(&line.text)).unwrap_or_default(),
-            });
+        let mut lines = mem::take(&mut self.panic);
+        // Later lines are from other threads, and would make the signature vary.
+        lines.retain(|line| line.uptime == began);
+        let printed = Vec::from_iter(lines.iter().map(|line| PrintedLine {
+            text: &line.text,
+            age: Duration::ZERO,
+            begins_write: line.begins_write,
+        }));
+        let cause = Cause::read(&printed, &Stack::default());
+        let mut report = format!("one of its threads panics, and the process continues{}", cause.describe());
+        report += "\n  log lines:";
+        report.extend(lines.iter().take(LAST_MESSAGES).flat_map(|line| ["\n    ", &line.text]));
+        let mut crash = CrashInfo { report, ..CrashInfo::default() };
+        // A panic that ends a process usually gives this code, which adds nothing to a signature.
+        cause.identify(&Death::Exit(1), &mut crash);
+        Some(crash)
+    }
+
+    /// Reports the size of the log now and then.
+    pub(crate) fn take_notice(&mut self) -> Option<Notice> {
+        if self.unreported_bytes < REPORTED_BYTES {
+            return None;
         }
-        notices
+        let last = self.of_client.back().into_iter().chain(self.of_server.back()).max_by_key(|it| it.uptime);
+        Some(Notice::Printed {
+            lines: mem::take(&mut self.unreported_lines),
+            bytes: mem::take(&mut self.unreported_bytes),
+            last_line: last.map(|line| example(&line.text)).unwrap_or_default(),
+        })
     }
 
     pub(crate) fn excuses(&self, exit: Exit) -> bool {

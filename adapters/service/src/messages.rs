@@ -88,6 +88,13 @@ pub(crate) enum ServiceEvent {
     MissingFile(String),
     /// See [`Notice::Warning`](wavetank_process::service::Notice::Warning).
     Warning(String),
+    /// See [`Notice::Doubt`](wavetank_process::service::Notice::Doubt).
+    Doubt(String),
+    /// An assertion of the client has failed with this error, outside any call.
+    FailedAssertion {
+        op: &'static str,
+        error: String,
+    },
     /// The service cannot continue. The text begins with a verb, such as "uses".
     Unsupported(String),
 

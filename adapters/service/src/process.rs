@@ -9,7 +9,7 @@ use wavetank_process::{
     Boot, Context, Control, CrashCause, CrashInfo, Input, Label, LastError, LocalTime, Observation, Output,
     Process, Service, Unsupported,
     counter::Counter,
-    log_line::{level_of, without_colours},
+    log_line::{level_of, template_of, without_colours},
     logging::{self, Level, Line},
     preemption::{Hold, Preemption, PreemptionOrder},
     raft_core::{LogIndex, MemberChange, NodeId},
@@ -269,6 +269,12 @@ impl<S: System> Supervisor<S> {
                 self.notices.push(context.pending(Notice::Incremented(Counter::Gap(gap))));
             }
             ServiceEvent::Warning(warning) => self.notices.push(context.pending(Notice::Warning(warning))),
+            ServiceEvent::Doubt(reason) => self.notices.push(context.pending(Notice::Doubt(reason))),
+            ServiceEvent::FailedAssertion { op, error } => {
+                let name = template_of(&error);
+                let details = format!("in its client's function `{op}`: {error}");
+                self.notices.push(context.pending(Notice::FailedAssertion { name, details }));
+            }
             ServiceEvent::SetUpCommand(command) => {
                 self.notices.push(context.pending(Notice::Clue(Clue::SetUpCommand(command))));
             }
@@ -422,7 +428,10 @@ impl<S: System> Supervisor<S> {
                 self.timer = None;
                 context.emit(Output::Halt { reason: format!("it exits with the code {code} after SIGTERM") });
             }
-            _ if is_excused => self.await_restart(context),
+            _ if is_excused => {
+                self.log.excuse_panic();
+                self.await_restart(context);
+            }
             _ => {
                 self.keep_clues();
                 self.fail(end.crash, exit)
@@ -549,7 +558,11 @@ impl<S: System> Supervisor<S> {
         self.system().send(context);
         let is_resting = self.child.is_some() && !self.is_delayed() && !self.is_midway;
         let rest = if is_resting { self.timer.unwrap_or(u64::MAX).saturating_sub(self.now) } else { 0 };
-        let of_log = self.log.take_notices(Duration::from_nanos(rest));
+        if let Some(crash) = self.log.take_survived_panic(Duration::from_nanos(rest)) {
+            self.keep_clues();
+            self.fail(crash, None);
+        }
+        let of_log = self.log.take_notice();
         for notice in self.system().take_notices().into_iter().chain(of_log) {
             self.has_started |= matches!(notice, Notice::Clue(Clue::Listens(_)));
             self.notices.push(context.pending(notice));

@@ -25,13 +25,18 @@ var (
 func has(bug string) bool { return slices.Contains(bugs, bug) && service.Setting("style") == "risky" }
 
 func init() {
-	service.Register(service.Service{
+	s := service.Service{
 		Args: openLog, Get: get, Put: put, Final: recordColour, Check: checkColour,
 		Settings:      map[string][]string{"style": {"safe", "risky"}, "colour": {"red", "green", "blue"}},
 		LogFiles:      []string{"notes-*.log"},
 		ForbiddenLogs: []string{"checksum mismatch"},
 		ClusterSizes:  []int{1},
-	})
+	}
+	// A scenario then ends with its last step, and not with a recovery.
+	if slices.Contains(bugs, "no-Check") {
+		s.Check = nil
+	}
+	service.Register(s)
 }
 
 func openLog(s service.Server) []string {

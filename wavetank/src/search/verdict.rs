@@ -60,6 +60,9 @@ impl Search<'_> {
             doubts.extend(constant_state(summary));
             doubts.extend(unchecked_replies(summary));
         }
+        // Without a passing run, everything would be in doubt.
+        let evidence = summary.evidence(&*self.tested.program).filter(|_| 0 < summary.passed);
+        doubts.extend(evidence.into_iter().flat_map(|evidence| evidence.doubts));
         doubts
     }
 

@@ -59,9 +59,9 @@ pub(crate) fn single_store(words: &str) -> Subject {
     store(words).edited("sizes: [3]", "sizes: [1]")
 }
 
-/// Its client never answers, and starts much faster than Python.
+/// Its client never answers, and starts much faster than Python. Without a check, a scenario needs no recovery.
 fn unattended(words: &str) -> Subject {
-    store(words).without("client").with(r#"client: ["./static-probe", "sleep"]"#)
+    store(words).edited(", check]", "]").without("client").with(r#"client: ["./static-probe", "sleep"]"#)
 }
 
 /// A server in C. `source` defines `void run(void)`, after which the server sleeps.

@@ -22,7 +22,7 @@ impl Subject {
 
 #[test]
 fn a_dump_has_the_files_of_its_moment_and_changes_no_hash() {
-    let notes = service("notes", "");
+    let notes = service("notes", "no-Check");
     let played = notes.play(&[WAIT, PUT, KILL, r#"put(to: n1, key: "x", value: "2")"#, WAIT]);
     assert_eq!(notes.dump(&[]).exits(0).field("hash"), played.field("hash"));
     assert_eq!([notes.read("dump/n1/disk-at-start/x"), notes.read("dump/n1/disk/x")], ["1", "2"]);

@@ -60,6 +60,22 @@ impl Report {
         self.exits(0)
     }
 
+    /// Nothing has failed, but the search or the scenario must be inconclusive for this reason.
+    #[track_caller]
+    pub(crate) fn is_inconclusive(&self, part: &str) -> &Self {
+        let reasons =
+            self.exits(3).lines.iter().flat_map(|line| [text(&line["objection"]), text(&line["reason"])]);
+        assert_contains(&reasons.collect::<String>(), &[part]);
+        self
+    }
+
+    /// Each run must have ended in a known failure, which leaves the search inconclusive.
+    #[track_caller]
+    pub(crate) fn is_all_known(&self) -> &Self {
+        assert_eq!(self.summary()["failed"], 0, "{self}");
+        self.is_inconclusive("no run passed")
+    }
+
     /// The first violation must be of this check, and its message must have these parts.
     #[track_caller]
     pub(crate) fn violates(&self, check: &str, parts: &[&str]) -> &Self {

@@ -36,22 +36,35 @@ fn violations(bug: Bug) -> Vec<Violation> {
 fn a_correct_service_passes_with_everything_checked() {
     let summary = Harness::implementation(black_box::with(&[])).seeds(0..24).run();
     let evidence = summary.evidence(&*black_box::with(&[])).unwrap();
-    assert_eq!(evidence.warnings, [""; 0]);
+    assert_eq!([evidence.warnings, evidence.doubts], [[""; 0]; 2]);
     assert_eq!(evidence.unchecked, ["Raft's own invariants (no server reports its facts)"]);
 }
 
 #[test]
 fn an_operation_that_never_succeeded_is_not_reported_as_checked() {
-    for (bug, warning, property) in [
+    for (bug, doubt, property) in [
         (Bug::ConstantStatus, "State in Status never changed", "equal states (the State never changed)"),
-        (Bug::NoSnapshots, "no snapshot was taken", "snapshots (none was taken)"),
         (Bug::RefusesWrites, "Put never succeeded", "checked: nothing."),
         (Bug::RefusesDeletes, "Delete never succeeded", "the history is linearizable"),
     ] {
         let evidence = evidence(&[bug]);
-        assert_says(&evidence.warnings.join("\n"), &[warning]);
+        assert_says(&evidence.doubts.join("\n"), &[doubt]);
         assert_says(&evidence.paragraph(), &[property]);
     }
+}
+
+#[test]
+fn missing_snapshots_only_give_a_warning() {
+    let evidence = evidence(&[Bug::NoSnapshots]);
+    assert_says(&evidence.warnings.join("\n"), &["no snapshot was taken"]);
+    assert_says(&evidence.paragraph(), &["snapshots (none was taken)"]);
+    assert_eq!(evidence.doubts, [""; 0]);
+}
+
+#[test]
+fn a_test_fails_if_one_kind_of_request_never_succeeds() {
+    let harness = Harness::implementation(black_box::with(&[Bug::RefusesDeletes])).seeds(0..8).quiet();
+    assert_says(&harness.try_run().unwrap_err().to_string(), &["Delete never succeeded"]);
 }
 
 #[test]

@@ -114,6 +114,13 @@ fn exact_float(json: &str) -> Option<String> {
     })
 }
 
+/// Returns the error of an answer if its type is that of a failed `assert` in Python, Java or JavaScript.
+pub(super) fn failed_assertion(answer: &Value) -> Option<&str> {
+    let error = answer["error"].as_str().filter(|_| answer["result"] == "unknown")?;
+    let qualified_type = error.split([':', ' ']).next()?;
+    (qualified_type.rsplit('.').next()? == "AssertionError").then_some(error)
+}
+
 /// Go, for one, capitalises the names of fields.
 pub(super) fn value_of(answer: &Value) -> &Value {
     let mut fields = answer.as_object().into_iter().flatten();

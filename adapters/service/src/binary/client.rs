@@ -5,7 +5,9 @@ use std::{collections::VecDeque, mem};
 use serde_json::{Value, json};
 use wavetank_process::{
     Service,
+    log_line::template_of,
     raft_core::NodeId,
+    service::Finding,
     service::{Arguments, Call, Ending, Function, Objection, SETUP, Settings, plain_text},
 };
 
@@ -41,6 +43,23 @@ enum Purpose {
     Check,
 }
 
+impl Purpose {
+    /// Returns the event that fails the run. Any error of a check does that already.
+    fn assertion_event(&self, error: &str) -> Option<ServiceEvent> {
+        let op = match self {
+            Self::Call(number, _) => {
+                let finding = Finding::Fail { kind: template_of(error), details: error.into() };
+                return Some(ServiceEvent::Found(*number, finding));
+            }
+            Self::Change(Change::Add, _) => "add_member",
+            Self::Change(Change::Remove, _) => "remove_member",
+            Self::Status => "status",
+            Self::Check => return None,
+        };
+        Some(ServiceEvent::FailedAssertion { op, error: error.to_owned() })
+    }
+}
+
 struct Request {
     purpose: Purpose,
     begun: u64,
@@ -58,7 +77,8 @@ pub(super) struct Client {
     requests: Vec<Request>,
     /// The ids of those without an answer, each with the time at which it is given up.
     open: Vec<(usize, u64)>,
-    pub(super) warnings: Vec<String>,
+    /// What an answer has shown in addition to its result.
+    pub(super) remarks: Vec<ServiceEvent>,
     pub(super) unsent: Vec<u8>,
     next_sample: u64,
     /// The applied index and the role in the last status, and how often they have been the same.
@@ -218,10 +238,10 @@ impl Client {
         match (answer::finding_in(line, &answer), &request.purpose) {
             (Ok(None), _) => (),
             // An answer may have further fields of any name.
-            (Err(_), _) if has_result => self.warnings.push(
+            (Err(_), _) if has_result => self.remarks.push(ServiceEvent::Doubt(
                 "a \"fail\" or \"agree\" in the client's answer is ignored. It needs a line of its own"
                     .to_owned(),
-            ),
+            )),
             (finding, Purpose::Call(number, _)) if !has_result && answer["record"].is_null() => {
                 return Ok(finding?.map(|finding| ServiceEvent::Found(*number, finding)));
             }
@@ -237,10 +257,14 @@ impl Client {
             return Err("its \"result\" must be \"ok\", \"refused\" or \"unknown\"");
         };
         if result != "unknown" && request.has_succeeded.replace(result == "ok") == Some(result != "ok") {
-            self.warnings.push(
+            self.remarks.push(ServiceEvent::Warning(
                 "the client has answered one request with both ok and refused. Only the first counts"
                     .to_owned(),
-            );
+            ));
+        }
+        // This also counts if the request has been given up.
+        if let Some(error) = answer::failed_assertion(&answer) {
+            self.remarks.extend(request.purpose.assertion_event(error));
         }
         let is_consistent = request.begun == now && !is_midway;
         let Some(position) = self.open.iter().position(|(open, _)| *open == id) else { return Ok(None) };
@@ -271,7 +295,7 @@ impl Client {
         let value = answer::value_of(answer);
         Ok(match returns {
             Returns::Text => {
-                self.warnings.extend(misplaced_value(answer, "get"));
+                self.remarks.extend(misplaced_value(answer, "get").map(ServiceEvent::Warning));
                 optional_text(value)?.to_owned()
             }
             Returns::Json if !value.is_null() => {

@@ -276,7 +276,7 @@ impl Programs {
                 end.crash.is_of_client = true;
                 end
             })?;
-            self.events.extend(self.client.warnings.drain(..).map(ServiceEvent::Warning).chain(event));
+            self.events.extend(self.client.remarks.drain(..).chain(event));
         }
         Ok(())
     }

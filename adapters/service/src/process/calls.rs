@@ -82,16 +82,18 @@ fn label(Arguments { name, key, .. }: &Arguments) -> String {
     format!("{name} {key}").trim_end().to_owned()
 }
 
-/// Returns a warning if an error, which only makes an outcome unknown, looks like a wrong answer.
-fn doubt(name: &str, error: &str) -> Option<String> {
-    let (what, advice) = if error.starts_with("AssertionError") || names_assertion(error) {
-        ("an assertion has failed", "To fail the run, call `request.fail`, or `service.Fail` in Go")
-    } else if error.starts_with("UnicodeDecodeError") {
-        ("an answer was not UTF-8", "To have it checked, decode it with errors=\"replace\"")
-    } else {
-        return None;
+/// Returns a notice if an error, which only makes an outcome unknown, looks like a wrong answer.
+fn suspicion(name: &str, error: &str) -> Option<Notice> {
+    let words = |what, advice| {
+        format!("{what} in {name}, which only made its outcome unknown: {}. {advice}", template_of(error))
     };
-    Some(format!("{what} in {name}, which only made its outcome unknown: {}. {advice}", template_of(error)))
+    if error.starts_with("UnicodeDecodeError") {
+        let advice = "To have it checked, decode it with errors=\"replace\"";
+        return Some(Notice::Doubt(words("an answer was not UTF-8", advice)));
+    }
+    // Some servers reject ordinary requests in such words.
+    let advice = "To fail the run, call `request.fail`, or `service.Fail` in Go";
+    names_assertion(error).then(|| Notice::Warning(words("an error mentions a failed assertion", advice)))
 }
 
 /// Returns `None` for a command that no service has.
@@ -204,7 +206,7 @@ impl<S: System> Supervisor<S> {
             self.notices.push(
                 context.pending(Notice::Incremented(Counter::ClientError(kind_of_problem(name, error)))),
             );
-            self.notices.extend(doubt(name, error).map(|warning| context.pending(Notice::Warning(warning))));
+            self.notices.extend(suspicion(name, error).map(|notice| context.pending(notice)));
         }
         // Only the error of a request can explain why clients are not served.
         let is_request = self.declared.kind_of(name) == OperationKind::Request;

@@ -1,7 +1,10 @@
 //! Derives from counters what the runs of a service have tested.
 //!
 //! A declaration only says what could be checked. A property counts as checked if the runs have had the events
-//! that could disprove it. Whatever the user has described, but no run has seen working, gets a warning.
+//! that could disprove it. Whatever the user has described, but no run has seen working, is reported:
+//!
+//! - as a *doubt*, which makes the search inconclusive, if a request or a check never worked;
+//! - as a warning if a correct service with a correct description may never show it, such as a line in its log.
 
 use std::collections::BTreeSet;
 
@@ -123,6 +126,19 @@ impl Audit<'_> {
         }
     }
 
+    /// Like [`expect`](Self::expect), for something without which a search is inconclusive.
+    fn require(&mut self, is_described: bool, counter: &str, doubt: &str) {
+        if is_described && !self.has(counter) {
+            self.evidence.doubts.push(self.service.spell(doubt));
+        }
+    }
+
+    /// A few runs may not even try a request.
+    fn require_success(&mut self, is_described: bool, counter: &str, request: &str) {
+        let doubt = format!("{request} never succeeded, so it was not tested. Fix it, or try more seeds");
+        self.require(is_described, counter, &doubt);
+    }
+
     fn recovery(&mut self) {
         let claim = match self.count(seen::EXPECTED_EXIT) {
             0 => "no crash".to_owned(),
@@ -163,12 +179,18 @@ impl Audit<'_> {
         self.property(claim, "recovery", &[]);
     }
 
-    /// Lists the warnings of single runs, with one example of each.
+    /// Lists the warnings and doubts of single runs, with one example of each.
     fn noticed(&mut self) {
-        let mut warnings = Vec::from_iter(self.counters.iter().filter_map(Counter::warning));
-        warnings.dedup_by_key(|warning| warning.split(": ").next());
-        self.evidence.noticed.extend(warnings.into_iter().map(str::to_owned));
-        self.evidence.warnings.extend_from_slice(&self.evidence.noticed);
+        let examples = |text_of: fn(&Counter) -> Option<&str>| {
+            let mut texts = Vec::from_iter(self.counters.iter().filter_map(text_of));
+            texts.dedup_by_key(|text| text.split(": ").next());
+            Vec::from_iter(texts.into_iter().map(str::to_owned))
+        };
+        let warnings = examples(Counter::warning);
+        let doubts = examples(Counter::doubt);
+        self.evidence.noticed = [&warnings[..], &doubts].concat();
+        self.evidence.warnings.extend(warnings);
+        self.evidence.doubts.extend(doubts);
     }
 
     fn fault_tolerance(&mut self) {
@@ -212,12 +234,20 @@ impl Audit<'_> {
     fn own_operations(&mut self) {
         let operations = &self.service.own_operations;
         let has_check = self.service.has(Function::Check);
-        self.expect(self.service.has(Function::Setup), seen::SET_UP, "`Setup` never succeeded");
+        self.require_success(self.service.has(Function::Setup), seen::SET_UP, "`Setup`");
         for operation in operations {
-            if !self.has(operation.counter) {
-                self.evidence.warnings.push(format!("the operation {} never succeeded", operation.name));
-            }
+            let name = format!("the operation {}", operation.name);
+            // Runs leave out the other kinds at random, as they do with faults.
+            let is_due = operation.kind == OperationKind::Request
+                || self.counters.contains(&Counter::Tried(operation.name.to_owned()));
+            self.require_success(is_due, operation.counter, &name);
+            self.expect(!is_due, operation.counter, &format!("no run has called {name}"));
         }
+        self.require(
+            has_check,
+            seen::HISTORY_ACCEPTED,
+            "`Check` accepted no history, so the results of your operations were not checked",
+        );
         if has_check || operations.iter().any(|operation| operation.kind != OperationKind::Maintenance) {
             let claim =
                 format!("`Check` accepts the history ({} recorded values)", self.count(seen::VALUE_RECORDED));
@@ -253,7 +283,7 @@ impl Audit<'_> {
     }
 
     fn assertions(&mut self) {
-        self.expect(
+        self.require(
             self.has(seen::ASSERTIONS_OPENED),
             seen::ASSERTIONS_ON,
             "the file for assertions was opened, but no line arrived. Flush it after each assertion",
@@ -281,7 +311,7 @@ impl Audit<'_> {
 
     fn facts(&mut self) {
         let is_silent = "the file for Raft's facts was opened, but no line arrived. Flush it after each fact";
-        self.expect(self.has(seen::FACTS_OPENED), seen::FACT_REPORTED, is_silent);
+        self.require(self.has(seen::FACTS_OPENED), seen::FACT_REPORTED, is_silent);
         if !self.has(seen::FACT_REPORTED) || self.has(seen::GROUPS_UNNAMED) {
             let why = if self.has(seen::GROUPS_UNNAMED) {
                 "its groups have no names"
@@ -342,15 +372,19 @@ impl Audit<'_> {
             &[(!early_writes, "`EarlyWrites`"), writes, reads],
         );
 
-        self.expect(true, seen::PUT_SUCCEEDED, writes.1);
-        self.expect(true, seen::VALUE_READ, reads.1);
-        self.expect(self.service.has(Function::Delete), seen::DELETE_SUCCEEDED, "`Delete` never succeeded");
-        let why = if self.service.is_linearizable() {
-            "`Append` never succeeded"
+        self.require_success(true, seen::PUT_SUCCEEDED, "`Put`");
+        self.require(true, seen::VALUE_READ, "`Get` never returned a value, so reads were not tested");
+        self.require_success(self.service.has(Function::Delete), seen::DELETE_SUCCEEDED, "`Delete`");
+        let has_append = self.service.has(Function::Append);
+        if self.service.is_linearizable() {
+            self.require_success(has_append, seen::APPEND_SUCCEEDED, "`Append`");
         } else {
-            "`Append` is not used with `StaleReads` or `EarlyWrites`"
-        };
-        self.expect(self.service.has(Function::Append), seen::APPEND_SUCCEEDED, why);
+            self.expect(
+                has_append,
+                seen::APPEND_SUCCEEDED,
+                "`Append` is not used with `StaleReads` or `EarlyWrites`",
+            );
+        }
     }
 
     fn status(&mut self) {
@@ -366,16 +400,16 @@ impl Audit<'_> {
         ];
         self.property("the states in `Status` are equal at equal indexes", "equal states", &requirements);
 
-        self.expect(self.service.has(Function::Status), seen::STATUS_REPORTED, "`Status` never succeeded");
+        self.require_success(self.service.has(Function::Status), seen::STATUS_REPORTED, "`Status`");
         self.expect(
             is_reported,
             seen::APPLIED_GREW,
             "`Applied` in `Status` never grew, so a member that lags is not noticed",
         );
-        self.expect(
+        self.require(
             has_state,
             seen::STATE_CHANGED,
-            "`State` in `Status` never changed, so a wrong state is not noticed",
+            "`State` in `Status` never changed, so a wrong state is not noticed. Report the data that requests change, or no `State`",
         );
         self.expect(
             is_reported,
@@ -419,6 +453,7 @@ impl Audit<'_> {
             (self.has(seen::APPLIED_GREW), "only a `Status` shows that a new member catches up"),
         ];
         self.property("a new member catches up", "new members", &requirements);
+        // A change that keeps failing violates liveness. So these mean that no run has requested one.
         self.expect(members_change, branches::VOTER_ADDED, "`AddMember` never succeeded");
         self.expect(members_change, branches::MEMBER_REMOVED, "`RemoveMember` never succeeded");
     }

@@ -25,7 +25,8 @@ use past::{Past, Pasts};
 use roster::Roster;
 
 /// A trace has this warning until the user's check has run.
-pub(super) const CHECK_NOT_RUN: &str = "`Check` did not run, because it needs the step \"recover\"";
+pub(super) const CHECK_NOT_RUN: &str =
+    "`Check` did not run, because the run ended before the end of its recovery phase";
 
 /// For a Raft, all of this stays empty.
 #[derive(Clone, Default)]

@@ -314,8 +314,7 @@ pub enum Step {
         /// Waits for the nth such operation. One that is in progress counts as the first.
         #[serde(default, deserialize_with = "from_one", skip_serializing_if = "Option::is_none")]
         nth: Option<NonZeroUsize>,
-        /// The timeout. Reaching it is not an error, because a fixed service may no longer perform
-        /// the operation.
+        /// The timeout. If it is reached, the scenario continues, but it is inconclusive unless it fails.
         within: Span,
     },
     /// Keeps delivering messages, including new ones, until only held messages are left. No time

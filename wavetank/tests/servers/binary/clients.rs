@@ -35,7 +35,7 @@ fn an_objection_in_another_field_is_not_dropped() {
         with_client(ANSWER, &answer).play(&[WAIT, "recover"])
     };
     objects("error").violates("History", &["an item is lost"]);
-    objects("problem").passes().warns(r#"ignored: "problem""#);
+    objects("problem").is_inconclusive(r#"ignored: "problem""#);
 }
 
 #[test]

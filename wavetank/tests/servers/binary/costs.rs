@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::{program, single_store, store};
 use crate::{
     report::assert_contains,
-    subject::{KILL, WAIT, output_of},
+    subject::{KILL, WAIT},
 };
 
 const COPY: &str = "copy_client: true";
@@ -66,7 +66,7 @@ fn a_forecast_write_never_overfills_its_socket() {
 #[test]
 fn the_summary_names_a_client_that_takes_most_of_the_time() {
     let subject = single_store("").with_prologue("sum(range(100_000_000))");
-    let summary = output_of(&mut subject.command(&["explore", "./service.ron", "--seeds=1"]));
+    let summary = subject.screen(&["explore", "--seeds=1"]);
     assert_contains(&summary, &["the client took", "copy_client"]);
 }
 

@@ -106,14 +106,37 @@ fn a_value_that_is_not_utf_8_reaches_the_checks() {
     client(r#"get = lambda r: loads(decode(b'"\xff"'))"#, "")
         .play(&[WAIT, PUT, GET])
         .violates("Linearizability", &[]);
-    client(r"get = lambda r: b'\xff'.decode()", "").play(&[WAIT, PUT, GET]).passes().warns("was not UTF-8");
+    client(r"get = lambda r: b'\xff'.decode()", "").play(&[WAIT, PUT, GET]).is_inconclusive("was not UTF-8");
 }
 
 #[test]
-fn the_summary_lists_errors_and_warns_of_a_failed_assert() {
-    let report = without_faults(&auditor(r#"assert r.choice % 2, f"wrong balance {r.choice}""#), 2);
-    report.passes().warns("an assertion has failed in audit");
-    assert_contains(&report.field("client_errors").to_string(), &["audit: AssertionError: wrong balance *"]);
+fn the_summary_lists_errors() {
+    let report = without_faults(&auditor(r#"r.choice % 2 or int(f"x{r.choice}")"#), 2);
+    assert_contains(
+        &report.passes().field("client_errors").to_string(),
+        &["audit: ValueError: invalid literal"],
+    );
+}
+
+#[test]
+fn a_failed_assert_fails_the_run() {
+    let asserting = auditor(r#"assert r.choice % 2, f"wrong balance {r.choice}""#);
+    without_faults(&asserting, 2).violates("Assertion", &["(audit on n1): AssertionError: wrong balance"]);
+    assert_contains(&asserting.signature().to_string(), &["AssertionError: wrong balance * in audit"]);
+    audit_on_two_servers("assert False").violates("Assertion", &["in audit, line 7"]);
+
+    // By then, wavetank has given the request up.
+    auditor("time.sleep(5); assert False")
+        .play(&[WAIT, r#"ask(to: n1, command: "call audit 7"), run_for("6s")"#])
+        .violates("Assertion", &["in audit"]);
+    client("def status(r): assert False\nserve(status=status)", "requests: [get, put, status]")
+        .start()
+        .violates("Assertion", &["its client's function `status`"]);
+}
+
+#[test]
+fn a_search_is_inconclusive_if_one_kind_of_operation_never_succeeds() {
+    without_faults(&auditor("raise OSError"), 2).is_inconclusive("the operation audit never succeeded");
 }
 
 #[test]

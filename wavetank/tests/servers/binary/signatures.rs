@@ -27,7 +27,7 @@ fn assert_separate(subject: Subject) {
 #[track_caller]
 fn assert_separate_as(check: &str, subject: Subject) {
     subject.explore_with(1, &[KNOWN, "--accept"]);
-    subject.explore_with(1, &[KNOWN]).exits(0);
+    subject.explore_with(1, &[KNOWN]).is_all_known();
     subject.with(r#"env: {"SECOND": "1"}"#).explore_with(1, &[KNOWN]).violates(check, &[]);
 }
 
@@ -71,7 +71,7 @@ fn after_a_harmless_error() {
 fn an_entry_of_an_earlier_release_matches_what_it_matched() {
     for subject in [template(), exits()] {
         subject.write("known.ron", include_str!("earlier_known.ron"));
-        subject.explore_with(1, &[KNOWN]).exits(0);
+        subject.explore_with(1, &[KNOWN]).is_all_known();
     }
 }
 
@@ -99,13 +99,13 @@ fn a_broad_entry_matches_as_before_and_is_pointed_out() {
     let accepted = subject.explore_with(1, &[KNOWN, "--accept"]);
     for field in ["known_remarks", "known_warnings"] {
         assert_contains(
-            &accepted.exits(0).field(field).to_string(),
+            &accepted.is_all_known().field(field).to_string(),
             &["also match other bugs", "you can delete this one"],
         );
     }
     assert_contains(&subject.read("known.ron"), &[entry, r#"message: "address in use""#]);
     let report = subject.with(r#"env: {"SECOND": "1"}"#).explore_with(1, &[KNOWN]);
-    let entries = report.exits(0).field("known_failures");
+    let entries = report.is_all_known().field("known_failures");
     assert_eq!(entries[0]["absorbed"][0]["signature"]["message"], "log is corrupt");
     assert_eq!([&entries[0]["is_broad"], &entries[1]["is_broad"]], [true, false]);
 }
@@ -122,7 +122,7 @@ fn one_exit_needs_one_entry_whatever_was_logged_before_it() {
         void say(char *line) { puts(line); fflush(stdout); usleep(20000); apply(); }"#;
     let subject = with_causes(&[], functions, [r#"say("INFO no peer")"#, r#"say("WARN slow disk")"#]);
     subject.explore_with(1, &[KNOWN, "--accept"]);
-    subject.with(r#"env: {"SECOND": "1"}"#).explore_with(1, &[KNOWN]).exits(0);
+    subject.with(r#"env: {"SECOND": "1"}"#).explore_with(1, &[KNOWN]).is_all_known();
 }
 
 #[test]
@@ -136,7 +136,7 @@ fn an_entry_of_version_3_matches_what_it_matched() {
     subject.write("known.ron", format!("KnownFailures(version: 3, failures: [(signature: {entry})])"));
     subject.explore_with(1, &[KNOWN, "--accept"]);
     assert_contains(&subject.read("known.ron"), &[entry, "violated term=*"]);
-    subject.with(r#"env: {"SECOND": "1"}"#).explore_with(1, &[KNOWN]).exits(0);
+    subject.with(r#"env: {"SECOND": "1"}"#).explore_with(1, &[KNOWN]).is_all_known();
 }
 
 #[test]

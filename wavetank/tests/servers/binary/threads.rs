@@ -28,7 +28,7 @@ fn another_loop_is_not_blamed_but_its_old_entry_matches() {
     subject.start().violates("Unsupported", &["cannot be interrupted", "run"]);
     let entry = r#"(signature: (check: "Panic", kind: "hung"), reason: "")"#;
     subject.write("known.ron", format!("KnownFailures(version: 2, failures: [{entry}])"));
-    subject.explore_with(1, &["--known=known.ron"]).exits(0);
+    subject.explore_with(1, &["--known=known.ron"]).is_all_known();
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! What a passing run has left untested or doubtful is reported.
 
-use super::{program, single_store, store};
+use super::{operations::client, program, single_store};
 use crate::{
     report::assert_contains,
     subject::{KILL, Subject, WAIT},
@@ -20,30 +20,39 @@ fn no_assertion_is_dropped() {
     for details in ["null", r#"{"ratio":inf,"others":[-nan, inf]}"#] {
         asserting(details).start().violates("Assertion", &["sorted"]);
     }
-    asserting("?").start().passes().warns("an assertion cannot be read");
+    asserting("?").start().is_inconclusive("an assertion cannot be read");
 }
 
 #[test]
-fn a_fixed_primary_passes_with_a_warning() {
-    let report = store("").explore(3);
-    report
-        .passes()
-        .lists(&[], &["fail-over from the first leader"])
-        .warns("nothing shows that it can fail over");
-    assert!(!single_store("").explore(1).passes().has_warning("fail over"));
-}
-
-#[test]
-fn a_survived_panic_gives_a_warning() {
+fn a_panic_that_the_process_survives_fails_the_run() {
     let subject = single_store("panics-in-a-thread");
-    subject.play(&[WAIT; 3]).passes().warns("survived a panic");
-    subject.explore(1).passes().warns("survived a panic");
+    subject.play(&[WAIT; 3]).violates("Panic", &["one of its threads panics", "the cache is corrupt"]);
+    assert_contains(&subject.signature().to_string(), &["misbehaviour.rs", "cache is corrupt"]);
 }
 
 #[test]
-fn a_scenario_says_if_its_check_did_not_run() {
-    assert!(store("").start().passes().has_warning("`check` did not run"));
-    assert!(!store("").play(&[WAIT, "recover"]).passes().has_warning("did not run"));
+fn a_scenario_runs_the_check_after_the_final_reads() {
+    let check = r#"check = lambda r: "last: " + r.history[-1]["op"] if any(c["op"] == "final" for c in r.history) else None"#;
+    client(check, "requests: [get, put, final, check]").start().violates("History", &["last: "]);
+    assert!(!client("", "requests: [get, put, check]").start().passes().has_warning("did not run"));
+}
+
+#[test]
+fn a_scenario_that_waits_in_vain_for_a_file_operation_is_inconclusive() {
+    let until = |path| format!(r#"run_until_disk(server: n1, begins: "sync {path}", within: "1s")"#);
+    single_store("").play(&[&until("data/role"), KILL]).passes();
+    single_store("").play(&[&until("data/rule"), KILL]).is_inconclusive(r#"did not begin "sync data/rule""#);
+}
+
+#[test]
+fn a_search_whose_facts_were_not_all_checked_is_inconclusive() {
+    let writing = |text: &str| {
+        let server =
+            format!(r#"void run(void) {{ dprintf(open("/dev/raft-facts", O_WRONLY), "%s", {text:?}); }}"#);
+        super::operations::serving(&server, "", "").explore_with(1, &["--without=all"])
+    };
+    writing("").is_inconclusive("no line arrived");
+    writing("{\"fact\":\"unnamed_groups\"}\n").is_inconclusive("Raft's rules are not checked");
 }
 
 #[test]

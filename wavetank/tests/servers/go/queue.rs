@@ -32,7 +32,7 @@ fn the_records_of_a_long_operation_survive_a_crash() {
 
 #[test]
 fn operations_that_cannot_work_are_reported() {
-    queue("cannot-compact").explore(2).passes().warns("the operation compact never succeeded");
+    queue("cannot-compact").search().is_inconclusive("the operation compact never succeeded");
     operate("", &[r#"ask(to: n1, command: "call peek")"#])
         .is_rejected(&["no operation", "It has pop, push, tick"]);
     queue("repeats-name").explore(1).is_rejected(&[r#""pop" needs a name that is unique"#]);

@@ -207,7 +207,7 @@ fn the_memory_limit_fails_each_seed_and_can_be_accepted() {
     let hoarder = store("hoards").prefixed(LITTLE_MEMORY);
     let report = hoarder.explore(2);
     assert_eq!(report.violates("Panic", &["300 MiB", "WAVETANK_SERVICE_MIB"]).summary()["failed"], 2);
-    hoarder.explore_with(1, ACCEPT).exits(0);
+    hoarder.explore_with(1, ACCEPT).is_all_known();
     assert_contains(&hoarder.read("known.ron"), &[r#"kind: "out-of-memory""#]);
     let after_error = store("FailingSyncs after-failed-sync hoards").prefixed(LITTLE_MEMORY).search();
     assert_eq!(after_error.about()["kind"], "out-of-memory");

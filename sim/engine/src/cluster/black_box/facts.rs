@@ -30,7 +30,7 @@ pub(super) fn take(reported: &GroupFact, service: &Service, server: NodeId, worl
     if *fact == (RaftFact::UnnamedGroups {}) {
         world.service.facts.are_ambiguous = true;
         world.statistics.count(service_branches::GROUPS_UNNAMED);
-        findings::warn(UNNAMED_GROUPS, world);
+        findings::doubt(UNNAMED_GROUPS, world);
     }
     if world.service.facts.are_ambiguous {
         return;
@@ -91,7 +91,7 @@ fn check(
         return refuse(&format!("it comes before the fact `started` of the group {name:?}"), server, world);
     };
     if conclusions.has_unknown_promise && !group.is_exempt {
-        findings::warn(UNKNOWN_PROMISE, world);
+        findings::doubt(UNKNOWN_PROMISE, world);
     }
     for (property, finding) in conclusions.findings {
         match finding {

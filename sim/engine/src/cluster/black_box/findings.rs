@@ -23,6 +23,11 @@ pub(super) fn warn(warning: &str, world: &mut World) {
     }
 }
 
+/// Without a violation, an exploration or a scenario is inconclusive for this reason.
+pub(super) fn doubt(reason: &str, world: &mut World) {
+    world.statistics.increment(Counter::Doubt(reason.to_owned()));
+}
+
 /// A signature masks the numbers in a reason. But those in a name that the user has chosen do not vary.
 fn named(name: &str) -> About {
     About::by_rules(|rules| named_by(rules, name))

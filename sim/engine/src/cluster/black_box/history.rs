@@ -24,7 +24,15 @@ const BYTES_PER_RECORD: usize = 32;
 /// first record may contain only its arguments.
 const WORKING_RECORDS: usize = 2;
 
-pub(super) fn begin(id @ (server, _): (NodeId, u64), arguments: &Arguments, world: &mut World) {
+pub(super) fn begin(
+    id @ (server, _): (NodeId, u64),
+    arguments: &Arguments,
+    service: &Service,
+    world: &mut World,
+) {
+    if service.kind_of(&arguments.name) != OperationKind::Request {
+        world.statistics.increment(Counter::Tried(arguments.name.clone()));
+    }
     if arguments.name == STARTED && arguments.is_of_operator() {
         world.service.starting.insert(server);
     }

@@ -132,11 +132,12 @@ fn take_notice(notice: &Notice, service: &Service, server: &mut SimulatedServer,
             world.reach(id, if is_removal { branches::MEMBER_REMOVED } else { branches::VOTER_ADDED });
             world.statistics.tally.changes += u64::from(world.service.roster.confirm(*change));
         }
-        Notice::Began(call, arguments) => history::begin((id, *call), arguments, world),
+        Notice::Began(call, arguments) => history::begin((id, *call), arguments, service, world),
         Notice::Recorded(call, value) => history::record((id, *call), value, service, world),
         Notice::Found(call, finding) => findings::of_call((id, *call), finding, world),
         Notice::Finished(call, ending) => history::finish((id, *call), ending, service, world),
         Notice::Warning(warning) => findings::warn(warning, world),
+        Notice::Doubt(reason) => findings::doubt(reason, world),
         Notice::Printed { lines, bytes, last_line } => {
             world.service.work.log_lines += lines;
             world.service.work.logged_bytes += bytes;

@@ -28,7 +28,9 @@ pub struct Evidence {
     pub unchecked: Vec<String>,
     /// What the user has described, but no run has seen working.
     pub warnings: Vec<String>,
-    /// The warnings about what single runs have noticed. They may explain a failure.
+    /// The reasons why these runs are inconclusive, even if none has failed.
+    pub doubts: Vec<String>,
+    /// The warnings and doubts about what single runs have noticed. They may explain a failure.
     pub noticed: Vec<String>,
     /// The names of the checks that these lists account for.
     pub explained_checks: Vec<String>,

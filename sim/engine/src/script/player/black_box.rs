@@ -1,12 +1,25 @@
 //! The steps that only a service can take.
 
-use super::{Cluster, Played, Player, Server, Span, possible};
+use wavetank_process::{counter::Counter, service::Function};
+
+use super::{Cluster, Played, Player, Server, Span, Step, possible};
 
 impl Player {
     /// Tells the processes that the script has no `preempt`, which makes a service a fifth faster.
     #[doc(hidden)] // Internal.
     pub fn stop_preempting(&mut self) {
         self.cluster.stop_preempting();
+    }
+
+    /// Adds the step `recover` if the service has a check, which relies on the final reads of that phase.
+    #[doc(hidden)] // Internal.
+    pub fn recover_for_check(&mut self) {
+        let has_check = self.cluster.service().is_some_and(|service| service.has(Function::Check));
+        if has_check && self.recovery.is_none() {
+            self.announce(&Step::Recover, "recover".to_owned());
+            // This step is always possible.
+            _ = self.take(&Step::Recover);
+        }
     }
 
     pub(super) fn run_until_disk(&mut self, server: Server, name: &str, nth: usize, within: Span) -> Played {
@@ -22,8 +35,12 @@ impl Player {
         self.pass(until, |scene| has_begun(scene.cluster))?;
         if !has_begun(&self.cluster) {
             self.cluster.run_to(until);
-            // The next step interrupts nothing, so a pass says little about this operation.
             self.skipped.push(self.number);
+            let doubt = format!(
+                "{server} did not begin {name:?} within {within}, so the step after `run_until_disk` interrupted \
+                 nothing. Correct the step, or remove it if the service has no such operation"
+            );
+            self.cluster.count(Counter::Doubt(doubt).key());
         }
         Ok(())
     }
