@@ -38,7 +38,9 @@ func (b *builder) adapter(verb string, args []string) error {
 		return err
 	}
 	if verb == "build" {
-		chooseAssertions(command)
+		if err := chooseAssertions(command); err != nil {
+			return err
+		}
 		if err := b.checkPackages(command); err != nil {
 			return err
 		}

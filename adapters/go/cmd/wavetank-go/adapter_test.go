@@ -153,6 +153,29 @@ func TestRefusesWhatItCannotBuildAlike(t *testing.T) {
 	}
 }
 
+func TestAssertionsAreNeverTurnedOffUnasked(t *testing.T) {
+	const sdk = "github.com/antithesishq/antithesis-sdk-go"
+	changes := files{
+		"app/go.mod":           goMod("go 1.25") + "require " + sdk + " v0.4.0\nreplace " + sdk + " => ../sdk\n",
+		"app/main.go":          `package main; import (_ "wavetank/service"; _ "` + sdk + `/assert"); func main() {}`,
+		"sdk/go.mod":           "module " + sdk + "\ngo 1.20",
+		"sdk/assert/assert.go": "//go:build !" + sdkOff + "\n\npackage assert\nimport _ `" + sdkOutput + "`",
+		"sdk/assert/off.go":    "package assert",
+		"sdk/internal/emit.go": "package internal\nimport \"C\"",
+		"sdk/internal/rest.go": "package internal",
+	}
+	if runtime.GOOS+"/"+runtime.GOARCH != servicePlatform {
+		t.Skip("services need " + servicePlatform)
+	}
+	if got, err := build(t, changes, nil, "build"); err == nil || !strings.Contains(got, "v0.5.0 or later") {
+		t.Errorf("got %q and error %v, want a refusal", got, err)
+	}
+	// Outside the simulator, a service cannot start, so only the message counts.
+	if got, _ := build(t, changes, nil, "build", "-tags", sdkOff); strings.Contains(got, "wavetank-go:") {
+		t.Errorf("got %q", got)
+	}
+}
+
 // A bubble needs the new timers, and a seed for the global generator would reach all servers.
 func TestAnOldGoLineKeepsTheNewTimersAndGenerators(t *testing.T) {
 	got, err := build(t, files{"app/go.mod": goMod("go 1.19"), "app/main.go": `package main

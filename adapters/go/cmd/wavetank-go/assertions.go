@@ -1,10 +1,9 @@
 package main
 
-// A service's assertions with the Antithesis SDK are turned on, if its version of the SDK allows that.
+// A service's assertions with the Antithesis SDK are turned on, unless the user turns them off.
 
 import (
-	"fmt"
-	"os"
+	"errors"
 	"os/exec"
 	"slices"
 	"strings"
@@ -27,11 +26,11 @@ func findPackage(packages []listedPackage, path string) (listedPackage, bool) {
 }
 
 // chooseAssertions adds one of the SDK's tags to the build of a service that imports it.
-func chooseAssertions(build *exec.Cmd) {
+func chooseAssertions(build *exec.Cmd) error {
 	tags := &build.Args[slices.Index(build.Args, "-tags")+1]
 	usersTags := *tags
 	if slices.Contains(strings.Split(usersTags, ","), sdkOff) {
-		return
+		return nil
 	}
 	*tags = withTag(usersTags, sdkOn)
 	packages := listPackages(build, "0")
@@ -42,8 +41,9 @@ func chooseAssertions(build *exec.Cmd) {
 		*tags = usersTags
 	// In old versions, this file is left out because it uses cgo.
 	case !slices.Contains(output.GoFiles, "emit.go"):
-		*tags = withTag(usersTags, sdkOff)
-		fmt.Fprintf(os.Stderr, "%s: note: assertions are off, because this version of the Antithesis SDK needs cgo. "+
-			"To check them, require github.com/antithesishq/antithesis-sdk-go v0.5.0 or later.\n", name)
+		return errors.New("the service's assertions cannot be checked, because its version of the Antithesis SDK " +
+			"needs cgo. Require github.com/antithesishq/antithesis-sdk-go v0.5.0 or later, " +
+			"or build without assertions: -tags " + sdkOff)
 	}
+	return nil
 }
