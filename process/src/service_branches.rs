@@ -73,6 +73,12 @@ pub const FORBIDDEN_LINE_EXCUSED: &str = "forbidden_line_excused";
 pub const LOG_FILE_WRITTEN: &str = "log_file_written";
 /// All members were restarted before the final reads.
 pub const FINAL_RESTART: &str = "final_restart";
+/// A run is to end with the loss of a server.
+pub const LOSS_PLANNED: &str = "loss_planned";
+/// The others have had to serve without one server until the end of a run.
+pub const SERVER_LOST: &str = "server_lost";
+/// That loss came after the cluster had recovered.
+pub const FINAL_LOSS: &str = "final_loss";
 
 /// A process has opened the device for its Raft's facts.
 pub const FACTS_OPENED: &str = "facts_opened";

@@ -10,6 +10,7 @@ use wavetank_sim::{
         backdrop::Backdrop,
         event::{Event, UNDONE, What},
     },
+    environment::client::Unsettled,
 };
 
 /// A process that has served nothing counts as starting for this many election timeouts.
@@ -33,6 +34,9 @@ pub(crate) fn headline(violation: &Violation, trace: &[Event]) -> Option<String>
         (names::PANIC, kind) => how_it_ends(*about.servers.first()?, kind, backdrop, trace),
         (names::LIVENESS, Some(names::stuck::CHANGE_UNFINISHED)) => {
             "a membership change never completes".to_owned()
+        }
+        (names::LIVENESS, Some(Unsettled::NO_FAILOVER)) => {
+            format!("the cluster does not serve without {servers}")
         }
         (names::LIVENESS, Some("write-lost")) => format!("{servers} has lost an acknowledged write"),
         (names::LIVENESS, Some("members-disagree")) => {

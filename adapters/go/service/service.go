@@ -124,6 +124,9 @@ type Service struct {
 	// reports [wavetank/facts].
 	Deviations map[string]string
 
+	// NoFailover declares that the cluster may stop serving while one server is down, as with a fixed
+	// primary. Otherwise, three or more servers must survive the loss of any one.
+	NoFailover bool
 	// InMemory declares that a server keeps nothing on disk. A run then stops only a minority.
 	InMemory bool
 	// StrictDisks lets a power loss destroy nearly all that the manual pages of Linux do not promise,

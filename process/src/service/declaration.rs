@@ -53,6 +53,9 @@ named_fields! {
         pub faults_after_setup: bool,
         /// Whether a server forgets its data when it restarts.
         pub in_memory: bool,
+        /// Whether the cluster may stop serving while one of its servers is down.
+        #[serde(skip_serializing_if = "std::ops::Not::not")]
+        pub no_failover: bool,
         pub cluster_sizes: Option<Vec<i64>>,
         /// This and the next three are parts of log lines.
         pub expected_exits: Vec<String>,

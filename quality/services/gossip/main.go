@@ -28,7 +28,7 @@ var (
 )
 
 func init() {
-	service.Register(service.Service{Args: args, Get: get, Put: put, ClusterSizes: []int{3}})
+	service.Register(service.Service{Args: args, Get: get, Put: put, ClusterSizes: []int{3}, NoFailover: true})
 }
 
 func args(s service.Server) []string {

@@ -75,6 +75,7 @@ impl Implementation for ServiceImplementation {
         match capability {
             Capability::Restarts | Capability::LateMessages => true,
             Capability::VisibleLeader => self.service.has(Function::Status),
+            Capability::Failover => !self.service.no_failover,
             Capability::MembershipChanges => self.declaration.members_change,
             Capability::FailedSyncs => self.service.failing_syncs,
             Capability::Preemption => self.declaration.is_preemptible,

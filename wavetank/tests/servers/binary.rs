@@ -7,6 +7,7 @@ mod files;
 mod linux;
 mod daemons;
 mod warnings;
+mod failover;
 mod reach;
 mod signatures;
 mod clients;

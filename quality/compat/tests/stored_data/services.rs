@@ -92,7 +92,8 @@ fn binaries_run_with_their_service_files_and_clients() {
     for_each_release_with("binary", |release| {
         let folder = &release.join("binary");
         succeed(Command::new("rustc").args(["--edition=2024", "-o", "store", "main.rs"]).current_dir(folder));
-        wavetank(folder, &["explore", "./service.ron", "--seeds", "1"], &[0]);
+        // This store has a fixed primary.
+        wavetank(folder, &["explore", "./service.ron", "--seeds", "1", "--without", "lost_server"], &[0]);
         wavetank(folder, &["replay", "run.ron"], &[0, 3]);
         if folder.join("lost_write.ron").exists() {
             wavetank(folder, &["run", "lost_write.ron", "--implementation", "./no_sync.ron"], &[1]);

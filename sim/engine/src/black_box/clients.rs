@@ -58,6 +58,7 @@ pub(crate) struct Clients {
     writes: LiteMap<String, Writes>,
     seen: LiteMap<ClientId, Seen>,
     probers: Vec<ClientId>,
+    has_retired_probers: bool,
     /// The number of keys that are written only once.
     once_keys: u64,
     /// The last write-once key that the fault injector has written.
@@ -136,6 +137,7 @@ impl Clients {
             writes: LiteMap::new(),
             seen: LiteMap::new(),
             probers: Vec::new(),
+            has_retired_probers: false,
             once_keys: 0,
             injected_key: ONCE.to_owned(),
             invented: None,
@@ -207,14 +209,19 @@ impl Clients {
         Some(self.seen.get(&client)?.values.get(key)?.as_deref())
     }
 
+    /// `Final` only serves the user's check, which runs before any probers are replaced.
+    fn needs_final(&self) -> bool {
+        self.declared.has(Function::Final) && !self.has_retired_probers
+    }
+
     fn lacks_final(&self, prober: ClientId) -> bool {
-        self.declared.has(Function::Final) && self.seen.get(&prober).is_none_or(|seen| !seen.has_finished)
+        self.needs_final() && self.seen.get(&prober).is_none_or(|seen| !seen.has_finished)
     }
 
     /// Whether a prober should call `Final`. If the service has no keys, a prober has nothing else
     /// to do once it is served, so it repeats the call.
     fn wants_final(&self, prober: ClientId) -> bool {
-        let repeats = self.declared.has(Function::Final) && !self.declared.has(Function::Get);
+        let repeats = self.needs_final() && !self.declared.has(Function::Get);
         self.is_served(prober) && (repeats || self.lacks_final(prober))
     }
 
@@ -477,6 +484,11 @@ impl Recorder for Clients {
         let has_to_read = self.keys().any(|key| self.reread(client, key, &self.probers).is_some());
         let is_awaited = !self.is_served(client) || self.lacks_final(client) || has_to_read;
         Span::from_nanos(self.declared.election_timeout) / if is_awaited { AWAITED_DIVISOR } else { 1 }
+    }
+
+    fn retire_probers(&mut self) {
+        self.probers.clear();
+        self.has_retired_probers = true;
     }
 
     fn omits(&self, operation: &str) -> bool {

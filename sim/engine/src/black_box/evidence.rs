@@ -47,6 +47,7 @@ pub(super) fn of(service: &'static Service, members_change: bool, counts: Counts
     if service.runs_on_linux {
         audit.fault_tolerance();
     }
+    audit.lost_server();
     if !service.has(Function::Get) {
         audit.evidence.explained_checks.push(names::LINEARIZABILITY.to_owned());
     } else {
@@ -210,10 +211,20 @@ impl Audit<'_> {
         ] {
             self.property(claim, claim, &[has_minority, is_telling, (was_seen, "never seen")]);
         }
-        if has_minority.0 && !lost_leader {
-            let whom = if lost_any { "its first leader" } else { "a server" };
-            self.evidence.warnings.push(format!("the cluster was never seen to accept a write while {whom} was down, so nothing shows that it can fail over"));
-        }
+    }
+
+    fn lost_server(&mut self) {
+        let was_lost = self.has(seen::SERVER_LOST);
+        self.property(
+            "the cluster survives the loss of a server",
+            "the loss of a server",
+            &[(!self.service.no_failover, "`NoFailover`"), (was_lost, "no run lost one")],
+        );
+        self.require(
+            self.has(seen::LOSS_PLANNED),
+            seen::SERVER_LOST,
+            "no run got as far as losing a server, so failover was not tested. Try more seeds",
+        );
     }
 
     fn settings(&mut self) {

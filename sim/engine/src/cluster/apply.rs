@@ -135,6 +135,9 @@ impl Cluster {
             Action::AddClient(ref options) => self.add_client(options.clone()),
             Action::StopClients => {
                 self.world.annotate(Detail::ClientsStopped);
+                if self.all_clients().any(|client| client.only().is_some()) {
+                    self.world.recorder.retire_probers();
+                }
                 for simulated in &mut self.clients {
                     simulated.client.stop();
                 }

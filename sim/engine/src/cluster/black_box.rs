@@ -10,6 +10,7 @@ mod inspection;
 mod observe;
 mod files;
 mod queries;
+mod final_loss;
 mod recovery;
 mod aftermath;
 

@@ -167,6 +167,7 @@ pub trait Implementation: Send + Sync {
             | Capability::Transfers
             | Capability::AnyFileSystem => true,
             Capability::VisibleLeader => self.offers(Capability::VisibleState),
+            Capability::Failover => self.offers(Capability::VisibleLeader),
             Capability::LateMessages => {
                 self.offers(Capability::VisibleMessages) && self.offers(Capability::UnorderedLinks)
             }

@@ -8,6 +8,7 @@ use wavetank_process::{LastingFault, RaftOptions, raft_core::NodeId};
 use crate::{
     checking::{members::Members, names},
     environment::{client::ClientOptions, disk::DiskOptions, network::NetworkOptions, time::Span},
+    language::Server,
 };
 
 /// Configuration for a simulated cluster. Changing any value causes the same seed to produce a
@@ -36,6 +37,9 @@ pub struct ClusterOptions {
     /// Whether the recovery phase of a service restarts all members before its final reads.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub final_restart: bool,
+    /// The server that a service loses at the end of its recovery phase. The others must continue to serve.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub final_loss: Option<Server>,
     /// The values of a service's own settings, as in `{"sync": "always"}`. A missing one has its first value.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub settings: BTreeMap<String, String>,
@@ -75,6 +79,7 @@ impl Default for ClusterOptions {
             drift_ppm: Vec::new(),
             short_reads: false,
             final_restart: false,
+            final_loss: None,
             settings: BTreeMap::new(),
             network: NetworkOptions::default(),
             disk: DiskOptions::default(),

@@ -574,8 +574,9 @@ table! {
             by quiet_period::begin, phases: [WholeCluster; 4], may_await_joint: false;
         /// One server is permanently lost before the recovery phase, provided that the others form
         /// a quorum. If the lost server is a newly elected leader, the previous leader comes back.
-        /// This only occurs in runs without membership changes.
-        lost_servers[51] = Sometimes(1..=1), LostServer "lost_server", needs [VisibleLeader, Restarts],
+        /// This only occurs in runs without membership changes. A service loses a server at the end
+        /// of the recovery phase instead, in most runs.
+        lost_servers[51] = Sometimes(1..=1), LostServer "lost_server", needs [Failover, Restarts],
             by losses::LostServer::default(), phases: [End, End, EndAfterElection, EndAfterElection];
         /// Durable data is corrupted by a flipped bit or a lost sector, and the server restarts. If
         /// its log or current snapshot is damaged, the server halts permanently and is replaced.

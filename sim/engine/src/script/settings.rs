@@ -14,6 +14,7 @@ use crate::{
         network::NetworkOptions,
         time::Span,
     },
+    language::Server,
 };
 
 /// The cluster of a scenario. Every setting has a default.
@@ -110,6 +111,10 @@ pub struct Environment {
     /// Whether the recovery phase of a service restarts all members before its final reads.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub final_restart: bool,
+    /// The server that a service loses at the end of its recovery phase, such as `leader`. If no majority would
+    /// remain without that server, another one is lost, or none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub final_loss: Option<Server>,
 }
 
 impl Default for ScenarioCluster {
@@ -204,6 +209,7 @@ impl ScenarioCluster {
             drift_ppm: self.environment.drift_ppm.clone(),
             short_reads: self.environment.short_reads,
             final_restart: self.environment.final_restart,
+            final_loss: self.environment.final_loss,
             settings: self.settings.clone(),
         }
     }

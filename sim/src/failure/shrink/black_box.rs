@@ -64,12 +64,13 @@ const KINDS: [fn(&Step) -> bool; 6] = [
 
 /// Each function simplifies one cluster setting. Its second argument is the default cluster. Without random
 /// variation, the rest of a run changes less when a step is left out, so these are tried first.
-const SETTINGS: [fn(&mut ScenarioCluster, ScenarioCluster); 15] = [
+const SETTINGS: [fn(&mut ScenarioCluster, ScenarioCluster); 16] = [
     |cluster, _| cluster.environment.loss_permille = 0,
     |cluster, _| cluster.environment.tail_permille = 0,
     |cluster, _| cluster.environment.drift_ppm.clear(),
     |cluster, _| cluster.environment.short_reads = false,
     |cluster, _| cluster.environment.final_restart = false,
+    |cluster, _| cluster.environment.final_loss = None,
     |cluster, usual| (cluster.latency, cluster.environment.latency_spread) = (usual.latency, Span::ZERO),
     |cluster, _| cluster.environment.disk_latency = Span::ZERO,
     |cluster, _| cluster.environment.seed = None,

@@ -41,8 +41,13 @@ fn a_service_on_hashicorps_raft_has_only_known_failures() {
 
 #[test]
 fn the_summary_shows_that_a_raft_fails_over() {
-    let report = service("hashicorp-service", "").search_for(&[], |report| !report.has_warning("fail over"));
-    report.lists(&["writes succeed while a server is down", "fail-over from the first leader"], &[]);
+    let claims = [
+        "survives the loss of a server",
+        "writes succeed while a server is down",
+        "fail-over from the first leader",
+    ];
+    let known = repository("examples/hashicorp-service/known.ron");
+    service("hashicorp-service", "").explore_with(8, &["--known", &known]).lists(&claims, &[]);
 }
 
 #[test]

@@ -40,6 +40,11 @@ fn operations_that_cannot_work_are_reported() {
 }
 
 #[test]
+fn a_queue_on_one_server_has_to_declare_that() {
+    queue("claims-failover").search().violates("Liveness", &["n1 stays down", "declare NoFailover"]);
+}
+
+#[test]
 fn a_broken_check_is_not_blamed_on_the_service() {
     operate("check-panics", &[]).violates("BrokenCheck", &["your function Check", "no model"]);
     operate("check-blocks", &[]).violates("BrokenCheck", &["never returns"]);

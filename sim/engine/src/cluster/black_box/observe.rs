@@ -32,6 +32,9 @@ pub(super) fn observe(
             if world.service.roster.may_damage(server.id()) && world.founding.contains(server.id()) {
                 world.statistics.count(service_branches::HAS_MINORITY);
             }
+            if world.options.final_loss.is_some() {
+                world.statistics.count(service_branches::LOSS_PLANNED);
+            }
             if let Some(backdrop) = world.journal.backdrop() {
                 backdrop.is_black_box = true;
                 backdrop.warnings.extend(service.has(Function::Check).then(|| service.spell(CHECK_NOT_RUN)));
@@ -87,7 +90,10 @@ pub(super) fn observe(
         {
             world.service.roster.emptied.insert(server.id());
         }
-        Activity::Abandoned => world.service.roster.lost = Some(server.id()),
+        Activity::Abandoned => {
+            world.service.roster.lost = Some(server.id());
+            world.statistics.count(service_branches::SERVER_LOST);
+        }
         Activity::Crashes => {
             if server.has_seen_disk_error() {
                 world.service.had_disk_error.insert(server.id());

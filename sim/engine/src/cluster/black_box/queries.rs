@@ -1,7 +1,7 @@
 //! What the `black_box` modules of the later layers ask about a service.
 
 use wavetank_process::{
-    Service,
+    ClientId, Service,
     counter::Counter,
     raft_core::{LogIndex, NodeId},
     service::{Call, Function},
@@ -65,6 +65,20 @@ impl<'a> AsService<'a> {
             && !self.declared().in_memory
             && is_whole
             && self.is_complete()
+    }
+
+    /// Returns the probers that have not been stopped, each with its member.
+    pub(super) fn probers(self) -> Vec<(ClientId, NodeId)> {
+        let active = self.cluster.all_clients().filter(|client| !client.is_done());
+        active.filter_map(|client| Some((client.id(), client.only()?))).collect()
+    }
+
+    /// Returns the server that was lost after the cluster had recovered. It is the only one whose prober was not
+    /// replaced, which a replayed recording shows too.
+    pub(crate) fn finally_lost(self) -> Option<NodeId> {
+        let probers = Some(self.probers()).filter(|probers| !probers.is_empty())?;
+        let mut ever_probed = self.cluster.all_clients().filter_map(|client| client.only());
+        ever_probed.find(|server| probers.iter().all(|(_, probed)| probed != server))
     }
 
     pub(crate) fn restored_snapshots(self) -> u64 {

@@ -28,6 +28,9 @@ const SHOWN_ERROR_LINES: usize = 4;
 const INVARIANT: &str =
     "once all faults are healed, every member serves clients and has all acknowledged writes";
 
+const FAILOVER_INVARIANT: &str =
+    "a cluster of three or more servers serves clients while any one of them is down";
+
 /// Returns what a service still lacks to meet a demand.
 pub(super) fn unsettled(cluster: &Cluster, demand: Demand) -> Option<Unsettled> {
     let lacks =
@@ -45,8 +48,7 @@ pub(super) fn unsettled(cluster: &Cluster, demand: Demand) -> Option<Unsettled> 
             lacks(Unsettled::CLIENT_NOT_SERVED, "`Setup` keeps failing")
         }
         Demand::Service => {
-            let probers = cluster.all_clients().filter_map(|client| Some((client.id(), client.only()?)));
-            starting_member(cluster).or_else(|| cluster.recorder().unsettled(&probers.collect::<Vec<_>>()))
+            starting_member(cluster).or_else(|| cluster.recorder().unsettled(&cluster.as_service().probers()))
         }
         Demand::Applied(index) => lagging_member(cluster, index),
         // Only scenarios use the remaining demands.
@@ -96,14 +98,16 @@ fn outlier(cluster: &Cluster) -> Option<Unsettled> {
 
 /// Reports a violation of liveness unless a service meets a demand.
 pub(super) fn check(cluster: &mut Cluster, demand: Demand, has_status: bool) {
-    let Some(Unsettled { kind, servers, words }) = unsettled(cluster, demand) else { return };
+    let Some(Unsettled { kind, mut servers, words }) = unsettled(cluster, demand) else { return };
+    let is_outage = [Unsettled::CLIENT_NOT_SERVED, Unsettled::MEMBER_DOES_NOT_SERVE].contains(&kind);
+    let indispensable = cluster.as_service().finally_lost().filter(|_| is_outage);
     let last_exit = cluster.ids().find_map(|id| match last_error(cluster, id)? {
         LastError::Exit(line) => Some(line),
         LastError::Call(_) => None,
     });
     let about = About::by_rules(|rules| About {
-        clause: Some(INVARIANT.into()),
-        kind: Some(kind.into()),
+        clause: Some(if indispensable.is_some() { FAILOVER_INVARIANT } else { INVARIANT }.into()),
+        kind: Some(if indispensable.is_some() { Unsettled::NO_FAILOVER } else { kind }.into()),
         symptom: symptom(cluster, kind, has_status).map(Box::from),
         error: root_error(cluster, &servers, rules).map(Box::from),
         context: own_error(cluster, kind, &servers, rules).map(|error| [error].into()),
@@ -112,7 +116,8 @@ pub(super) fn check(cluster: &mut Cluster, demand: Demand, has_status: bool) {
         ..About::default()
     });
     let mut message = format!("{words}{DESPITE_HEALING}");
-    message.extend(cluster.lost_member().map(|lost| format!(", except that {lost} stays down")));
+    let lost = cluster.lost_member().or(cluster.as_service().finally_lost());
+    message.extend(lost.map(|lost| format!(", except that {lost} stays down")));
     if !cluster.as_service().roster().damaged.is_empty() {
         message += &format!(", except for the damage to {}", listed(&cluster.as_service().roster().damaged));
     }
@@ -127,6 +132,11 @@ pub(super) fn check(cluster: &mut Cluster, demand: Demand, has_status: bool) {
         }
     }
     message.extend(advice_on_timeout(cluster, kind));
+    if let Some(lost) = indispensable {
+        message += &cluster
+            .spell("\n  if the service is not meant to survive the loss of a server, declare `NoFailover`");
+        servers = vec![lost];
+    }
     cluster.world.violate(names::LIVENESS, message, about.servers(servers));
 }
 
@@ -167,7 +177,7 @@ fn awaited_function(cluster: &Cluster, kind: &str) -> Option<&'static str> {
     match kind {
         _ if !cluster.as_service().is_set_up() => Some(SETUP),
         Unsettled::MEMBER_DOES_NOT_SERVE if starting_member(cluster).is_some() => Some(STARTED),
-        Unsettled::MEMBER_DOES_NOT_SERVE => Some(FINAL),
+        Unsettled::MEMBER_DOES_NOT_SERVE if cluster.as_service().finally_lost().is_none() => Some(FINAL),
         _ => None,
     }
 }

@@ -15,6 +15,8 @@ pub enum Capability {
     VisibleState,
     /// The simulator can tell which server leads.
     VisibleLeader,
+    /// The cluster survives the permanent loss of a server.
+    Failover,
     /// Messages can arrive long after they were sent: single ones, or all that TCP has to resend.
     LateMessages,
     /// The simulator can tell the kind of a message.

@@ -154,6 +154,7 @@ impl Implementation for Derived {
         match capability {
             Capability::MembershipChanges
             | Capability::EmptyRejoins
+            | Capability::Failover
             | Capability::StateOnDisk
             | Capability::AllRequests
             | Capability::DiskErrors

@@ -150,6 +150,10 @@ pub trait Recorder {
         Span::ZERO
     }
 
+    /// Is called when the probers of a service are stopped. New ones may replace them.
+    #[doc(hidden)] // Internal.
+    fn retire_probers(&mut self) {}
+
     /// Returns `true` if this run leaves out the service's operation with this name.
     #[doc(hidden)] // Internal.
     fn omits(&self, _operation: &str) -> bool {
@@ -212,6 +216,8 @@ pub struct Unsettled {
 
 impl Unsettled {
     pub const CLIENT_NOT_SERVED: &str = "client-not-served";
+    /// A service that had recovered does not serve without one of its servers.
+    pub const NO_FAILOVER: &str = "no-failover";
     pub const MEMBER_DOES_NOT_SERVE: &str = "member-does-not-serve";
     pub const NO_STATUS: &str = "no-status";
 }

@@ -185,12 +185,15 @@ impl Tactics for BlackBoxTactics {
     }
 
     fn complete_counters(&self, counters: &mut Counters, cluster: &Cluster) {
-        use service_branches::{BIT_FLIPPED, DISK_LOST, FILE_TRUNCATED, FINAL_RESTART, SHORT_READ};
+        use service_branches::{
+            BIT_FLIPPED, DISK_LOST, FILE_TRUNCATED, FINAL_LOSS, FINAL_RESTART, SHORT_READ,
+        };
 
         let seen = |name| cluster.branches().get(name).copied().unwrap_or(0);
         for name in [SHORT_READ, FINAL_RESTART] {
             *counters.named(name) = FaultCounters::of_effects(seen(name));
         }
+        counters.of(FaultKind::LostServer).add(FaultCounters::of_effects(seen(FINAL_LOSS).min(1)));
         counters.of(FaultKind::RottenDisk).effective =
             seen(BIT_FLIPPED) + seen(FILE_TRUNCATED) + seen(DISK_LOST);
     }

@@ -1,6 +1,6 @@
 //! The recovery phase of a service. It relies on what clients see, since the status is optional.
 
-use wavetank_process::service_branches;
+use wavetank_process::{raft_core::NodeId, service_branches};
 
 use wavetank_process::service::{FINAL, Function, SETUP};
 
@@ -22,8 +22,11 @@ pub(super) const PLAN: RecoveryPlan = RecoveryPlan {
         Run::apply_everywhere,
         Run::compare_states,
         Run::check_history,
+        Run::lose_server,
+        Run::await_formation,
+        Run::lose_server_again,
     ],
-    wait: Run::wait_without_second_chance,
+    wait: Run::wait_for_service,
     factor_name: "`RecoveryFactor`",
     // A run's planned length is a poor estimate of how many events a service needs.
     least_events: 1_000_000,
@@ -45,8 +48,8 @@ const USUAL_KEYS: u64 = 24;
 
 impl Run {
     /// Begins the next step if the demand is met. Otherwise runs the next event, or checks the
-    /// demand once the deadline has passed.
-    fn wait_without_second_chance(&mut self, demand: Demand, until: Time) {
+    /// demand once the deadline has passed. Only the first loss of a server gets a second chance.
+    fn wait_for_service(&mut self, demand: Demand, until: Time) {
         if self.cluster.meets(demand) {
             self.begin_next_step();
         } else if self.is_due(until) {
@@ -55,6 +58,10 @@ impl Run {
                 synchronise_clocks(&mut self.cluster);
             }
             _ = self.injector.step(&mut self.cluster);
+        } else if let (Some(lost), None) = (self.cluster.as_service().finally_lost(), self.recovery.reprieved)
+        {
+            self.recovery.reprieved = Some(lost);
+            self.begin_next_step();
         } else {
             self.check_demand(demand);
         }
@@ -96,9 +103,7 @@ impl Run {
     /// `Final` needs a quiet cluster. So clients retry nothing more, and their last requests get time to arrive.
     fn dismiss_clients(&mut self) -> Option<Stage> {
         self.cluster.service().filter(|service| service.has(Function::Final))?;
-        let dismissals = Vec::from_iter(self.cluster.all_clients().map(|client| Action::GiveUp(client.id())));
-        // A client may have no open request.
-        self.cluster.apply_possible(dismissals);
+        give_up_requests(&mut self.cluster);
         let requests = self.cluster.network().in_flight().filter(|it| matches!(it.from, Endpoint::Client(_)));
         Some(Stage::Rest { demand: None, until: requests.map(|request| request.due).max()? })
     }
@@ -161,6 +166,37 @@ impl Run {
         let until = self.cluster.now() + self.cluster.election_timeout();
         self.cluster.as_service().has_status().then_some(Stage::Rest { demand: None, until })
     }
+
+    /// This comes last, so that the other steps can inspect every member.
+    fn lose_server(&mut self) -> Option<Stage> {
+        let victim = self.cluster.final_victim()?;
+        self.probe_without(victim)
+    }
+
+    /// A cluster may serve before all its members vote, since some designs promote them only after a while. So one
+    /// that has not survived the loss gets its server back, and time to finish forming.
+    fn await_formation(&mut self) -> Option<Stage> {
+        self.cluster.undo_final_loss(self.recovery.reprieved?);
+        Some(Stage::Rest { demand: None, until: self.service_deadline() })
+    }
+
+    fn lose_server_again(&mut self) -> Option<Stage> {
+        self.probe_without(self.recovery.reprieved?)
+    }
+
+    fn probe_without(&mut self, victim: NodeId) -> Option<Stage> {
+        // A violation, such as that of the user's check, may have ended the run.
+        self.cluster.apply(Action::StopClients).ok()?;
+        give_up_requests(&mut self.cluster);
+        self.cluster.lose_finally(victim);
+        self.probe_members()
+    }
+}
+
+fn give_up_requests(cluster: &mut Cluster) {
+    let dismissals = Vec::from_iter(cluster.all_clients().map(|client| Action::GiveUp(client.id())));
+    // A client may have no open request.
+    cluster.apply_possible(dismissals);
 }
 
 /// Ends all drift, and sets each clock to the one that is furthest ahead.

@@ -1,17 +1,20 @@
 //! Scales the configuration of a random run to a service.
 
-use wavetank_process::{RaftOptions, Service, SnapshotOptions};
+use wavetank_process::{RaftOptions, Service, SnapshotOptions, service::Function};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::RunOptions;
 use crate::{
-    cluster::{ClusterOptions, implementation::Implementation},
+    cluster::{
+        ClusterOptions,
+        implementation::{Capability, Implementation},
+    },
     environment::{
         choices::{Choices, Site, labels},
         client::ClientOptions,
         time::Span,
     },
-    language::MAX_NAMED,
+    language::{MAX_NAMED, Server},
     random::model::{Amount, FaultModel, LEAST_WITH_MINORITY},
 };
 
@@ -62,8 +65,13 @@ pub(super) fn choose(
     } else {
         options.faults.holds = 0;
     }
-    if !can_fail_over {
+    // Before the recovery phase, only a status shows that the cluster has formed.
+    if !can_fail_over || !service.has(Function::Status) {
         options.faults.lost_servers = 0;
+    }
+    let must_fail_over = program.offers(Capability::Failover) && model.lost_servers.bounds() != Some((0, 0));
+    if can_fail_over && must_fail_over {
+        options.tank.final_loss = Some(choose_victim(options.tank.voters, choices));
     }
     options.tank.final_restart &= model.crashes.bounds() != Some((0, 0));
     for (name, values) in &service.settings {
@@ -73,6 +81,12 @@ pub(super) fn choose(
     }
     adapt(&mut options.tank, service);
     options
+}
+
+/// Half of the runs lose the leader, since a cluster is most likely to depend on that.
+fn choose_victim(voters: u64, choices: &mut Choices) -> Server {
+    let number = 1 + choices.choose(Site::global(labels::FINAL_LOSS), 2 * voters);
+    if number <= voters { Server::Number(number) } else { Server::Leader }
 }
 
 /// Replaces the default amounts of a model with those that suit a service.
@@ -116,7 +130,7 @@ fn model(given: &FaultModel, service: &'static Service, program: &dyn Implementa
         short_terms: unless_set(|model| &model.short_terms, Amount::OneOf(vec![0, 1, 0, 0])),
         preemptions: unless_set(|model| &model.preemptions, Amount::Sometimes(6..=18)),
         lulls: unless_set(|model| &model.lulls, Amount::OneOf(vec![0, 1, 0])),
-        // Servers are rarely lost, because the final checks cannot inspect a lost server.
+        // Most losses wait for the end of the run, because the final checks cannot inspect a lost server.
         lost_servers: unless_set(|model| &model.lost_servers, Amount::OneOf(vec![0, 0, 1, 0, 0, 0])),
         // A failed sync never reverts data in these runs, since that would contradict the memory
         // maps and file sizes that the process keeps.

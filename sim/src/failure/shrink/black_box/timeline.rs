@@ -67,6 +67,7 @@ fn cluster_of(RunOptions { tank: options, .. }: &RunOptions, seed: u64) -> Scena
     environment.disk_latency = options.disk.latency_mean;
     environment.short_reads = options.short_reads;
     environment.final_restart = options.final_restart;
+    environment.final_loss = options.final_loss;
     if options.drift_ppm.iter().any(|drift| *drift != 0) {
         environment.drift_ppm.clone_from(&options.drift_ppm);
     }

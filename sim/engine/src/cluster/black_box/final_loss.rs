@@ -1,0 +1,48 @@
+//! Takes one server from a service that has recovered, to test that the others serve without it.
+//!
+//! A step `abandon` cannot be undone. This loss can, because the cluster may turn out to be still forming.
+
+use wavetank_process::{raft_core::NodeId, service_branches};
+
+use crate::{
+    cluster::{Cluster, action::Action},
+    language::Server,
+};
+
+impl Cluster {
+    /// Returns the server to lose, unless no loss is planned, or a majority would not remain.
+    pub(crate) fn final_victim(&self) -> Option<NodeId> {
+        let state = &self.world.service;
+        let wanted = self.options().final_loss?;
+        if state.roster.lost.is_some() {
+            return None;
+        }
+        let leader = self.world.view.leader(&self.world);
+        let last_crashed = state.outages.since.iter().max_by_key(|(_, since)| **since).map(|(id, _)| *id);
+        let is_wanted = |id: &NodeId| match wanted {
+            Server::Number(number) => id.number() == number,
+            Server::Leader => Some(*id) == leader,
+            Server::Follower => Some(*id) != leader,
+            Server::LastCrashed => Some(*id) == last_crashed,
+        };
+        let mut expendable = state.roster.intact_members();
+        expendable.retain(|id| state.roster.may_damage(*id));
+        // If no leader is known, the first member is the most likely one.
+        expendable.iter().copied().find(is_wanted).or(expendable.first().copied())
+    }
+
+    /// Kills this server, and keeps clients from asking it.
+    pub(crate) fn lose_finally(&mut self, victim: NodeId) {
+        // It may have halted already.
+        _ = self.apply(Action::Crash(victim));
+        self.world.service.roster.lost = Some(victim);
+        self.count(service_branches::SERVER_LOST);
+        self.count(service_branches::FINAL_LOSS);
+    }
+
+    pub(crate) fn undo_final_loss(&mut self, victim: NodeId) {
+        self.world.service.roster.lost = None;
+        // A violation may have ended the run in the meantime.
+        _ = self.apply(Action::Start(victim));
+    }
+}
