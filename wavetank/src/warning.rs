@@ -118,6 +118,7 @@ impl Warning {
         })
     }
 
+    #[cfg(feature = "cli")]
     pub(crate) fn rule(&self) -> &str {
         &self.rule
     }

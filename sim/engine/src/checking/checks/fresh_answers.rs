@@ -140,7 +140,7 @@ fn is_majority(
     let has_appended_quorum = |server: &ObservedServer| {
         let in_log = server.observation.map(|now| server.configurations_in_log(&now)).unwrap_or_default();
         let latest = in_log.iter().rev().take(LATEST).map(|(_, members)| members);
-        latest.chain([server.shared_members()]).any(is_quorum)
+        latest.chain(server.appended.during_event()).any(is_quorum)
     };
     let is_heard_leader = |other: &&ObservedServer| !other.led.is_empty() && has_heard(other.id);
     server.semantics.configuration == InForce::WhenAppended

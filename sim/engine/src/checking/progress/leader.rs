@@ -56,6 +56,8 @@ pub(super) struct Follower {
     doubtful: Option<u64>,
     /// The last input that was an acknowledgement which a later one has overtaken.
     overtaken: Option<u64>,
+    /// The highest number of a message with an acknowledgement.
+    latest_message: Option<u64>,
     /// The last message that shows that the server can be reached.
     heard: Moment,
     /// The last such message that followed a silence of half an election timeout.
@@ -109,7 +111,14 @@ impl Office {
         self.last_heartbeat.after(step.server.election_timeout.0 / 2)
     }
 
-    fn note_received(&mut self, from: NodeId, message: &Description, step: &Step<'_>, now: Moment) {
+    fn note_received(
+        &mut self,
+        from: NodeId,
+        message: &Description,
+        number: Option<u64>,
+        step: &Step<'_>,
+        now: Moment,
+    ) {
         let follower = self.followers.entry(from).or_default();
         let is_current = message.term == step.now.term && !step.server.discards_reply;
         let is_reply = is_current && message.known_kind().is_reply_to_leader();
@@ -125,9 +134,10 @@ impl Office {
         }
         match message.promise {
             Promise::Holds { index } if is_reply && self.foreign_entry < index => {
-                if index < follower.acknowledged {
+                if index < follower.acknowledged || number.is_some() && number < follower.latest_message {
                     follower.overtaken = Some(now.inputs);
                 }
+                follower.latest_message = follower.latest_message.max(number);
                 follower.acknowledged = follower.acknowledged.max(index);
             }
             _ if message.is_named(MessageKind::AppendEntriesReply) => follower.doubtful = Some(now.inputs),
@@ -238,7 +248,7 @@ impl Progress {
         }
         office.note_time(step, watched.moment);
         if let Some((from, message)) = &watched.message {
-            office.note_received(*from, message, step, watched.moment);
+            office.note_received(*from, message, self.transit.last_arrived(), step, watched.moment);
             // The timer may have ended the call before the process read this reply.
             if watched.deadline.is_some_and(|deadline| deadline <= step.server.clock) {
                 office.followers.entry(*from).or_default().doubtful = Some(watched.moment.inputs);
