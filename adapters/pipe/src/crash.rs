@@ -5,6 +5,7 @@
 //! several signatures, which is the lesser harm.
 
 mod go_stack;
+mod rust_stack;
 mod site;
 mod stack;
 mod messages;

@@ -10,7 +10,7 @@ use wavetank_process::{
     logging::Level,
 };
 
-use super::{go_stack, site::Site};
+use super::{go_stack, rust_stack, site::Site};
 
 /// A program has survived what it printed earlier than this before its end.
 pub const LAST_MOMENT: Duration = Duration::from_millis(100);
@@ -239,7 +239,9 @@ impl Reader {
             return traceback.len();
         }
         if line == "stack backtrace:" {
-            return block(lines, is_indented).len();
+            let backtrace = block(lines, is_indented);
+            self.attach_rust_caller(&backtrace[1..]);
+            return backtrace.len();
         }
         if let [place, source, carets, ..] = lines
             && carets.contains('^')
@@ -319,6 +321,18 @@ impl Reader {
         let owner = self.all.iter_mut().nth_back(distance.unwrap_or(0));
         if let Some(owner) = owner.filter(|owner| distance.is_some() || !owner.is_routine()) {
             owner.site = owner.site.take().or(site);
+        }
+    }
+
+    /// Names the function whose call has caused the last panic, if that is inside Rust's standard library.
+    fn attach_rust_caller(&mut self, backtrace: &[&str]) {
+        let site = self.all.iter_mut().rev().find_map(|message| message.site.as_mut());
+        if let Some(site) = site.filter(|site| rust_stack::is_in_library(&site.place))
+            && self.rules == Rules::Present
+            && site.caller.is_none()
+            && let Some(caller) = rust_stack::first_own_function(backtrace)
+        {
+            site.set_caller(caller);
         }
     }
 

@@ -32,6 +32,11 @@ impl Site {
         Self { place: place.to_owned(), ..Self::default() }
     }
 
+    pub(super) fn set_caller(&mut self, function: String) {
+        self.callers = vec![function.clone()];
+        self.caller = Some(function);
+    }
+
     /// Takes the first of these frames. In Go, its function is on another line of the `stack`.
     pub(super) fn innermost(frames: &[&str], stack: &[&str]) -> Option<Self> {
         let mut frames = frames.iter().map(|line| line.trim().trim_start_matches("at ").to_owned());

@@ -337,3 +337,29 @@ fn a_crash_in_go_is_placed_at_the_caller_of_loggers_and_of_the_standard_library(
         assert_eq!(shown_frames(&words), frames, "{parts:?}");
     }
 }
+
+#[test]
+fn a_panic_in_the_library_of_rust_has_the_caller_that_its_backtrace_names() {
+    const IN_LIBRARY: &str = "/rustc/0123abc/library/core/src/num/mod.rs:70:5";
+    let caller = |place: &str, frames: &[&str]| {
+        let frames = frames.iter().enumerate().map(|(number, frame)| format!("  {number}: {frame}\n"));
+        let printed = format!(
+            "thread 'main' panicked at {place}:\noverflow\nstack backtrace:\n{}",
+            String::from_iter(frames)
+        );
+        let mut crash = CrashInfo::default();
+        Cause::read(&PrintedLine::all_in(&printed), &Stack::default())
+            .identify(&Death::Exit(101), &mut crash);
+        crash.caller
+    };
+    let short = ["__rustc::rust_begin_unwind", "<u64 as core::iter::Sum>::sum", "kv::log::size", "kv::main"];
+    assert_eq!(caller(IN_LIBRARY, &short).as_deref(), Some("kv::log::size"));
+    assert_eq!(caller("src/log.rs:3:9", &short), None, "the position says enough");
+    let full = [
+        "    0x55d0 - <unknown>",
+        "    0x55d1 - std[4f1c0a5e99b2d7e3]::panicking::begin",
+        &format!("    0x55d2 - <kv::Id as core::cmp::Ord>::clamp::h00112233445566aa\n      at {IN_LIBRARY}"),
+        "    0x55d3 - <kv[9a8b7c6d5e4f3a2b]::Log<[u8]>>::trim::h00112233445566aa",
+    ];
+    assert_eq!(caller(IN_LIBRARY, &full).as_deref(), Some("<kv::Log<[u8]>>::trim"));
+}
