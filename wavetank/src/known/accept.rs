@@ -69,9 +69,8 @@ pub(super) fn update(opened: &KnownFile, seen: &Seen) -> Result<(KnownFile, Chan
     // An unchanged file keeps its layout.
     let is_new = fs::read_to_string(path).map_or(true, |text| text.trim().is_empty());
     if is_new || (&file.entries, &file.exam) != (&before.entries, &before.exam) {
-        OutputKind::KnownFailures
-            .write(path, &file.to_text())
-            .map_err(|error| unwritable(plainly(&error)))?;
+        let text = file.checked_text().map_err(unwritable)?;
+        OutputKind::KnownFailures.write(path, &text).map_err(|error| unwritable(plainly(&error)))?;
     }
     Ok((file, change))
 }

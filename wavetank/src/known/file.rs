@@ -251,8 +251,27 @@ impl KnownFile {
         entry.questions.contains(question) && has_case
     }
 
+    /// Returns the text of the file, after reading it back.
+    ///
+    /// # Errors
+    /// Returns the reason if that text cannot be read, or says anything else than this.
+    pub(super) fn checked_text(&self) -> Result<String, String> {
+        let text = self.to_text();
+        let refusal =
+            |problem: &str| format!("the new text {problem}, so the file is unchanged. Edit it by hand");
+        if MAX_BYTES < text.len() as u64 {
+            return Err(refusal(&format!("would be larger than {} MiB", MAX_BYTES >> 20)));
+        }
+        let read = Self::new(&self.path, Arc::clone(&self.questions)).filled_from("", &text);
+        let read = read.map_err(|_| refusal("would be invalid"))?;
+        let trailer = |file: &Self| Vec::from_iter(file.trailer.iter().map(|it| it.trim_end().to_owned()));
+        let is_same = (&read.exam, &read.header, &read.entries) == (&self.exam, &self.header, &self.entries)
+            && trailer(&read) == trailer(self);
+        if is_same { Ok(text) } else { Err(refusal("would change an entry or a comment")) }
+    }
+
     /// Returns the text of the file.
-    pub(super) fn to_text(&self) -> String {
+    fn to_text(&self) -> String {
         let mut text = indented("", &self.header) + &format!("KnownFailures(\n    version: {VERSION},\n");
         if let Some(exam) = &self.exam {
             _ = writeln!(text, "    exam: {exam:?},");
@@ -350,4 +369,26 @@ impl Entry {
 
 fn indented(margin: &str, lines: &[String]) -> String {
     lines.iter().map(|line| format!("{margin}{line}\n")).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_text_that_reads_back_differently_is_refused() {
+        let questions = Arc::new(Questions { names: Vec::new(), fingerprint: String::new() });
+        let with_trailer = |comment: String| KnownFile {
+            trailer: vec![comment],
+            ..KnownFile::new(Path::new("known.ron"), Arc::clone(&questions))
+        };
+        assert!(with_trailer("/* a /* b */ */".to_owned()).checked_text().is_ok());
+        for (comment, problem) in [
+            ("/* a /* b */".to_owned(), "would be invalid"),
+            ("/* a */ /* b */".to_owned(), "would change"),
+            ("/".repeat(MAX_BYTES as usize), "would be larger"),
+        ] {
+            assert!(with_trailer(comment).checked_text().unwrap_err().contains(problem), "{problem}");
+        }
+    }
 }

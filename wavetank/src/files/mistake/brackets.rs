@@ -5,8 +5,7 @@ use super::Place;
 
 /// The first bracket that does not match, and what is wrong with it.
 ///
-/// Strings and comments are skipped. Raw strings and nested comments are treated like ordinary
-/// ones. That is good enough, because this function only looks for a better place of a known error.
+/// Strings and comments are skipped.
 pub(super) fn misfit(source: &str) -> Option<(Place, String)> {
     let mut open: Vec<(usize, char)> = Vec::new();
     let mut rest = source;
@@ -47,7 +46,14 @@ fn passage(rest: &str) -> Option<usize> {
         return Some(rest.find('\n').unwrap_or(rest.len()));
     }
     if rest.starts_with("/*") {
-        return rest.find("*/").map(|end| end + 2);
+        return block_comment(rest);
+    }
+    if let Some(after) = rest.strip_prefix('r')
+        && let Some(text) = after.trim_start_matches('#').strip_prefix('"')
+    {
+        let opening = rest.len() - text.len();
+        let closing = format!("\"{}", &after[..opening - 2]);
+        return text.find(&closing).map(|end| opening + end + closing.len());
     }
     if let Some(text) = rest.strip_prefix('"') {
         let mut escaped = false;
@@ -61,6 +67,25 @@ fn passage(rest: &str) -> Option<usize> {
     rest.chars().next().map(char::len_utf8)
 }
 
+/// The length of the block comment with which a text begins. In RON, these nest.
+fn block_comment(text: &str) -> Option<usize> {
+    let (mut depth, mut length) = (0_usize, 0);
+    loop {
+        match text.as_bytes().get(length..length + 2)? {
+            b"/*" => depth += 1,
+            b"*/" => depth -= 1,
+            _ => {
+                length += 1;
+                continue;
+            }
+        }
+        length += 2;
+        if depth == 0 {
+            return Some(length);
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -70,6 +95,8 @@ mod tests {
         for (source, expected) in [
             ("a(b[c], {d})", None),
             ("a(\"(\", \"\\\"[\", // {\n /* ( */ ü)", None),
+            ("a(/* ü /* ] */ ) /*/ */ */)", None),
+            (r##"a(r#"") // "#, r"\")]"##, Some((20, "this `]` has no matching opening bracket"))),
             ("a(b", Some((1, "this `(` is never closed"))),
             ("a(\n[b)", Some((3, "this `[` is still open at the `)` on line 2"))),
             ("a(b))", Some((4, "this `)` has no matching opening bracket"))),
