@@ -8,14 +8,17 @@ use std::{
 use clap::builder::{PathBufValueParser, TypedValueParser};
 
 use super::mistake::Mistake;
-pub(super) use crate::files::output::OutputKind;
-use crate::files::{generated, io, output::implementations_in};
+pub(super) use crate::files::output::{FOLDER, FOLDER_FOR_LONG, OutputKind};
+use crate::files::{generated, io, saved::SavedRun, scenario};
 
-/// The default folder for scenarios that show bugs. It is created when it is needed.
-pub(super) const FOLDER: &str = "found";
-
-/// The folder for the scenarios of `explore` that are too long to read.
-pub(super) const FOLDER_FOR_LONG: &str = "target/wavetank";
+/// The implementations that a scenario or a saved run names. `None` for any other file.
+fn implementations_in(path: &Path) -> Option<Vec<String>> {
+    if let Ok(scenario) = scenario::load_script(path) {
+        return Some(Vec::from_iter(scenario.implementation().map(str::to_owned)));
+    }
+    let text = io::read(path, io::MAX_RUN_BYTES).ok()?;
+    SavedRun::parse("", &text).ok().map(|saved| saved.options.programs)
+}
 
 /// Returns `path`, with a suffix if a user has edited that scenario, or if it belongs to other implementations.
 pub(super) fn free_scenario_path(path: &Path, implementations: &[String]) -> PathBuf {

@@ -98,18 +98,33 @@ fn replace(path: &Path, text: Option<&str>) -> io::Result<()> {
     if before.as_ref().is_some_and(fs::Permissions::readonly) {
         return Err(io::ErrorKind::PermissionDenied.into());
     }
-    let mut name = file.file_name().unwrap_or_default().to_owned();
-    name.push(format!(".{}.new", process::id()));
-    let beside = file.with_file_name(name);
-    let written = File::create(&beside).and_then(|mut new| {
-        let Some(text) = text else { return fs::remove_file(&beside) };
-        before.map_or(Ok(()), |permissions| new.set_permissions(permissions))?;
+    let (beside, mut new) = create_beside(&file)?;
+    let Some(text) = text else { return fs::remove_file(&beside) };
+    let mut fill = || {
+        before.clone().map_or(Ok(()), |permissions| new.set_permissions(permissions))?;
         new.write_all(text.as_bytes())?;
         new.sync_all()?;
         fs::rename(&beside, &file)
-    });
+    };
+    let written = fill();
+    // This makes the rename durable. Some file systems cannot sync a folder.
+    _ = File::open(Path::new(".").join(file.with_file_name(""))).and_then(|folder| folder.sync_all());
     if written.is_err() {
         _ = fs::remove_file(&beside);
     }
     written
+}
+
+/// Creates a file in the same folder, under a name that is free.
+fn create_beside(file: &Path) -> io::Result<(PathBuf, File)> {
+    let mut number = u64::from(process::id());
+    loop {
+        let mut name = file.file_name().unwrap_or_default().to_owned();
+        name.push(format!(".{number}.new"));
+        let beside = file.with_file_name(name);
+        match File::create_new(&beside) {
+            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => number += 1,
+            created => return Ok((beside, created?)),
+        }
+    }
 }

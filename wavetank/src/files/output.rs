@@ -2,26 +2,49 @@
 //!
 //! Invariant: no output destroys a user's file. It is easy to mistake `--html` for a flag that takes no value, in which
 //! case the next argument (an executable or an input file) becomes the output path. So a file is replaced only if it is
-//! empty, or if its content is that kind of output, from any version of wavetank. Its name never counts.
+//! empty, or if it has the mark with which wavetank writes that kind of output. The same format is not enough: a user
+//! may have recorded a history, or written a scenario.
 
 use std::{
+    borrow::Cow,
     fs::File,
     io::{self, Read as _},
     path::Path,
 };
 
-use super::{
-    generated,
-    io::{self as files, MAX_RUN_BYTES},
-    saved::{self, SavedRun},
-    scenario,
-};
+use super::{generated, io as files, saved};
+
+/// The default folder for scenarios that show bugs. It is created when it is needed.
+pub(crate) const FOLDER: &str = "found";
+
+/// The folder for the scenarios of `explore` that are too long to read.
+pub(crate) const FOLDER_FOR_LONG: &str = "target/wavetank";
 
 /// The first line of a Markdown summary. A later run recognises the file by it, so it must not change.
 pub(crate) const SUMMARY_MARK: &str = "<!-- a summary by wavetank -->";
 
 /// The first line of a profile for `go tool cover`.
 pub(crate) const PROFILE_MARK: &str = "mode: set";
+
+/// The format of a profile has no comments. So zeros pad its first line number, which no reader minds and Go never does.
+const PROFILE_PADDING: &str = "0000";
+
+/// The first two lines of an HTML page.
+const DOCTYPE: &str = "<!DOCTYPE html>\n";
+const PAGE_MARK: &str = "<!-- a page by wavetank -->\n";
+
+/// The first line of a history. It is a note, which has no effect on a verdict.
+const HISTORY_MARK: &str = "{\"event\":\"note\",\"time_ns\":0,\"text\":\"a history by wavetank\"}\n";
+
+/// The parts of the template that every page without a mark has had, in all releases.
+const EARLIER_PAGE: [&str; 4] = [
+    "<!DOCTYPE html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n\
+     <meta name=\"viewport\" content=\"width=device-width\">\n\
+     <meta name=\"color-scheme\" content=\"light dark\">\n<title>",
+    "</title>\n<style>",
+    "</style>\n</head>\n<body>\n<header>\n  <h1>",
+    r#"<script type="application/json" id="data">"#,
+];
 
 /// How many bytes of a file show whether wavetank wrote it.
 const RECOGNISED_BYTES: u64 = 1 << 16;
@@ -56,25 +79,52 @@ impl OutputKind {
         }
     }
 
-    /// Whether a file, which has this beginning, is such an output.
+    /// Adds the mark, unless the text of such an output has it anyway.
+    fn marked(self, text: &str) -> Cow<'_, str> {
+        match self {
+            Self::Page => text.replacen(DOCTYPE, &format!("{DOCTYPE}{PAGE_MARK}"), 1).into(),
+            Self::History => format!("{HISTORY_MARK}{text}").into(),
+            Self::Profile => match first_line_number(text) {
+                Some(start) => format!("{}{PROFILE_PADDING}{}", &text[..start], &text[start..]).into(),
+                None => text.into(),
+            },
+            Self::Run | Self::Summary | Self::Trace | Self::Answers | Self::KnownFailures => text.into(),
+        }
+    }
+
+    /// Whether wavetank has written a file, which has this beginning, as such an output.
     fn is_in(self, path: &Path, text: &str) -> bool {
+        self.has_mark(path, text) || self.is_of_earlier_release(path, text)
+    }
+
+    /// Earlier releases marked only some of their files.
+    fn is_of_earlier_release(self, path: &Path, text: &str) -> bool {
+        let folder = path.parent().unwrap_or(path);
+        let is_in_our_folder = [FOLDER, FOLDER_FOR_LONG].iter().any(|ours| folder.ends_with(ours));
         match self {
             Self::Page => {
-                text.starts_with("<!DOCTYPE html>")
-                    && text.contains(r#"<script type="application/json" id="data">"#)
+                text.starts_with(EARLIER_PAGE[0]) && EARLIER_PAGE.iter().all(|part| text.contains(part))
             }
-            Self::Run => {
-                text.starts_with(saved::HEADER)
-                    || text.starts_with("Scenario(\n    implementation: \"")
-                    || generated::is_unedited_file(path)
-                    // RON lets a file leave out the name of its type, but wavetank never does.
-                    || (text.contains("Scenario(") || text.contains("done: [")) && implementations_in(path).is_some()
-            }
-            Self::History => {
-                text.starts_with(r#"{"event":"invoke","op":1,"client":"#) && text.contains("\"time_ns\":")
-            }
+            _ if !is_in_our_folder => false,
+            Self::Run => text.starts_with("Scenario(\n    implementation: \"") && !generated::has_stamp(text),
+            Self::History => text.starts_with(r#"{"event":"invoke","op":1,"client":"#),
+            Self::Profile => text.starts_with(PROFILE_MARK) && first_line_number(text).is_some(),
+            Self::Summary | Self::Trace | Self::Answers | Self::KnownFailures => false,
+        }
+    }
+
+    fn has_mark(self, path: &Path, text: &str) -> bool {
+        match self {
+            Self::Page => text.strip_prefix(DOCTYPE).is_some_and(|rest| rest.starts_with(PAGE_MARK)),
+            Self::Run => text.starts_with(saved::HEADER) || generated::is_unedited_file(path),
+            Self::History => text.starts_with(HISTORY_MARK),
             Self::Summary => text.starts_with(SUMMARY_MARK),
-            Self::Profile => is_profile(text),
+            Self::Profile => {
+                let is_padded =
+                    first_line_number(text).is_some_and(|start| text[start..].starts_with(PROFILE_PADDING));
+                // Without blocks, there is nothing to lose.
+                text.starts_with(PROFILE_MARK) && is_padded || text.trim_end() == PROFILE_MARK
+            }
             Self::Trace => text.starts_with("# seed ") || text.starts_with("# wavetank refuses to run seed "),
             Self::Answers => text.starts_with("exam of "),
             Self::KnownFailures => true,
@@ -98,30 +148,17 @@ impl OutputKind {
     /// Writes this output. If that fails, the old content stays.
     ///
     /// # Errors
-    /// Returns an error if the file is of another kind, or cannot be written.
+    /// Returns an error if the file is not such an output of wavetank, or cannot be written.
     pub(crate) fn write(self, path: &Path, text: &str) -> io::Result<()> {
-        self.refusal(path).map_or_else(|| files::write(path, text), |refusal| Err(io::Error::other(refusal)))
+        self.refusal(path)
+            .map_or_else(|| files::write(path, &self.marked(text)), |refusal| Err(io::Error::other(refusal)))
     }
 }
 
-/// Whether a text has a mode, and then only lines such as `main.go:3.14,5.2 1 0`. Its last line may be cut off.
-fn is_profile(text: &str) -> bool {
-    let is_cut_off = RECOGNISED_BYTES <= text.len() as u64;
-    let mut lines = if is_cut_off { text.rsplit_once('\n').unwrap_or_default().0 } else { text }.lines();
-    let is_block = |line: &str| {
-        let numbers = line.rsplit_once(':').unwrap_or_default().1.split(['.', ',', ' ']);
-        numbers.map(str::parse::<u64>).filter(Result::is_ok).count() == 6
-    };
-    let has_mode = matches!(lines.next(), Some(PROFILE_MARK | "mode: count" | "mode: atomic"));
-    // Without blocks, only wavetank's own mode is no other YAML.
-    has_mode && (lines.clone().next().is_some() || text.trim_end() == PROFILE_MARK) && lines.all(is_block)
-}
-
-/// The implementations that a scenario or a saved run names. `None` for any other file.
-pub(crate) fn implementations_in(path: &Path) -> Option<Vec<String>> {
-    if let Ok(scenario) = scenario::load_script(path) {
-        return Some(Vec::from_iter(scenario.implementation().map(str::to_owned)));
-    }
-    let text = files::read(path, MAX_RUN_BYTES).ok()?;
-    SavedRun::parse("", &text).ok().map(|saved| saved.options.programs)
+/// Where the numbers begin in the second line of a profile, if that is a block such as `main.go:3.14,5.2 1 0`.
+fn first_line_number(text: &str) -> Option<usize> {
+    let (mode, rest) = text.split_once('\n')?;
+    let (file, numbers) = rest.lines().next()?.rsplit_once(':')?;
+    let is_block = numbers.split(['.', ',', ' ']).filter(|number| number.parse::<u64>().is_ok()).count() == 6;
+    is_block.then_some(mode.len() + 1 + file.len() + 1)
 }
