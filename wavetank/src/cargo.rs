@@ -4,6 +4,11 @@
 //! does not pass the features to a test, but records them in the build directory. That format is not
 //! stable, so anything unexpected in it gives no command, rather than a guess.
 //!
+//! | layout | executable | fingerprints |
+//! |---|---|---|
+//! | old | `PROFILE/deps/NAME-HASH`, or in `examples` | `PROFILE/.fingerprint/PACKAGE-HASH` |
+//! | new | in `PROFILE/build/PACKAGE/HASH/out` | `PROFILE/build/PACKAGE/HASH/fingerprint` |
+//!
 //! `power-loss` links to this file, so that it need not depend on the simulator.
 
 use std::{fs, path::Path};
@@ -27,11 +32,33 @@ pub(super) fn split_hash(stem: &str) -> Option<(&str, &str)> {
     stem.rsplit_once('-').filter(|(_, hash)| hash.len() == HASH_DIGITS)
 }
 
-/// Returns the `cargo test` or `cargo run` command for an executable whose name ends with Cargo's hash.
+/// The folder `PROFILE/build/PACKAGE/HASH` of an executable in the new layout.
+fn unit_folder(executable: &Path) -> Option<&Path> {
+    let unit = executable.parent().filter(|folder| folder.ends_with("out"))?.parent()?;
+    let is_in_build = unit.ancestors().nth(2)?.ends_with("build");
+    (is_in_build && unit.file_name()?.len() == HASH_DIGITS).then_some(unit)
+}
+
+/// The folder of the profile with which Cargo has built a test or an example.
+pub(super) fn profile_folder(executable: &Path) -> Option<&Path> {
+    if let Some(unit) = unit_folder(executable) {
+        return unit.ancestors().nth(3);
+    }
+    executable.parent().filter(|folder| folder.ends_with("deps") || folder.ends_with("examples"))?.parent()
+}
+
+/// Returns the `cargo test` or `cargo run` command for an executable whose path has Cargo's hash.
 pub(super) fn command(executable: &Path, package: &str) -> Option<String> {
-    let (_, hash) = split_hash(executable.file_stem()?.to_str()?)?;
-    let profile = executable.parent()?.parent()?;
-    let files = fs::read_dir(profile.join(format!(".fingerprint/{package}-{hash}"))).ok()?;
+    let profile = profile_folder(executable)?;
+    let fingerprints = match unit_folder(executable) {
+        Some(unit) if unit.parent()?.ends_with(package) => unit.join("fingerprint"),
+        Some(_) => return None,
+        None => {
+            let (_, hash) = split_hash(executable.file_stem()?.to_str()?)?;
+            profile.join(format!(".fingerprint/{package}-{hash}"))
+        }
+    };
+    let files = fs::read_dir(fingerprints).ok()?;
     let ((subcommand, target), file) =
         files.flatten().find_map(|file| Some((target(file.file_name().to_str()?)?, file)))?;
     let fingerprint: Fingerprint = serde_json::from_slice(&fs::read(file.path()).ok()?).ok()?;
@@ -97,5 +124,17 @@ mod tests {
         fs::rename(&file, file.with_file_name("bin-my-tool.json")).unwrap();
         let flags = flags.replace("--test my-test", "--bin my-tool");
         assert_eq!(command(), Some(format!("cargo run -p my-raft {flags}")));
+    }
+
+    #[test]
+    fn the_new_layout_has_the_fingerprint_beside_the_executable() {
+        let folder = tempfile::tempdir().unwrap();
+        let unit = folder.path().join("fast/build/my-raft/0123456789abcdef");
+        fs::create_dir_all(unit.join("fingerprint")).unwrap();
+        let record = r#"{"features":"[]","declared_features":"[]","compile_kind":0}"#;
+        fs::write(unit.join("fingerprint/test-lib-my_raft.json"), record).unwrap();
+        let executable = unit.join("out/my_raft-0123456789abcdef");
+        assert_eq!(command(&executable, "my-raft").unwrap(), "cargo test -p my-raft --profile fast --lib");
+        assert_eq!(command(&executable, "another"), None);
     }
 }

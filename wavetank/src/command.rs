@@ -17,7 +17,6 @@
 //! files, closed output streams and signals.
 
 mod exit;
-mod shell;
 mod invocation;
 mod style;
 mod format;
@@ -70,6 +69,7 @@ use std::{ffi::OsString, process::ExitCode};
 
 use clap::{Parser, Subcommand, value_parser};
 
+use crate::shell;
 use exit::Exit;
 pub(crate) use implementations::Implementations;
 use mistake::Mistake;

@@ -49,6 +49,8 @@
 //! `..Default::default()`. Build a `raft_core::Config` with `..Config::new(id)`.
 
 mod cargo;
+mod shell;
+mod exact_seed;
 mod precondition;
 mod service_report;
 mod run_summary;

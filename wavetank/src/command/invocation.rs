@@ -34,7 +34,7 @@ pub(super) fn detect_built_in() {
 pub(super) fn detect_custom() {
     let program = PathBuf::from(env::args_os().next().unwrap_or_default());
     let name = program.file_stem().unwrap_or_default().to_string_lossy();
-    COMMAND.get_or_init(|| custom_with_cargo().unwrap_or_else(|| name.into_owned()));
+    COMMAND.get_or_init(|| custom_with_cargo().unwrap_or_else(|| quoted(&name).into_owned()));
 }
 
 fn built_in_with_cargo() -> Option<String> {
@@ -64,7 +64,7 @@ fn built_in_with_cargo() -> Option<String> {
 
 fn custom_with_cargo() -> Option<String> {
     let package = package_run_by_cargo()?;
-    let links = hard_links(&env::current_exe().ok()?);
+    let links = hard_links(&env::current_exe().ok()?, &package);
     Some(links.iter().find_map(|link| cargo::command(link, &package))? + " --")
 }
 
@@ -80,10 +80,15 @@ fn package_run_by_cargo() -> Option<String> {
 }
 
 /// The names of an executable in the build directory. One of them has the hash of its build.
-fn hard_links(executable: &Path) -> Vec<PathBuf> {
+fn hard_links(executable: &Path, package: &str) -> Vec<PathBuf> {
     let inode = |path: &Path| fs::metadata(path).map(|file| file.ino()).ok();
     let own_inode = inode(executable);
+    let entries =
+        |folder: PathBuf| fs::read_dir(folder).into_iter().flatten().flatten().map(|file| file.path());
+    // An example is one folder below its profile.
+    let units =
+        executable.ancestors().skip(1).take(2).flat_map(|above| entries(above.join("build").join(package)));
     let folders = [executable.with_file_name(""), executable.with_file_name("deps")];
-    let files = folders.iter().flat_map(fs::read_dir).flatten().flatten().map(|file| file.path());
+    let files = folders.into_iter().chain(units.map(|unit| unit.join("out"))).flat_map(entries);
     files.filter(|file| inode(file) == own_inode).collect()
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::{known::Conclusion, warning::Warning};
+use crate::{exact_seed, known::Conclusion, warning::Warning};
 use clap::builder::styling::Style;
 use indicatif::HumanCount;
 use serde::{Serialize, Serializer};
@@ -45,6 +45,13 @@ impl Object {
             Some(value) => self.with(name, value),
             None => self,
         }
+    }
+
+    /// Adds a seed and [its exact form](exact_seed), if there is one.
+    pub(super) fn with_seed(self, seed: impl Into<Option<u64>>) -> Self {
+        let [number, text] = exact_seed::SEED;
+        let seed = seed.into();
+        self.with_any(number, seed).with_any(text, seed.map(|seed| seed.to_string()))
     }
 
     /// Adds a list, unless it is empty.

@@ -274,7 +274,7 @@ impl Replayed<'_> {
             .with("events", self.report.events)
             .with("virtual_seconds", render::seconds(self.virtual_time()))
             .with("implementation", self.target.implementation())
-            .with_any("seed", self.target.seed())
+            .with_seed(self.target.seed())
             .with_any("deterministic", self.deterministic)
             .with_any("settings", self.settings())
             .with_any("dumped_at", self.dumped_at)

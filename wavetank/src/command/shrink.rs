@@ -39,6 +39,7 @@ use super::{
     output::Output,
     progress::Progress,
     render::{self, Object, count},
+    shell::quoted,
     style::FAILED,
     target::{GivenRun, Target},
 };
@@ -390,7 +391,7 @@ fn preview(Script { cluster, steps }: &Script) -> String {
 pub(super) fn longer_command(run: &str, implementation: &str, effort: Effort) -> String {
     let command = invocation::command();
     let flag = implementations::flag(implementation);
-    format!("{command} shrink {run} {flag} --until {}m", effort.longer().as_secs().div_ceil(60))
+    format!("{command} shrink {} {flag} --until {}m", quoted(run), effort.longer().as_secs().div_ceil(60))
 }
 
 /// Prints the violation, and how it came about. `longer` is the command that goes on shrinking it, and

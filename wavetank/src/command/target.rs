@@ -34,6 +34,7 @@ use super::{
     input::{self, Named},
     invocation,
     mistake::Mistake,
+    shell::quoted,
 };
 
 /// Begins the comment with the seed of a service's saved run. It is stored in users' files, so it must not change.
@@ -70,7 +71,7 @@ impl GivenRun {
         let Self { target, implementation } = self;
         let flag = |name: &str| format!(" {}", implementations::flag(name));
         let flag = implementation.given().map_or_else(implementations::option_flags, flag);
-        format!("{} {subcommand} {target}{flag}", invocation::command())
+        format!("{} {subcommand} {}{flag}", invocation::command(), quoted(target))
     }
 }
 

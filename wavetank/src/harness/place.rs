@@ -10,7 +10,7 @@ use std::{
 };
 
 use super::directions::{COMMAND, SCENARIO, SEED};
-use crate::cargo;
+use crate::{cargo, shell::quoted};
 
 /// The source location of a test, and its name if known.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -113,11 +113,6 @@ fn rustflags() -> String {
     env::var("RUSTFLAGS").map(|flags| format!("RUSTFLAGS={} ", quoted(&flags))).unwrap_or_default()
 }
 
-fn quoted(word: &str) -> String {
-    // Only a zero byte cannot be quoted, and neither a path nor a variable can contain one.
-    shlex::try_quote(word).unwrap_or_default().into_owned()
-}
-
 fn plain(name: &str) -> String {
     let plain = |c: char| if c.is_alphanumeric() || "-_".contains(c) { c } else { '-' };
     name.replace("::", "-").chars().map(plain).collect()
@@ -131,12 +126,8 @@ pub(super) fn usual_directory() -> PathBuf {
     target.map_or_else(env::temp_dir, Path::to_owned).join("wavetank")
 }
 
-/// Cargo builds tests into `TARGET/PROFILE/deps`, and examples into `TARGET/PROFILE/examples`.
 fn target_of(executable: &Path) -> Option<&Path> {
-    let folder = executable.parent()?;
-    let known =
-        ["deps", "examples"].iter().any(|name| folder.file_name().is_some_and(|folder| folder == *name));
-    if known { folder.parent()?.parent() } else { None }
+    cargo::profile_folder(executable)?.parent()
 }
 
 #[cfg(test)]
@@ -184,6 +175,9 @@ mod tests {
     fn files_go_beside_the_build() {
         assert_eq!(target_of(Path::new("a/target/debug/deps/x-1")), Some(Path::new("a/target")));
         assert_eq!(target_of(Path::new("a/target/debug/examples/x")), Some(Path::new("a/target")));
+        let in_new_layout = Path::new("a/target/debug/build/x/0123456789abcdef/out/x");
+        assert_eq!(target_of(in_new_layout), Some(Path::new("a/target")));
+        assert_eq!(target_of(Path::new("a/b/c/d/out/x")), None);
         assert_eq!(target_of(Path::new("somewhere/else/x")), None);
         assert_eq!(usual_directory().file_name().unwrap(), "wavetank");
     }

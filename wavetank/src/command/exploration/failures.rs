@@ -81,7 +81,7 @@ impl<'g> Reported<'g> {
             // The number of seeds that were shrunk, and of those that were not.
             .with("seeds", 1)
             .with("others", outcomes.len() - 1)
-            .with("seed", self.group.seed())
+            .with_seed(self.group.seed())
             .with(
                 "message",
                 if shrunk.is_some() { self.finding().to_owned() } else { first_line(&outcomes[0].verdict) },
@@ -117,7 +117,7 @@ impl<'g> Reported<'g> {
     }
 
     fn longer_command(&self) -> String {
-        shrink::longer_command(&quoted(&self.run()), self.target.tested.name(), self.effort)
+        shrink::longer_command(&self.run(), self.target.tested.name(), self.effort)
     }
 
     /// Returns the violation and the trace that the report shows.

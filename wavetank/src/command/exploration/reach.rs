@@ -24,6 +24,7 @@ const ROWS: usize = 30;
 struct LoggedProblem<'s> {
     line: &'s str,
     runs: u64,
+    #[serde(flatten, serialize_with = "crate::exact_seed::seed")]
     seed: u64,
 }
 

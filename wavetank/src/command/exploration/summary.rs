@@ -1,6 +1,6 @@
 //! Turns the results of an exploration into findings, and prints them or a line of JSON.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 use wavetank_sim::{
     cluster::implementation::{Audit, Evidence},
@@ -37,6 +37,7 @@ pub(super) fn print_json(found: &Exploration<'_>, failures: &[Reported<'_>], out
     let Exploration { implementation, summary, .. } = found;
     failures.iter().for_each(|failure| output.json(&failure.to_json()));
     let gaps = Gaps::of(found);
+    let first_seeds_text = summary.first_seeds.iter().map(|(name, seed)| (name, seed.to_string()));
     let line = Object::default()
         .with("seeds", summary.runs())
         .with("interrupted", found.runs.is_interrupted)
@@ -64,6 +65,7 @@ pub(super) fn print_json(found: &Exploration<'_>, failures: &[Reported<'_>], out
         .with("branches", &summary.branches)
         .with("inputs", &summary.inputs)
         .with("first_seeds", &summary.first_seeds)
+        .with("first_seeds_text", BTreeMap::from_iter(first_seeds_text))
         .with("reads_its_own_disks", reads_its_own_disks(found))
         .with_list("without", &implementations::turned_off())
         .with("coverage_warnings", gaps.all_warnings())
