@@ -43,7 +43,7 @@ pub(crate) struct Warning {
     /// How many runs have broken it.
     runs: u64,
     /// The run that is explained, if it is one of several seeds.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(flatten, serialize_with = "crate::exact_seed::seed")]
     seed: Option<u64>,
     /// The first question of the exam that has broken it.
     #[serde(skip_serializing_if = "Option::is_none")]

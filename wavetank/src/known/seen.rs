@@ -46,6 +46,7 @@ pub(super) struct Occurrences {
     pub(super) cases: BTreeSet<Case>,
     pub(super) scenarios: BTreeSet<String>,
     pub(super) seeds: u64,
+    #[serde(flatten, serialize_with = "crate::exact_seed::first_seed")]
     pub(super) first_seed: Option<u64>,
     #[serde(skip)]
     pub(super) first_seeds: Vec<u64>,
