@@ -408,7 +408,10 @@ impl PlayedFile {
             Verdict::Fail(violation) if self.is_known => format!(": {}", violation.check),
             Verdict::Pass if passed_over.is_empty() && self.scenario().is_some_and(Scenario::is_scope) => {
                 let command = invocation::command();
-                format!(" (script only); to check every run, use `{command} model-check {}`", self.file)
+                format!(
+                    " (script only); to check every run, use `{command} model-check {}`",
+                    quoted(&self.file)
+                )
             }
             // Another implementation may still break it, such as the one in which this was found.
             Verdict::Pass if passed_over.is_empty() => {
@@ -505,7 +508,7 @@ impl PlayedFile {
         // What could not be read was not played.
         let (hash, events) = self.target.as_ref().map(|_| (hash.to_string(), events)).unzip();
         let line = line.with_any("hash", hash).with_any("events", events);
-        let line = line.with_any("known", self.is_known.then_some(true)).with_any("seed", self.seed);
+        let line = line.with_any("known", self.is_known.then_some(true)).with_seed(self.seed);
         let line = line.with_list("coverage_warnings", &self.caveats());
         output.json(&line.with_list("passed_over", passed_over).with_list("warnings", &self.warnings));
     }
