@@ -53,7 +53,7 @@ part_script_lints() {
     local python=(quality/found/pysyncobj quality/found/raftexample/bugs.py quality/rafts quality/mutants/{automatic,near_misses}.py)
     python+=(examples/hashicorp-raft/benchmark benches/services/{run,*.py} benches/{languages,seed_cost.py})
     python+=(wavetank/embedded/service/wavetank_client.py quality/binaries/{test_client,runtimes/server}.py)
-    python+=(.ci/list_packages .ci/test_guide)
+    python+=(.ci/list_packages .ci/test_guide wavetank/embedded/imports/sitecustomize.py)
     local client clients=({examples/*,quality/binaries/*,quality/mutants/services/*/plain}/client.py)
     clients+=(wavetank/embedded/service/client.py)
     step "Python" python3 -m ruff check --no-cache "${python[@]}" "${clients[@]}"
@@ -68,13 +68,13 @@ part_script_lints() {
     step "installing ESLint and TypeScript" npm install --silent --no-save --prefix "${modules%/*}" \
         eslint@9.39.5 @eslint/js@9.39.5 globals@17.15.1 typescript@5.9.3 @types/node@18.19.130
     step "JavaScript" env NODE_PATH="$modules" "$modules/.bin/eslint" --config .ci/eslint.config.js \
-        .ci/eslint.config.js examples/js-raft quality/rafts/*.js
+        .ci/eslint.config.js examples/js-raft quality/rafts/*.js wavetank/embedded/imports
     # These files become one script, and use each other's names.
     step "JavaScript of the HTML trace" env NODE_PATH="$modules" bash -c 'cat wavetank/src/files/page/*.js | "$@"' - \
         "$modules/.bin/eslint" --config .ci/eslint.config.js --stdin --stdin-filename html-trace.js
     step "types of JavaScript" "$modules/.bin/tsc" --noEmit --allowJs --checkJs --strict --skipLibCheck \
         --target es2023 --module node16 --typeRoots "$modules/@types" --types node \
-        examples/js-raft/raft.js quality/rafts/*.js
+        examples/js-raft/raft.js quality/rafts/*.js wavetank/embedded/imports/preload.cjs
 }
 
 part_documentation() {

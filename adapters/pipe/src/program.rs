@@ -3,6 +3,7 @@
 
 mod words;
 mod aliases;
+mod variables;
 mod group;
 mod usage;
 mod blame;
@@ -31,6 +32,7 @@ use logs::Printed;
 use pipes::{Broken, MAX_LINE_MIB, Pipes, Wait};
 pub use subprocess::{ANSWER_SECONDS, Subprocess, hangs, set_debugged, stop_waiting_when};
 use subprocess::{RAISE_TIME, count_hang, crash_of, hang_of, last_status, wait_for_run};
+pub use variables::{FirstItem, set_first_items};
 pub use words::plain_words;
 
 /// How long a program may take to end when its input has ended, for example to write a profile.

@@ -1,6 +1,8 @@
 //! Runs many seeds in parallel on all cores. Each seed runs on a single thread, and the result does
 //! not depend on the number of threads.
 
+mod figures;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     ops::{Bound, ControlFlow, RangeBounds},
@@ -31,6 +33,8 @@ use wavetank_process::{counter::Counter, service_branches};
 #[doc(hidden)]
 pub use crate::compat::explore::*;
 use crate::signature::Signature;
+#[doc(hidden)] // Internal.
+pub use figures::Figures;
 
 /// The information that a summary stores about a single run.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -161,6 +165,10 @@ pub struct Summary {
     pub passed_checks: BTreeMap<String, CheckCounters>,
     /// Activity counters for each run.
     pub richness: Vec<Richness>,
+    /// The activity counters that [`condense`](Self::condense) has taken from `richness`. They are not saved.
+    #[doc(hidden)] // Internal.
+    #[serde(skip)]
+    pub condensed: Figures,
 }
 
 /// The runs that produced the same warning.
@@ -219,22 +227,21 @@ impl Summary {
 
     /// Returns the median of each activity counter across all runs.
     pub fn median(&self) -> Option<Richness> {
-        if self.richness.is_empty() {
-            return None;
-        }
-        let median = |figure: fn(&Richness) -> u64| {
-            let mut figures = self.richness.iter().map(figure).collect::<Vec<_>>();
-            figures.sort_unstable();
-            figures[figures.len() / 2]
-        };
-        Some(Richness {
-            events: median(|run| run.events),
-            elections: median(|run| run.elections),
-            acknowledged: median(|run| run.acknowledged),
-            lossy_crashes: median(|run| run.lossy_crashes),
-            writes: median(|run| run.writes),
-            snapshots: median(|run| run.snapshots),
-        })
+        self.figures().median()
+    }
+
+    /// Returns the activity counters of all runs.
+    #[doc(hidden)] // Internal.
+    pub fn figures(&self) -> Figures {
+        let mut figures = self.condensed.clone();
+        self.richness.iter().for_each(|run| figures.add(*run));
+        figures
+    }
+
+    /// Forgets which run had which activity counters, so that the summary does not grow with each run.
+    #[doc(hidden)] // Internal.
+    pub fn condense(&mut self) {
+        self.richness.drain(..).for_each(|run| self.condensed.add(run));
     }
 
     /// Returns what these runs have tested, if the implementation brings its own checks.
@@ -387,6 +394,7 @@ impl Summary {
         totals::add_counts(&mut self.inputs, later.inputs);
         totals::keep_first_seeds(&mut self.first_seeds, later.first_seeds);
         self.richness.append(&mut later.richness);
+        self.condensed.append(later.condensed);
     }
 
     /// Adds a single run to the summary.

@@ -1,9 +1,13 @@
 //! Identifies the build that a result belongs to: wavetank itself, and every file that the runs read.
 //!
-//! What a command line or a service file names is known before the first run, and makes up the digest. A binary and its
-//! client also open other files, which depend on the run. These are listed as they become known, and two results are
-//! of one build if they agree on all files that both have read. A mounted folder may be too large to read whole, and
-//! may contain the results themselves.
+//! What a command line or a service file names is known before the first run, and makes up the digest. So do the
+//! modules that a program [imports] at its start, if its results are stored. A program, a binary and its client also
+//! open other files, which depend on the run. These are listed as they become known, and two results are of one build
+//! if they agree on all files that both have read. A mounted folder may be too large to read whole, and may contain
+//! the results themselves.
+
+mod imports;
+mod running;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -21,6 +25,8 @@ use serde::Serialize;
 use wavetank_process::StateHasher;
 
 use super::{binaries, mistake::Mistake};
+pub(super) use imports::Imports;
+pub(super) use running::{RunningBuild, unknown_code};
 
 /// How many digits of a digest name a build in reports.
 const SHOWN_DIGITS: usize = 12;
@@ -29,7 +35,7 @@ const SHOWN_DIGITS: usize = 12;
 pub(super) struct Build {
     /// Empty in results of the first versions.
     pub(super) digest: String,
-    /// For each version of a binary, the hashes of the other files that its runs have read.
+    /// The hashes of the other files that runs have read: for each version of a binary, and then for all other programs.
     pub(super) files: Vec<BTreeMap<String, u64>>,
 }
 
@@ -41,7 +47,7 @@ pub(super) fn digest(bytes: &[u8]) -> String {
 }
 
 /// A digest of a file, which may be too large to hold in memory.
-fn digest_of_file(path: &Path) -> io::Result<String> {
+fn digest_of_file(path: &Path) -> io::Result<u128> {
     const PART_BYTES: u64 = 1 << 16;
     let (mut file, mut hasher, mut part) = (fs::File::open(path)?, StateHasher::default(), Vec::new());
     let mut digest = hasher.digest();
@@ -51,7 +57,24 @@ fn digest_of_file(path: &Path) -> io::Result<String> {
         digest = hasher.digest();
         part.clear();
     }
-    Ok(format!("{digest:032x}"))
+    Ok(digest)
+}
+
+fn words_of(program: &str) -> Vec<String> {
+    shlex::split(&wavetank_pipe::command_line(program)).unwrap_or_default()
+}
+
+/// The files that the command lines and service files of these implementations name.
+fn named_files(programs: &[String]) -> Vec<PathBuf> {
+    let words = programs.iter().flat_map(|program| words_of(program));
+    // A word may be a class path. The value of an option is left out, since it often names a file that runs write.
+    let named =
+        words.flat_map(|word| Vec::from_iter([&*word].into_iter().chain(word.split(':')).map(PathBuf::from)));
+    let mut paths = Vec::from_iter(named);
+    paths.extend(binaries::among(programs).iter().flat_map(|service| service.named_files()));
+    paths.dedup();
+    paths.retain(|path| path.is_file());
+    paths
 }
 
 /// The digest that the linker has made of an executable, if it is an ELF file that has one.
@@ -77,43 +100,13 @@ impl Build {
     pub(super) fn of(programs: &[String]) -> Result<Self, Mistake> {
         let this = env::current_exe()
             .map_err(|source| Mistake::unreadable(Path::new("this executable"), &source))?;
-        let words = programs
-            .iter()
-            .flat_map(|program| shlex::split(&wavetank_pipe::command_line(program)).unwrap_or_default());
-        // A word may be a class path. The value of an option is left out, since it often names a file that runs write.
-        let named = words
-            .flat_map(|word| Vec::from_iter([&*word].into_iter().chain(word.split(':')).map(PathBuf::from)));
-        let mut paths = Vec::from_iter(named);
-        paths.extend(binaries::among(programs).iter().flat_map(|service| service.named_files()));
-        paths.dedup();
+        // A file that cannot be read is not read by the runs either.
+        let of_file =
+            |path: &Path| digest_of_file(path).map(|digest| format!("{digest:032x}")).unwrap_or_default();
         // To read all of this executable would take as long as several runs.
-        let mut digests = linkers_digest(&this).or_else(|| digest_of_file(&this).ok()).unwrap_or_default();
-        for path in paths.iter().filter(|path| path.is_file()) {
-            // A file that cannot be read is not read by the runs either.
-            digests += &digest_of_file(path).unwrap_or_default();
-        }
+        let mut digests = linkers_digest(&this).unwrap_or_else(|| of_file(&this));
+        digests.extend(named_files(programs).iter().map(|path| of_file(path)));
         Ok(Self { digest: digest(digests.as_bytes()), files: Vec::new() })
-    }
-
-    /// Adds the files that the runs of this process have read. Returns the build with only the new ones.
-    pub(super) fn update(&mut self, programs: &[String]) -> Self {
-        let mut files = Vec::from_iter(binaries::among(programs).iter().map(|service| service.read_files()));
-        for (new, known) in files.iter_mut().zip(&self.files) {
-            new.retain(|path, _| !known.contains_key(path));
-        }
-        let new = Self { digest: self.digest.clone(), files };
-        self.add(&new);
-        new
-    }
-
-    /// Returns a file that is no longer as these results have read it.
-    pub(super) fn changed_file(&self, programs: &[String]) -> Option<&String> {
-        binaries::among(programs).iter().zip(&self.files).find_map(|(service, files)| {
-            files
-                .iter()
-                .find(|(path, hash)| service.hash_of(path).is_none_or(|now| now.hash != **hash))
-                .map(|(path, _)| path)
-        })
     }
 
     /// Returns a file that both have read, with different contents.
@@ -130,10 +123,26 @@ impl Build {
     pub(super) fn add(&mut self, other: &Self) -> bool {
         let is_same = self.digest == other.digest && self.differing_file(other).is_none();
         if is_same {
-            self.files.resize(self.files.len().max(other.files.len()), BTreeMap::new());
-            self.files.iter_mut().zip(&other.files).for_each(|(own, other)| own.extend(other.clone()));
+            self.add_files(other);
         }
         is_same
+    }
+
+    /// Returns a file that these results have read in two versions.
+    pub(super) fn edited_file(&self) -> Option<&String> {
+        self.files.iter().flatten().find(|(_, hash)| **hash == imports::EDITED).map(|(path, _)| path)
+    }
+
+    fn add_files(&mut self, other: &Self) {
+        self.files.resize(self.files.len().max(other.files.len()), BTreeMap::new());
+        self.files.iter_mut().zip(&other.files).for_each(|(own, other)| own.extend(other.clone()));
+    }
+
+    /// Adds this to the same build in a list, or else to the list.
+    pub(super) fn add_to(self, builds: &mut Vec<Self>) {
+        if !builds.iter_mut().any(|known| known.add(&self)) {
+            builds.push(self);
+        }
     }
 
     pub(super) fn name(&self) -> &str {
@@ -163,6 +172,7 @@ impl Stamp {
 
     pub(super) fn line(&self) -> String {
         let builds = Vec::from_iter(self.builds.iter().map(String::as_str)).join(" and ");
+        let builds = if builds.is_empty() { "unknown" } else { &builds };
         format!("build {builds}, wavetank {}, {}", self.wavetank, self.date)
     }
 }

@@ -5,7 +5,7 @@ use std::{ops::RangeInclusive, path::PathBuf, time::Duration};
 use clap::Args;
 
 use super::{
-    build::{Build, Stamp},
+    build::{Build, Imports, RunningBuild, Stamp},
     duration::parse_duration,
     exit::{Exit, exit_codes},
     exploration::{Exploration, code::CoverageFile},
@@ -18,7 +18,7 @@ use super::{
     mistake::Mistake,
     output::Output,
     search::{self, SearchOptions, Shown, Watch, Watched},
-    stored::{self, ExplorationJournal},
+    stored::{Stored, writer::ExplorationJournal},
 };
 use crate::search::Search;
 
@@ -130,25 +130,25 @@ pub(super) fn explore(arguments: &Arguments, output: &mut Output) -> Result<Exit
     let Arguments { options, coverage, output: folder, until, json, .. } = arguments;
     let range = arguments.seed_range()?;
     let gate = &options.open_gate(&coverage.coverage)?;
+    let imports = folder.as_ref().map(|_| Imports::watch()).transpose()?;
     // While a program starts, a signal ends the command immediately.
     let tested = &implementations::tested(&arguments.implementation.or_usual())?;
     coverage.check(wavetank_service::GoService::builds_with_counters())?;
     let interrupt = &Interrupt::watch()?;
     let seeds = search::seeds(tested, range, *until);
     let wanted = arguments.wanted().map(|_| seeds.count());
-    let build = Build::of(&[tested.name().to_owned()])?;
-    let open = |folder| {
-        ExplorationJournal::open(
-            folder,
-            tested,
-            build.clone(),
-            &seeds,
-            arguments.shard,
-            &interrupt.cutoff(*until),
-        )
+    let programs = [tested.name().to_owned()];
+    let (build, journal, Stored { runs, code, .. }) = match folder.as_ref().zip(imports) {
+        Some((folder, imports)) => {
+            let running = RunningBuild::of(&programs, imports)?;
+            let build = running.build.clone();
+            let cutoff = &interrupt.cutoff(*until);
+            let (journal, stored) =
+                ExplorationJournal::open(folder, tested, running, &seeds, arguments.shard, cutoff)?;
+            (build, Some(journal), stored)
+        }
+        None => (Build::of(&programs)?, None, Stored::default()),
     };
-    let (journal, stretches) = folder.as_deref().map(open).transpose()?.unzip();
-    let (runs, code) = stored::add_up(stretches.unwrap_or_default());
     let is_resumed = (1..seeds.count()).contains(&runs.summary.runs());
     let is_time_spent = is_resumed && until.is_some_and(|until| until <= runs.wall);
 

@@ -1,11 +1,11 @@
 //! `wavetank merge`: merges explorations from several machines into one summary.
 
-use std::{collections::BTreeSet, path::PathBuf, time::Duration};
+use std::{mem, path::PathBuf, time::Duration};
 
 use clap::Args;
 
 use super::{
-    build::{Build, Stamp},
+    build::Stamp,
     duration::parse_limit,
     exit::{Exit, exit_codes},
     exploration::{Exploration, code::CoverageFile},
@@ -17,9 +17,10 @@ use super::{
     mistake::Mistake,
     output::Output,
     search::{SearchOptions, Shown, Watch},
-    stored::{self, Stretch},
+    stored::{Task, merged::Merged},
 };
 use crate::{
+    exam::SearchOutcome,
     minimize::Effort,
     search::{Findings, Search, groups::Shrinking},
 };
@@ -28,7 +29,8 @@ use crate::{
 ///
 /// Each folder must come from `explore --output`, and their seeds must not overlap. The summary is
 /// the same as if all the seeds had been run in a single exploration. Scenarios that the folders
-/// already have are not shrunk again.
+/// already have are not shrunk again. Results without a failure are inconclusive if an exploration
+/// has not finished, or if they come from different builds.
 #[derive(Debug, Args)]
 #[command(after_help = concat!(
     "Examples:\n",
@@ -68,51 +70,30 @@ pub(super) struct Arguments {
 pub(super) fn merge(arguments: &Arguments, output: &mut Output) -> Result<Exit, Mistake> {
     let Arguments { options, coverage, json, .. } = arguments;
     let gate = &options.open_gate(&coverage.coverage)?;
-    let mut stretches = Vec::new();
-    // The number of seeds that were requested; `None` if only time limited an exploration.
-    let mut wanted = Some(0);
-    for folder in &arguments.folders {
-        let kept = stored::read(folder)?;
-        let Stretch { seeds: (first, last), is_timed, .. } =
-            kept.first().ok_or_else(|| problem(folder, "nothing has been explored yet"))?;
-        wanted = wanted.filter(|_| !is_timed).map(|wanted| wanted + (last - first + 1));
-        stretches.extend(kept.into_iter().map(|stretch| (folder, stretch)));
-    }
-    stretches.sort_by_key(|(_, stretch)| stretch.summary.first_seed);
-    let shards = stretches.iter().filter_map(|(_, stretch)| stretch.shard).collect::<BTreeSet<_>>();
-    let seeds_per_run = shards.first().map_or(1, |(_, of)| of.div_ceil(shards.len() as u64));
-    let Stretch { implementation: explored, without, search, .. } = &stretches[0].1;
-    // Disable the same faults, so that the failing seeds reproduce their runs.
+    let mut merged = Merged::read(&arguments.folders)?;
+    let Task { implementation: explored, without, rules, search, .. } = &merged.tasks[0];
+    // Use the same faults and rules, so that the failing seeds reproduce their runs.
     implementations::turn_off(without);
-    if stretches.iter().all(|(_, stretch)| stretch.search == *search) {
-        gate.note_search(search);
+    implementations::set_rules(rules);
+    if *without != implementations::turned_off() {
+        return Err(problem(
+            &arguments.folders[0],
+            "these results are for other faults: leave out --without",
+        ));
     }
-    let mut next = 0;
-    for (folder, stretch) in &stretches {
-        if stretch.implementation != *explored {
-            return Err(problem(folder, "these results are for a different implementation"));
-        }
-        if stretch.without != implementations::turned_off() {
-            return Err(problem(
-                folder,
-                "these results are for other faults: merge only folders with the same --without",
-            ));
-        }
-        if stretch.summary.first_seed < next {
-            return Err(problem(folder, "the seeds in this folder overlap with another folder"));
-        }
-        next = stretch.end();
+    if *rules != implementations::rules() {
+        let why = "these results are for other rules: leave out --allow-deviation and --enforce";
+        return Err(problem(&arguments.folders[0], why));
+    }
+    if merged.tasks.iter().all(|task| task.search == *search) {
+        gate.note_search(search);
     }
     if arguments.implementation.is_none() {
         let admitted = implementations::known().admit(&arguments.folders[0], explored);
         admitted.map_err(|Unstarted { problem, advice }| Mistake::with_advice(problem, advice))?;
     }
     let implementation = &arguments.implementation.as_ref().unwrap_or(explored).clone();
-    let builds = builds(&stretches);
-    let caveats = caveats(implementation, &builds, &shards, &stretches);
-    let middle_seed = middle_seed(&stretches);
-    let (mut runs, code) = stored::add_up(stretches.into_iter().map(|(_, stretch)| stretch));
-    runs.is_interrupted = wanted.is_some_and(|wanted| runs.summary.runs() < wanted);
+    let runs = mem::take(&mut merged.runs);
 
     let has_report_files = options.report_files.are_wanted();
     let shown = if *json { Shown::Json } else { Shown::Text };
@@ -122,75 +103,56 @@ pub(super) fn merge(arguments: &Arguments, output: &mut Output) -> Result<Exit, 
         earlier: &arguments.folders,
         ..usual
     };
-    let (tested, found) = match implementations::tested(implementation) {
+    let (tested, mut found) = match implementations::tested(implementation) {
         Ok(tested) => {
             let interrupt = Interrupt::watch()?.cutoff(None);
             let search = Search { tested: &tested, gate, questions: &[], seeds: None, shrinking, interrupt };
             let found = Watch::new(shown).run(search, Some(runs), output).found;
             (Some(tested), found)
         }
-        // Only new failures need the implementation.
-        Err(unavailable) => (None, Findings::of_stored(runs, gate).ok_or(unavailable)?),
+        // Only new failures need the implementation. What it has shown in trials is stored.
+        Err(unavailable) => {
+            let mut found = Findings::of_stored(runs, gate).ok_or(unavailable)?;
+            for status in &merged.statuses {
+                add_new(&mut found.doubts, &status.doubts);
+                add_new(&mut found.refused_features, &status.refused_features);
+            }
+            (None, found)
+        }
     };
-    let exploration = Exploration {
-        wanted,
-        seeds_per_run,
+    let mut caveats = caveats(implementation, &merged);
+    // A failure holds for its build, whatever the others do.
+    let has_failed = found.outcome() == SearchOutcome::Failed;
+    (if has_failed { &mut caveats } else { &mut found.doubts }).extend(merged.mixed_builds());
+    let shards = merged.shards();
+    let stamp = Stamp::of(merged.builds.iter().map(|(build, _)| build));
+    let mut exploration = Exploration {
+        wanted: merged.wanted(),
+        seeds_per_run: shards.first().map_or(1, |(_, of)| of.div_ceil(shards.len() as u64)),
         is_verbose: arguments.verbose,
         has_report_files,
-        middle_seed,
-        caveats,
-        ..Exploration::of(
-            implementation,
-            tested.as_ref(),
-            &found,
-            &code,
-            Stamp::of(builds.iter().map(|(build, _)| build)),
-        )
+        middle_seed: merged.middle_seed(),
+        ..Exploration::of(implementation, tested.as_ref(), &found, &merged.code, stamp)
     };
-    let profiled = coverage.write(&code);
+    exploration.caveats.extend(caveats);
+    let profiled = coverage.write(&merged.code);
     let (exit, findings) = exploration.print(FOLDER.as_ref(), shrinking.effort, *json, output);
     Ok(output.written(exit, [profiled, options.report_files.write(&findings, &[])]))
 }
 
-/// Returns the different builds that have written these blocks, each with its first folder.
-fn builds<'f>(stretches: &[(&'f PathBuf, Stretch)]) -> Vec<(Build, &'f PathBuf)> {
-    let mut builds = Vec::<(Build, _)>::new();
-    for (folder, stretch) in stretches {
-        let build = stretch.build();
-        if !builds.iter_mut().any(|(known, _)| known.add(&build)) {
-            builds.push((build, *folder));
+fn add_new(sentences: &mut Vec<String>, stored: &[String]) {
+    for sentence in stored {
+        if !sentences.contains(sentence) {
+            sentences.push(sentence.clone());
         }
     }
-    builds
 }
 
-/// The seeds of different shards may lie far apart.
-fn middle_seed(stretches: &[(&PathBuf, Stretch)]) -> u64 {
-    let runs = stretches.iter().map(|(_, stretch)| stretch.summary.runs()).sum::<u64>();
-    let mut seeds = stretches.iter().flat_map(|(_, stretch)| stretch.summary.first_seed..stretch.end());
-    seeds.nth(runs.div_ceil(2) as usize).unwrap_or(u64::MAX)
-}
-
-/// Warns if shards are missing, or if the results come from several builds, another implementation or an earlier
-/// version of wavetank.
-fn caveats(
-    implementation: &str,
-    builds: &[(Build, &PathBuf)],
-    shards: &BTreeSet<(u64, u64)>,
-    stretches: &[(&PathBuf, Stretch)],
-) -> Vec<String> {
+/// Warns if shards are missing, or if the results come from another implementation or an earlier version of wavetank.
+fn caveats(implementation: &str, merged: &Merged) -> Vec<String> {
     let mut caveats = Vec::new();
-    if 1 < builds.len() {
-        let named = builds.iter().map(|(build, folder)| {
-            let other_file = builds[0].0.differing_file(build).map(|path| format!(" with another {path}"));
-            format!("{}{} in {}", build.name(), other_file.unwrap_or_default(), folder.display())
-        });
-        caveats.push(format!(
-            "these results add up different builds, so none has passed all seeds: {}",
-            Vec::from_iter(named).join(", ")
-        ));
-    }
-    let explored = &stretches[0].1.implementation;
+    let shards = merged.shards();
+    let explored = &merged.tasks[0].implementation;
     if implementation != explored {
         caveats.push(format!(
             "these results are those of {explored}. {implementation} has only replayed the failures"
@@ -205,7 +167,7 @@ fn caveats(
             shards.len()
         ));
     }
-    if stretches.iter().any(|(_, stretch)| stretch.search.is_empty() && !stretch.summary.failed.is_empty()) {
+    if merged.has_early_failures {
         caveats.push(
             "an earlier version saved these failures, so they match only broad entries of known failures"
                 .to_owned(),

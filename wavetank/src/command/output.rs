@@ -7,7 +7,7 @@
 
 use std::{
     fmt,
-    io::{self, BufWriter, Stdout, Write},
+    io::{self, BufWriter, Write},
 };
 
 use anstream::AutoStream;
@@ -29,7 +29,7 @@ use crate::{
 
 /// Standard output.
 pub(super) struct Output {
-    stdout: BufWriter<AutoStream<Stdout>>,
+    stdout: BufWriter<Box<dyn Write + Send + Sync>>,
     /// The first error in writing. Nothing is written after it.
     failure: Option<io::Error>,
 }
@@ -57,7 +57,11 @@ impl Formatter for Printable {
 impl Output {
     /// Standard output, with colours if it is a terminal that supports them.
     pub(super) fn stdout() -> Self {
-        Self { stdout: BufWriter::new(AutoStream::auto(io::stdout())), failure: None }
+        Self::to(AutoStream::auto(io::stdout()))
+    }
+
+    pub(super) fn to(sink: impl Write + Send + Sync + 'static) -> Self {
+        Self { stdout: BufWriter::new(Box::new(sink)), failure: None }
     }
 
     /// Writes a line.

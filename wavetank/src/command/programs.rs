@@ -156,6 +156,15 @@ fn is_plain_text(path: &Path) -> bool {
     is_read && !start.contains(&0) && !is_marked(path)
 }
 
+/// Whether a file is an executable in machine code.
+pub(super) fn is_compiled(path: &Path) -> bool {
+    is_executable(path) && !is_marked(path) && !is_plain_text(path)
+}
+
+pub(super) fn is_interpreter(name: &str) -> bool {
+    INTERPRETERS.iter().any(|interpreter| interpreter.is_called(name))
+}
+
 /// The file at a path, without links, if it lies below the current folder.
 fn below_current_folder(path: &Path) -> Option<PathBuf> {
     // Every program of the system lies below the root.

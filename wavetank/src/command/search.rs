@@ -34,7 +34,7 @@ use super::{
     progress::Progress,
     render::{self, Object, count},
     shrink::{ShrinkTime, effort, so_far},
-    stored::ExplorationJournal,
+    stored::writer::ExplorationJournal,
     style::FAILED,
 };
 use crate::{
@@ -171,10 +171,12 @@ impl Watch<'_> {
             bar: Mutex::default(),
             new_code: Mutex::default(),
             diagnosis: &diagnosis,
+            has_printed_diagnosis: false,
             stored: Ok(()),
             printed: Printed::default(),
         };
-        let found = search.run(stored, &mut terminal);
+        let mut found = search.run(stored, &mut terminal);
+        terminal.write_journal(|journal| journal.conclude(&mut found));
         let Terminal { watch: Watch { code, .. }, stored, .. } = terminal;
         Watched { found, code, stored, diagnosis: diagnosis.get().filter(|_| stops).cloned() }
     }
@@ -190,6 +192,7 @@ struct Terminal<'a> {
     new_code: Mutex<Coverage>,
     diagnosed_seeds: Vec<u64>,
     diagnosis: &'a OnceLock<Diagnosis>,
+    has_printed_diagnosis: bool,
     stored: Result<(), Mistake>,
     printed: Printed,
 }
@@ -219,6 +222,10 @@ impl Bar {
 }
 
 impl Printed {
+    fn lacks_any(&self, Summary { failed, inconclusive, .. }: &Summary) -> bool {
+        self.failed < failed.len() || self.inconclusive < inconclusive.len()
+    }
+
     /// Prints the new runs that have not passed as JSON, or else the first failure of each check.
     fn print_news(
         &mut self,
@@ -232,7 +239,7 @@ impl Printed {
         news.sort_by_key(|outcome| outcome.seed);
         for outcome @ Outcome { seed, verdict, hash, events } in news {
             if shown == Shown::Json {
-                let line = Object::default().with("seed", seed).with_verdict(verdict);
+                let line = Object::default().with_seed(*seed).with_verdict(verdict);
                 output.json(&line.with("hash", hash.to_string()).with("events", events));
             } else if let Some(check) =
                 outcome.check().filter(|_| shown == Shown::Text && self.checks.len() < MAX_FIRST)
@@ -256,8 +263,27 @@ impl Terminal<'_> {
             && is_new(&diagnosis.violation)
             && self.diagnosis.set(diagnosis.clone()).is_ok()
             && !self.watch.stops_at_diagnosis
+            && self.watch.journal.is_none()
         {
             diagnosis.print_aside();
+        }
+    }
+
+    /// Writes to the output folder, unless there is none or that has failed before.
+    fn write_journal(&mut self, write: impl FnOnce(&mut ExplorationJournal) -> Result<(), Mistake>) {
+        if let Some(journal) = self.watch.journal.as_mut().filter(|_| self.stored.is_ok()) {
+            self.stored = write(journal);
+        }
+    }
+
+    /// Makes the failures durable that are about to be printed. A diagnosis has waited for this.
+    fn save(&mut self, runs: &Runs) {
+        let has_news = self.printed.lacks_any(&runs.summary);
+        self.write_journal(|journal| journal.save(runs, has_news));
+        let has_waited = has_news && self.watch.journal.is_some() && !self.has_printed_diagnosis;
+        if let Some(diagnosis) = self.diagnosis.get().filter(|_| has_waited) {
+            diagnosis.print_aside();
+            self.has_printed_diagnosis = true;
         }
     }
 }
@@ -310,7 +336,7 @@ impl Observer for Terminal<'_> {
     fn store(&mut self, batch: &Summary, wall: Duration) -> ControlFlow<()> {
         let new_code = self.watch.code.merge(mem::take(&mut locked(&self.new_code)));
         if let Some(journal) = &mut self.watch.journal {
-            self.stored = journal.add(batch, new_code, wall);
+            journal.add(batch, new_code, wall);
         }
         if self.stored.is_ok() && !self.output.is_closed() {
             ControlFlow::Continue(())
@@ -319,7 +345,8 @@ impl Observer for Terminal<'_> {
         }
     }
 
-    fn seeds_ended(&mut self, Runs { summary, wall, .. }: &Runs) {
+    fn seeds_ended(&mut self, runs @ Runs { summary, wall, .. }: &Runs) {
+        self.save(runs);
         let Some(seeds) = &self.search.seeds else {
             // The JSON of a merge has no line for a single run.
             let shown = if self.watch.shown == Shown::Text { Shown::Text } else { Shown::Row };
@@ -342,9 +369,7 @@ impl Observer for Terminal<'_> {
 
     fn all_seeds_ended(&mut self) {
         self.bar = Mutex::default();
-        if let Some(journal) = self.watch.journal.as_mut().filter(|_| self.stored.is_ok()) {
-            self.stored = journal.write();
-        }
+        self.write_journal(ExplorationJournal::flush);
     }
 
     fn shrinking(&mut self, outcome: &Outcome, shrink::Progress { runs, left, .. }: shrink::Progress<'_>) {

@@ -1,7 +1,7 @@
 //! Runs the seeds of a search. Stops early if the implementation hangs or turns out to be nondeterministic, since
 //! further runs would be useless.
 
-use std::{ops::RangeInclusive, time::Duration};
+use std::{collections::BTreeMap, mem, ops::RangeInclusive, time::Duration};
 
 use rayon::prelude::*;
 use wavetank_pipe::earlier_hangs;
@@ -9,7 +9,7 @@ use wavetank_sim::{
     cluster::{Keep, event::Fingerprint, implementation::Capability},
     limits::{cutoff::Cutoff, stopwatch::Stopwatch},
     random::{
-        explore::Summary,
+        explore::{Outcome, Summary},
         run::{Report, Verdict},
     },
 };
@@ -77,6 +77,9 @@ pub(crate) enum Enough {
 #[derive(Default)]
 pub(crate) struct Runs {
     pub(crate) summary: Summary,
+    /// The failures of later seeds, which were found while an earlier one was cut off. They are not in the summary
+    /// until the search reaches them or ends, so that a resumed search continues at the gap.
+    pub(crate) ahead: BTreeMap<u64, Outcome>,
     /// The time that they took, in this process and earlier ones.
     pub(crate) wall: Duration,
     /// Whether they have ended before any of their limits.
@@ -159,7 +162,7 @@ impl Seeds {
             BATCH_PER_THREAD * rayon::current_num_threads() as u64
         };
         let counts_events = matches!(self.enough, Enough::Events(_));
-        let mut times = Vec::new();
+        let mut times = Times::default();
         while left.peek().is_some() && !cutoff.is_due() && runs.unrepeatable.is_none() {
             let since_count = runs.summary.runs() % SEEDS_BETWEEN_COUNTS;
             if (!counts_events || since_count == 0) && self.are_enough(&runs.summary) {
@@ -173,34 +176,59 @@ impl Seeds {
                 run_seed(search, seed, self.is_repeated(position, tested), &cutoff, &hangs, observer)
             };
             let batch = batch.par_iter().map(run).collect::<Vec<_>>();
-            times.extend(batch.iter().map(|run| (run.seed, run.time, run.report.is_some())));
+            batch.iter().for_each(|run| times.add(run.seed, run.time, run.report.is_some()));
             let wall = stopwatch.elapsed();
-            let (mut summary, stored) =
-                runs.add_up(batch, search.gate, |summary| observer.store(summary, wall));
+            let mut summary = runs.add_up(batch, search.gate);
+            let stored = observer.store(&summary, wall);
             search.gate.set_aside(&mut summary);
             runs.summary.append(summary);
+            // A test returns the figures of each run.
+            if !search.is_of_test() {
+                runs.summary.condense();
+            }
             runs.wall += wall;
             observer.seeds_ended(runs);
             if stored.is_break() {
                 break;
             }
         }
+        // What an earlier process has cut off stays suspect until it is run again.
+        if done < runs.summary.runs() as usize || !times.unfinished().is_empty() {
+            runs.unfinished = times.unfinished();
+        }
+        if !runs.ahead.is_empty() {
+            let mut ahead = runs.take_ahead();
+            search.gate.set_aside(&mut ahead);
+            runs.summary.append(ahead);
+            observer.seeds_ended(runs);
+        }
         let is_time_over =
             self.until.is_some() && cutoff.is_due() && !search.interrupt.is_due() && !hangs.are_too_many();
         runs.is_interrupted =
             runs.summary.runs() < self.count() && !self.are_enough(&runs.summary) && !is_time_over;
-        runs.unfinished = unfinished(&times);
     }
 }
 
 impl Runs {
-    /// Adds up a batch. `store` gets its runs before the first one that was cut off, because stored seeds have no gaps.
-    fn add_up<T>(
-        &mut self,
-        mut batch: Vec<SeedRun>,
-        gate: &Gate,
-        store: impl FnOnce(&Summary) -> T,
-    ) -> (Summary, T) {
+    /// Removes the failures that are [ahead](Self::ahead), and returns their summary. It has no counters.
+    pub(crate) fn take_ahead(&mut self) -> Summary {
+        let mut summary = Summary::default();
+        for outcome @ Outcome { seed, hash, events, .. } in mem::take(&mut self.ahead).into_values() {
+            let failed = vec![outcome];
+            summary.append(Summary {
+                first_seed: seed,
+                first_hash: hash,
+                hash,
+                events,
+                failed,
+                ..Summary::default()
+            });
+        }
+        summary
+    }
+
+    /// Returns the summary of a batch, up to the first run that was cut off.
+    fn add_up(&mut self, mut batch: Vec<SeedRun>, gate: &Gate) -> Summary {
         // The runs after one that is not repeatable prove nothing.
         if let Some(place) = batch.iter().position(|run| run.other_hash.is_some()) {
             batch.truncate(place + 1);
@@ -210,21 +238,20 @@ impl Runs {
         self.unrepeatable = differing;
         let mut summary = Summary::default();
         let mut reports = batch.into_iter().map(|run| Some((run.seed, run.report?)));
-        for (seed, report) in reports.by_ref().map_while(|run| run) {
+        for (seed, mut report) in reports.by_ref().map_while(|run| run) {
+            // A failure that was reported stands, even if the seed does not fail this time.
+            if let Some(earlier) = self.ahead.remove(&seed).filter(|_| report.verdict.violation().is_none()) {
+                report.verdict = earlier.verdict;
+            }
             summary.add(seed, report);
         }
-        let stored = store(&summary);
         // A later seed may have failed meanwhile, which the user must be told. A known failure would distort its rate.
-        for (seed, report) in reports.flatten() {
-            if report
-                .verdict
-                .violation()
-                .is_some_and(|violation| !gate.excuses(violation, Source::Seed(seed)))
-            {
-                summary.add(seed, report);
+        for (seed, Report { verdict, hash, events, .. }) in reports.flatten() {
+            if verdict.violation().is_some_and(|violation| !gate.excuses(violation, Source::Seed(seed))) {
+                self.ahead.insert(seed, Outcome { seed, verdict, hash, events });
             }
         }
-        (summary, stored)
+        summary
     }
 }
 
@@ -269,13 +296,30 @@ fn run_seed(
     SeedRun { seed, report, time, other_hash }
 }
 
-/// Takes the seed and the time of each run, and whether it has finished.
-fn unfinished(times: &[(u64, Duration, bool)]) -> Vec<(u64, Duration)> {
-    let (finished, cut_off): (Vec<&(u64, Duration, bool)>, Vec<_>) =
-        times.iter().partition(|(.., has_finished)| *has_finished);
-    let total = finished.iter().map(|(_, time, _)| *time).sum::<Duration>();
-    let long = LONG_RUN.max(total.checked_div(finished.len() as u32).unwrap_or_default() * LONG_RUN_FACTOR);
-    cut_off.into_iter().map(|&(seed, time, _)| (seed, time)).filter(|(_, time)| long <= *time).collect()
+/// How long the runs of this process have taken.
+#[derive(Default)]
+struct Times {
+    finished: u32,
+    of_finished: Duration,
+    cut_off: Vec<(u64, Duration)>,
+}
+
+impl Times {
+    fn add(&mut self, seed: u64, time: Duration, has_finished: bool) {
+        if has_finished {
+            self.finished = self.finished.saturating_add(1);
+            self.of_finished += time;
+        } else {
+            self.cut_off.push((seed, time));
+        }
+    }
+
+    /// See [`Runs::unfinished`].
+    fn unfinished(&self) -> Vec<(u64, Duration)> {
+        let average = self.of_finished.checked_div(self.finished).unwrap_or_default();
+        let long = LONG_RUN.max(average * LONG_RUN_FACTOR);
+        self.cut_off.iter().copied().filter(|(_, time)| long <= *time).collect()
+    }
 }
 
 #[cfg(test)]
@@ -284,9 +328,10 @@ mod tests {
 
     #[test]
     fn only_a_seed_that_ran_far_longer_than_the_others_is_reported() {
-        let times = [(0, 1, true), (1, 3, true), (2, 5, false), (3, 120, false)];
-        let times =
-            times.map(|(seed, seconds, has_finished)| (seed, Duration::from_secs(seconds), has_finished));
-        assert_eq!(unfinished(&times), [(3, Duration::from_secs(120))]);
+        let mut times = Times::default();
+        for (seed, seconds, has_finished) in [(0, 1, true), (1, 3, true), (2, 5, false), (3, 120, false)] {
+            times.add(seed, Duration::from_secs(seconds), has_finished);
+        }
+        assert_eq!(times.unfinished(), [(3, Duration::from_secs(120))]);
     }
 }

@@ -189,10 +189,7 @@ fn a_result_names_its_builds() {
 
     let origin = format!("build {first}, wavetank {}, 20", env!("CARGO_PKG_VERSION"));
     assert!(!sandbox.wavetank(&["merge", "first", "same"]).says(&origin).stdout.contains("different builds"));
-    sandbox
-        .wavetank(&["merge", "first", "other"])
-        .exited(0)
-        .says(&format!("{first} in first, {other} in other"));
+    sandbox.wavetank(&["merge", "first", "other"]).exited(3).says(&format!("{first} in first"));
     for report in ["first/index.html", "first/summary.md"] {
         assert!(sandbox.read(report).contains(&format!("build {first}, wavetank")), "{report}");
     }

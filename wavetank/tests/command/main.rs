@@ -10,6 +10,8 @@ mod findings;
 mod histories;
 mod installed;
 mod resuming;
+mod builds;
+mod contracts;
 mod known;
 mod limits;
 #[cfg(feature = "raft-rs")]

@@ -12,6 +12,46 @@ use super::{
     wavetank,
 };
 
+/// Files as releases without marks have written them.
+const EARLIER_SCENARIO: &str = "Scenario(\n    implementation: \"raft-core\",\n    script: [settle],\n)\n";
+const EARLIER_HISTORY: &str =
+    r#"{"event":"invoke","op":1,"client":7,"time_ns":5,"input":{"get":{"key":"k"}}}"#;
+
+#[test]
+fn files_of_earlier_releases_are_replaced_in_our_folders() {
+    let sandbox = Sandbox::new("earlier-outputs");
+    fs::create_dir(sandbox.0.join("found")).unwrap();
+    for (option, name, text) in
+        [("--save", "found/a.ron", EARLIER_SCENARIO), ("--history", "found/a.jsonl", EARLIER_HISTORY)]
+    {
+        sandbox.write(name, text);
+        sandbox.wavetank(&["replay", "3", option, name]).exited(0);
+    }
+    let explore = || sandbox.wavetank(&["explore", "--seeds=1", "--output=night"]).exited(0);
+    explore();
+    let marked = sandbox.read("night/index.html");
+    let earlier = marked.replace("<!-- a page by wavetank -->\n", "");
+    assert_ne!(earlier, marked);
+    sandbox.write("night/index.html", &earlier);
+    explore().complains("night/index.html");
+}
+
+#[test]
+fn a_users_file_with_the_name_of_the_journal_or_its_lock_is_kept() {
+    let sandbox = Sandbox::new("journal-names");
+    let explore = || sandbox.wavetank(&["explore", "--seeds=1", "--output=."]).exited(2);
+    sandbox.write("notes", "");
+    symlink("notes", sandbox.0.join("explored.lock")).unwrap();
+    explore().complains("refusing to overwrite explored.lock");
+    assert_eq!(sandbox.read("notes"), "");
+    for name in ["explored.lock", "explored.jsonl"] {
+        fs::remove_file(sandbox.0.join("explored.lock")).unwrap();
+        sandbox.write(name, "process the results");
+        explore().complains(name);
+        assert_eq!(sandbox.read(name), "process the results");
+    }
+}
+
 #[test]
 fn an_option_that_is_taken_for_a_switch_destroys_nothing() {
     let sandbox = Sandbox::new("switch");
@@ -44,12 +84,10 @@ fn an_option_that_is_taken_for_a_switch_destroys_nothing() {
 }
 
 #[test]
-fn files_that_are_empty_or_of_the_same_kind_are_replaced() {
+fn files_that_are_empty_or_our_own_of_the_same_kind_are_replaced() {
     let sandbox = Sandbox::new("replaced");
-    for (option, usual, text) in
-        [("--html", "old.HTML", ""), ("--save", "old.ron", PASSES), ("--history", "old.jsonl", "")]
-    {
-        sandbox.write(usual, text);
+    for (option, usual) in [("--html", "old.HTML"), ("--save", "old.ron"), ("--history", "old.jsonl")] {
+        sandbox.write(usual, "");
         sandbox.write("other", "");
         for (seed, name) in [("3", usual), ("3", "other"), ("5", "other")] {
             let before = sandbox.read(name);
@@ -75,6 +113,16 @@ fn the_usual_extension_does_not_make_a_file_replaceable() {
         (["explore", "--seeds=1", "--coverage"], "config.yaml", "mode: cluster\npeers: [a, b]\n"),
         (["explore", "--seeds=1", "--coverage"], "config.yaml", "mode: set\npeers: [a, b]\n"),
         (["explore", "--seeds=1", "--markdown"], "README.md", "# Mine"),
+        // These have the format of an output, but not its mark.
+        (["replay", "0", "--save"], "leads.ron", PASSES),
+        (["shrink", "0", "--save"], "named.ron", EARLIER_SCENARIO),
+        (["replay", "0", "--history"], "production.jsonl", EARLIER_HISTORY),
+        (["explore", "--seeds=1", "--coverage"], "unit.out", "mode: set\nkv/log.go:3.14,5.2 1 0\n"),
+        (
+            ["replay", "0", "--html"],
+            "app.html",
+            "<!DOCTYPE html>\n<script type=\"application/json\" id=\"data\">",
+        ),
     ] {
         sandbox.write(name, text);
         sandbox.wavetank(&[&line[..], &[name]].concat()).exited(2).complains("refusing to overwrite");

@@ -11,7 +11,7 @@ use wavetank::{
     swarm::RunOptions,
 };
 
-use super::{command, path, wavetank};
+use super::{command, path, sandbox::Sandbox, wavetank};
 
 /// The summary of an exploration of these seeds, without the time that it took.
 fn summary(arguments: &[&str]) -> Value {
@@ -74,6 +74,105 @@ fn a_killed_exploration_goes_on_where_it_was_and_shards_add_up() {
 fn an_exploration_ends_when_its_time_is_up() {
     let told = wavetank(&["explore", "--until", "1s", "--json"]).exited(0).last_json();
     assert_eq!(told["interrupted"], false, "{told}");
+}
+
+#[test]
+fn a_timed_exploration_passes_in_a_merge_only_if_it_has_used_its_time() {
+    let sandbox = Sandbox::new("timed-merge");
+    let explore = |until| sandbox.command(&["explore", "--until", until, "--without=all", "--output=night"]);
+    let mut killed = explore("1h").stdout(Stdio::null()).spawn().expect("it starts");
+    while !sandbox.read("night/explored.jsonl").contains('\n') {
+        assert!(killed.try_wait().expect("it can be asked").is_none(), "it has written nothing");
+    }
+    killed.kill().and_then(|()| killed.wait()).expect("it can be killed");
+    sandbox.wavetank(&["merge", "night"]).exited(3).says("interrupted");
+    super::sandbox::told(&mut explore("1ms")).exited(0);
+    sandbox.wavetank(&["merge", "night"]).exited(0);
+}
+
+#[test]
+fn a_damaged_block_is_run_again_and_hides_no_failure_behind_it() {
+    let sandbox = Sandbox::new("damaged-block");
+    let explore = ["explore", "--seeds=70", "--without=all", "--threads=1", "--output=night", "--json"];
+    let hash = || sandbox.wavetank(&explore).exited(0).last_json()["hash"].clone();
+    let expected = hash();
+    let intact = Vec::from_iter(sandbox.read("night/explored.jsonl").lines().map(str::to_owned));
+    let damage = |mut lines: Vec<String>, line: usize| {
+        lines[line].replace_range(512..1_024, &"\0".repeat(512));
+        sandbox.write("night/explored.jsonl", &(lines.join("\n") + "\n"));
+    };
+    for (line, kept) in [(2, 64), (1, 32), (0, 0)] {
+        damage(intact.clone(), line);
+        let merged = sandbox.wavetank(&["merge", "night"]).exited(3);
+        merged.says(&format!("{kept} of 70 seeds"));
+        assert_eq!(merged.stderr.contains(&format!("line {} of", line + 1)), line < 2, "{merged:?}");
+        assert_eq!(hash(), expected);
+        sandbox.wavetank(&["merge", "night"]).exited(0);
+    }
+
+    let mut last: Value = serde_json::from_str(&intact[2]).expect("JSON");
+    let first_release: Value = serde_json::from_str(FIRST_RELEASE).expect("JSON");
+    last["summary"]["failed"] = first_release["summary"]["failed"].clone();
+    last["summary"]["failed"][0]["seed"] = 66.into();
+    damage(vec![intact[0].clone(), intact[1].clone(), last.to_string()], 1);
+    sandbox.wavetank(&["merge", "night", "--shrink=0"]).exited(1).says("seed 66");
+    // That seed passes now, but what was reported stands.
+    assert_eq!(
+        sandbox.wavetank(&[&explore[..], &["--shrink=0"]].concat()).exited(1).last_json()["seeds"],
+        70
+    );
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn the_memory_of_a_merge_does_not_grow_with_the_passing_seeds() {
+    const RUNS: u64 = 1_000;
+    const PEAK: &str = "import resource, subprocess, sys
+subprocess.run(sys.argv[1:], check=True, stdout=subprocess.DEVNULL)
+print(resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss)";
+    let sandbox = Sandbox::with_python("merge-memory");
+    let peak = |blocks: u64| {
+        let richness = Vec::from_iter((0..RUNS).map(|events| format!(r#"{{"events":{events}}}"#))).join(",");
+        let block = |number| {
+            let summary =
+                format!(r#"{{"first_seed":{},"passed":{RUNS},"richness":[{richness}]}}"#, number * RUNS);
+            let task =
+                format!(r#""implementation":"raft-core","seeds":[0,{}],"is_timed":false"#, blocks * RUNS - 1);
+            format!(r#"{{{task},"wall":{{"secs":1,"nanos":0}},"summary":{summary}}}"#) + "\n"
+        };
+        sandbox.write("explored.jsonl", &String::from_iter((0..blocks).map(block)));
+        let mut python = std::process::Command::new("python3");
+        python.args(["-c", PEAK, env!("CARGO_BIN_EXE_wavetank"), "merge"]).arg(&sandbox.0);
+        super::sandbox::told(&mut python).exited(0).stdout.trim().parse::<u64>().expect("a number")
+    };
+    let (few, many) = (peak(50), peak(500));
+    assert!(2 * many <= 3 * few, "{few} and {many}");
+}
+
+#[test]
+fn results_hold_only_for_the_rules_that_they_were_judged_by() {
+    const ALLOW: &str = "--allow-deviation=answer-confirmed";
+    let sandbox = Sandbox::new("stored-rules");
+    let lenient = ["explore", "--seeds=2", "--shard=1/2", "--output=lenient", ALLOW];
+    for _ in 0..2 {
+        sandbox.wavetank(&lenient).exited(0);
+    }
+    sandbox.wavetank(&["merge", "lenient"]).exited(0).says("answer-confirmed");
+    sandbox.wavetank(&["explore", "--seeds=2", "--shard=2/2", "--output=strict"]).exited(0);
+    for arguments in [&lenient[..4], &["merge", "lenient", "strict"], &["merge", "strict", ALLOW]] {
+        sandbox.wavetank(arguments).exited(2).complains("these results are for other rules");
+    }
+}
+
+#[test]
+fn a_merge_without_the_implementation_has_the_doubts_of_the_search() {
+    let sandbox = Sandbox::new("stored-doubts");
+    sandbox.wavetank(&["explore", "--seeds=1", "--output=night"]).exited(0);
+    let journal = sandbox.read("night/explored.jsonl").replace("raft-core", "elsewhere");
+    sandbox.write("night/explored.jsonl", &journal);
+    sandbox.wavetank(&["merge", "night"]).exited(0);
+    sandbox.write("night/explored.jsonl", &journal.replace(r#""doubts":[]"#, r#""doubts":["too little"]"#));
+    sandbox.wavetank(&["merge", "night"]).exited(3).says("too little");
 }
 
 /// A stretch as the first release wrote it, with every kind of thing that it may hold.

@@ -19,7 +19,10 @@ use rustix::{
     process::{Pid, Signal, kill_process_group},
 };
 
-use super::words::{plain_words, script};
+use super::{
+    variables::first_items,
+    words::{plain_words, script},
+};
 
 /// The shell. It is not looked up, since `PATH` may lack it.
 const SHELL: &str = "/bin/sh";
@@ -115,8 +118,11 @@ impl Drop for ProcessGroup {
 
 /// Starts a program in this group, through a shell only if its command line needs one.
 fn spawn(line: &str, environment: Option<&[(&str, &str)]>, group: Pid) -> io::Result<Child> {
+    let items = if environment.is_none() { first_items() } else { Vec::new() };
+    let line = &items.iter().fold(line.to_owned(), |line, item| item.added_to(&line));
     let spawn = |program: &str, arguments: &[String]| {
         let mut command = Command::new(program);
+        command.envs(items.iter().map(|item| (item.variable, item.value())));
         if let Some(variables) = environment {
             command.env_clear().envs(variables.iter().copied());
         }

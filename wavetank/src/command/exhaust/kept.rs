@@ -9,8 +9,10 @@ use wavetank_sim::exhaustive::{Begun, Searched};
 
 use crate::command::{
     build::{self, Build},
+    implementations,
     journal::{self, CHANGED},
     mistake::Mistake,
+    rules::RuleFlags,
     target::Target,
 };
 
@@ -23,6 +25,9 @@ struct JournalLine {
     implementation: String,
     /// A digest of the file that describes the scope.
     scope: String,
+    /// The rules that the command line has allowed and enforced.
+    #[serde(default)]
+    rules: RuleFlags,
     /// A digest of the programs that the search runs.
     build: String,
     /// How long the search took since the line before.
@@ -53,6 +58,7 @@ impl SearchJournal {
         let next = JournalLine {
             implementation: target.implementation(),
             scope: build::digest(scope.as_bytes()),
+            rules: implementations::rules(),
             build: Build::of(&target.options.programs)?.digest,
             wall: Duration::ZERO,
             searched: RawValue::NULL.to_owned(),
@@ -65,6 +71,9 @@ impl SearchJournal {
             }
             if line.implementation != next.implementation {
                 return Err("the saved search is for a different implementation: use a new folder".to_owned());
+            }
+            if line.rules != next.rules {
+                return Err("the saved search is for other rules: use a new folder".to_owned());
             }
             if line.build != next.build {
                 return Err(CHANGED.to_owned());

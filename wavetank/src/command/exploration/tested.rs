@@ -59,7 +59,7 @@ fn table(title: &str, columns: &'static [&'static str], rows: Vec<Counted>, line
 
 pub(super) fn operations(summary: &Summary, program: Option<&dyn Implementation>) -> Section {
     let Some(service) = program.and_then(|program| program.declaration().service) else {
-        let answered = summary.richness.iter().map(|run| run.acknowledged).sum();
+        let answered = summary.figures().total().acknowledged;
         let heading = format!(
             "operations: {} acknowledged, and {}",
             number(answered),
@@ -140,7 +140,7 @@ fn median(summary: &Summary) -> Option<String> {
 /// Says how much a typical run has done. A service may report neither its elections nor its snapshots.
 fn depth(summary: &Summary) -> Option<String> {
     let Richness { writes, elections, snapshots, .. } = summary.median()?;
-    let most = summary.richness.iter().map(|run| run.writes).max().filter(|most| 0 < *most)?;
+    let most = summary.figures().most().map(|run| run.writes).filter(|most| 0 < *most)?;
     // The simulator cannot tell which of a service's own operations write.
     let has_own = summary.branches.get(seen::OPERATION_SUCCEEDED).is_some_and(|successes| 0 < *successes);
     let noun = if has_own { "operation" } else { "write" };

@@ -1,0 +1,45 @@
+// Tells wavetank which files of code this Node.js process loads.
+//
+// Node.js runs this file at its start, since wavetank adds it to NODE_OPTIONS. The wrapped functions return before
+// the loaded code runs, so they appear in none of its stack traces and cost nothing afterwards.
+'use strict';
+
+const fs = require('node:fs');
+const { isAbsolute } = require('node:path');
+const { fileURLToPath } = require('node:url');
+/** @type {any} */
+const Module = require('node:module');
+
+const LIST = String(process.env.WAVETANK_CODE_FILES);
+
+/** @param {string} place A path, a URL, or the name of a built-in module. */
+function report(place) {
+  const path = place.startsWith('file:') ? fileURLToPath(place) : place;
+  // The list is gone once the search has ended.
+  if (isAbsolute(path) && fs.existsSync(LIST)) fs.appendFileSync(LIST, `${path}\n`);
+}
+
+const resolveFilename = Module._resolveFilename;
+Module._resolveFilename = function (/** @type {unknown[]} */ ...request) {
+  const path = resolveFilename.apply(this, request);
+  report(path);
+  return path;
+};
+
+// That covers `require`. For `import`, Node.js has a hook since 22.15. Before, it reads each module by its URL.
+if (Module.registerHooks) {
+  Module.registerHooks({
+    load(/** @type {string} */ url, /** @type {unknown} */ context, /** @type {Function} */ next) {
+      report(url);
+      return next(url, context);
+    },
+  });
+} else {
+  for (const [owner, name] of /** @type {[any, string][]} */ ([[fs.promises, 'readFile'], [fs, 'readFileSync']])) {
+    const read = owner[name];
+    owner[name] = (/** @type {unknown} */ file, /** @type {unknown} */ options) => {
+      if (file instanceof URL) report(file.href);
+      return read(file, options);
+    };
+  }
+}

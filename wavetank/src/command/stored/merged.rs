@@ -1,0 +1,125 @@
+//! Adds up the results in several folders, and finds out whether they belong together.
+
+use std::{
+    collections::BTreeSet,
+    mem,
+    ops::Range,
+    path::{Path, PathBuf},
+};
+
+use wavetank_service::coverage::Coverage;
+
+use super::{Status, Stored, Task, edit_during_exploration};
+use crate::{
+    command::{
+        build::{Build, unknown_code},
+        journal::problem,
+        mistake::Mistake,
+    },
+    search::seeds::Runs,
+};
+
+#[derive(Default)]
+pub(in crate::command) struct Merged {
+    /// That of each folder, in the order of their seeds.
+    pub(in crate::command) tasks: Vec<Task>,
+    pub(in crate::command) runs: Runs,
+    pub(in crate::command) code: Coverage,
+    /// The different builds, each with its first folder.
+    pub(in crate::command) builds: Vec<(Build, PathBuf)>,
+    /// What the explorations have concluded.
+    pub(in crate::command) statuses: Vec<Status>,
+    /// Whether a version without fingerprints of searches has saved any failures.
+    pub(in crate::command) has_early_failures: bool,
+    /// The consecutive seeds of each folder.
+    seeds: Vec<Range<u64>>,
+}
+
+impl Merged {
+    /// # Errors
+    /// When a folder cannot be read, or the explorations do not belong together.
+    pub(in crate::command) fn read(folders: &[PathBuf]) -> Result<Self, Mistake> {
+        let mut merged = Self::default();
+        let mut parts = Vec::new();
+        for folder in folders {
+            let mut stored = Stored::read(folder)?;
+            let task = stored.task.take().ok_or_else(|| problem(folder, "nothing has been explored yet"))?;
+            // These two are large, and their order does not matter.
+            _ = merged.code.merge(mem::take(&mut stored.code));
+            merged.runs.summary.condensed.append(mem::take(&mut stored.runs.summary.condensed));
+            parts.push((task, stored, folder));
+        }
+        parts.sort_by_key(|(task, ..)| task.seeds.0);
+        let mut first_free = 0;
+        for (task, stored, folder) in parts {
+            let first = merged.tasks.first().unwrap_or(&task);
+            first.check_alike(&task).map_err(|why| problem(folder, why))?;
+            if task.seeds.0 < first_free {
+                return Err(problem(folder, "the seeds in this folder overlap with another folder"));
+            }
+            first_free =
+                stored.runs.ahead.keys().next_back().map_or(stored.next_seed, |last| last.saturating_add(1));
+            merged.add(task, stored, folder);
+        }
+        Ok(merged)
+    }
+
+    fn add(&mut self, task: Task, stored: Stored, folder: &Path) {
+        let Stored { mut runs, builds, status, next_seed, .. } = stored;
+        let ahead = runs.take_ahead();
+        runs.summary.append(ahead);
+        self.has_early_failures |= task.search.is_empty() && !runs.summary.failed.is_empty();
+        self.runs.summary.append(runs.summary);
+        self.runs.wall += runs.wall;
+        self.runs.is_interrupted |= runs.is_interrupted;
+        self.runs.unfinished.extend(runs.unfinished);
+        for build in builds {
+            if !self.builds.iter_mut().any(|(known, _)| known.add(&build)) {
+                self.builds.push((build, folder.to_owned()));
+            }
+        }
+        self.seeds.push(task.seeds.0..next_seed);
+        self.statuses.push(status);
+        self.tasks.push(task);
+    }
+
+    /// The number of seeds that were requested; `None` if only time limited an exploration.
+    pub(in crate::command) fn wanted(&self) -> Option<u64> {
+        self.tasks
+            .iter()
+            .try_fold(0, |sum: u64, task| (!task.is_timed).then(|| sum.saturating_add(task.count())))
+    }
+
+    pub(in crate::command) fn shards(&self) -> BTreeSet<(u64, u64)> {
+        self.tasks.iter().filter_map(|task| task.shard).collect()
+    }
+
+    /// The first seed of the second half of the runs. The seeds of different shards may lie far apart.
+    pub(in crate::command) fn middle_seed(&self) -> u64 {
+        let runs = self.seeds.iter().map(|seeds| seeds.end - seeds.start).sum::<u64>();
+        self.seeds.iter().cloned().flatten().nth(runs.div_ceil(2) as usize).unwrap_or(u64::MAX)
+    }
+
+    /// Says why these results cannot pass, if they may come from several builds.
+    pub(in crate::command) fn mixed_builds(&self) -> Option<String> {
+        if let Some(path) = self.builds.iter().find_map(|(build, _)| build.edited_file()) {
+            return Some(edit_during_exploration(path));
+        }
+        let [(first, _), _, ..] = &self.builds[..] else {
+            let opaque = self.tasks.iter().find(|task| task.has_unknown_code && 1 < self.tasks.len())?;
+            return Some(format!(
+                "these folders may be of different builds. {}",
+                unknown_code(&opaque.implementation)
+            ));
+        };
+        let named = self.builds.iter().map(|(build, folder)| {
+            let other_file = first.differing_file(build).map(|path| format!(" with another {path}"));
+            format!("{}{} in {}", build.name(), other_file.unwrap_or_default(), folder.display())
+        });
+        Some(format!(
+            "these results add up different builds, so none has passed all seeds: {}. Merge the folders of one \
+             build",
+            Vec::from_iter(named).join(", ")
+        ))
+    }
+}

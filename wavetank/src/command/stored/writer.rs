@@ -1,0 +1,175 @@
+//! Stores the results of an exploration while it runs.
+//!
+//! Invariant: the folder has a result before the user sees it. That holds for each new failure, and for the verdict.
+
+use std::{collections::BTreeSet, mem, path::Path, time::Duration};
+
+use wavetank_service::coverage::Coverage;
+use wavetank_sim::{cluster::Keep, limits::cutoff::Cutoff, random::explore::Summary};
+
+use super::{Block, FILE, Status, Stored, Task, edit_during_exploration};
+use crate::{
+    command::{
+        build::RunningBuild,
+        implementations,
+        journal::{Journal, problem},
+        mistake::Mistake,
+    },
+    search::{
+        Findings,
+        seeds::{Runs, Seeds},
+    },
+    tested::Tested,
+};
+
+/// How many seeds each thread runs between two writes, if they all pass.
+const SEEDS_PER_THREAD: u64 = 32;
+
+/// A file to which an exploration is written.
+pub(in crate::command) struct ExplorationJournal {
+    file: Journal,
+    build: RunningBuild,
+    /// The runs that are not written yet.
+    next: Block,
+    /// The seed after those that are written.
+    next_seed: u64,
+    /// The later seeds whose failures are written or in `next`.
+    ahead: BTreeSet<u64>,
+    /// What the last line says, if it is of an exploration like this one.
+    written_status: Option<Status>,
+}
+
+impl ExplorationJournal {
+    /// Opens the file in a folder, and creates both if necessary. Returns the results so far. One seed of them is
+    /// repeated, unless the cutoff comes first.
+    ///
+    /// # Errors
+    /// When this fails, the folder contains a different exploration, or another process writes to
+    /// it.
+    pub(in crate::command) fn open(
+        folder: &Path,
+        tested: &Tested,
+        mut build: RunningBuild,
+        seeds: &Seeds,
+        shard: Option<(u64, u64)>,
+        cutoff: &Cutoff,
+    ) -> Result<(Self, Stored), Mistake> {
+        let task = Task {
+            implementation: tested.name().to_owned(),
+            seeds: (*seeds.range.start(), *seeds.range.end()),
+            is_timed: seeds.until.is_some(),
+            shard,
+            without: tested.model.turned_off.clone(),
+            rules: implementations::rules(),
+            has_unknown_code: build.has_unknown_code(),
+            search: seeds.fingerprint(tested),
+        };
+        let mut stored = Stored::default();
+        let file = Journal::open(folder, FILE, |block| stored.add(block))?;
+        if stored.builds.is_empty() {
+            stored = Stored { next_seed: task.seeds.0, ..Stored::default() };
+        }
+        check_same(&stored, &task, &mut build).map_err(|why| problem(folder, &why))?;
+        // The build does not cover everything, such as the environment and the interpreter.
+        let has_changed = |(seed, hash)| {
+            cutoff.apply(|| tested.run(seed, Keep::default())).is_some_and(|run| run.hash != hash)
+        };
+        if stored.sample.is_some_and(has_changed) {
+            let why = "the code has changed, so these seeds now produce different runs: pass a different \
+                       folder to --output";
+            return Err(problem(folder, why));
+        }
+        build.announce_obstacle();
+        let is_alike = stored.task.as_ref().is_some_and(|last| last.is_timed == task.is_timed);
+        let journal = Self {
+            file,
+            next: Block { task, build: build.build.digest.clone(), ..Block::default() },
+            build,
+            next_seed: stored.next_seed,
+            ahead: stored.runs.ahead.keys().copied().collect(),
+            written_status: (is_alike && !stored.has_gap).then(|| stored.status.clone()),
+        };
+        Ok((journal, stored))
+    }
+
+    /// Adds the results of the next seeds. The next block will have them.
+    pub(in crate::command) fn add(&mut self, summary: &Summary, code: Coverage, wall: Duration) {
+        self.next.summary.append(summary.clone());
+        _ = self.next.code.merge(code);
+        self.next.wall += wall;
+    }
+
+    /// Writes a block if there are enough results, or if any of the `runs` is about to be reported.
+    ///
+    /// # Errors
+    /// When the file cannot be written.
+    pub(in crate::command) fn save(&mut self, runs: &Runs, has_news: bool) -> Result<(), Mistake> {
+        let new_ahead = runs.ahead.values().filter(|outcome| self.ahead.insert(outcome.seed));
+        self.next.ahead.extend(new_ahead.cloned());
+        let is_full = SEEDS_PER_THREAD * rayon::current_num_threads() as u64 <= self.next.summary.runs();
+        if has_news || is_full { self.flush() } else { Ok(()) }
+    }
+
+    /// Writes the results that were added.
+    ///
+    /// # Errors
+    /// When the file cannot be written.
+    pub(in crate::command) fn flush(&mut self) -> Result<(), Mistake> {
+        if !self.next.has_results() {
+            return Ok(());
+        }
+        self.next.files = self.build.new_files();
+        self.write(Status { has_time_left: self.next.task.is_timed, ..Status::default() })
+    }
+
+    /// Adds what only the build shows to the findings, and writes how the exploration has ended.
+    ///
+    /// # Errors
+    /// When the file cannot be written.
+    pub(in crate::command) fn conclude(&mut self, found: &mut Findings) -> Result<(), Mistake> {
+        let Some(runs) = &found.runs else { return Ok(()) };
+        let status = Status {
+            has_time_left: self.next.task.is_timed && runs.is_interrupted,
+            unfinished: runs.unfinished.clone(),
+            doubts: found.doubts.clone(),
+            refused_features: found.refused_features.clone(),
+        };
+        found.doubts.extend(self.build.edited.as_deref().map(edit_during_exploration));
+        if self.written_status.as_ref() == Some(&status) { Ok(()) } else { self.write(status) }
+    }
+
+    fn write(&mut self, status: Status) -> Result<(), Mistake> {
+        let empty =
+            Block { task: self.next.task.clone(), build: self.next.build.clone(), ..Block::default() };
+        let mut block = Block { status, ..mem::replace(&mut self.next, empty) };
+        // A block without runs has its place too, so that a gap before it is noticed.
+        block.summary.first_seed = self.next_seed;
+        self.next_seed = self.next_seed.saturating_add(block.summary.runs());
+        self.file.write(&block)?;
+        self.written_status = Some(block.status);
+        Ok(())
+    }
+}
+
+/// Fails unless the stored results are of this task and build.
+fn check_same(stored: &Stored, task: &Task, build: &mut RunningBuild) -> Result<(), String> {
+    let Some(earlier) = &stored.task else { return Ok(()) };
+    if earlier.implementation != task.implementation || earlier.seeds != task.seeds {
+        return Err(
+            "these results are for different seeds or a different implementation: rerun the original \
+                    command, or use a different folder"
+                .to_owned(),
+        );
+    }
+    if earlier.without != task.without {
+        return Err(
+            "these results are for other faults: use the same --without, or a different folder".to_owned()
+        );
+    }
+    if earlier.rules != task.rules {
+        return Err("these results are for other rules: use the same --allow-deviation and --enforce, or a \
+                    different folder"
+            .to_owned());
+    }
+    stored.builds.iter().try_for_each(|earlier| build.resume(earlier))
+}
