@@ -263,7 +263,7 @@ impl Progress {
         }
         let Broken { rule, message, about } = match &obligation.duty {
             Duty::Commit(index, None) => self.late_commit(step, *index, obligation.began)?,
-            Duty::Commit(index, Some(late)) => self.missing_commit(step, *index, late, obligation.began)?,
+            Duty::Commit(index, Some(late)) => self.missing_commit(step, *index, late)?,
             Duty::StepDown => self.deaf_leader(step, obligation.began)?,
             Duty::Answer(request) => request.unanswered(step),
             Duty::Campaign => elections::silent_voter(step, before?),

@@ -272,7 +272,7 @@ pub const RULES: [Rule; 49] = [
     fails(
         "acknowledged-committed",
         names::PROGRESS,
-        "A leader commits an entry of its term within two heartbeats after a quorum has acknowledged it.",
+        "A leader commits an entry of its term that a quorum has acknowledged, even if it waits for its next heartbeat.",
     ),
     // Some leaders commit in batches, at their heartbeats.
     warns(

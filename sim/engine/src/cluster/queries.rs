@@ -161,11 +161,7 @@ impl Cluster {
 
     /// Returns the counters for the run.
     pub fn tally(&self) -> Tally {
-        let broken = self.violation().and_then(|violation| violation.about.rule.as_deref());
-        Tally {
-            warnings: self.world.checker.checks().warnings().without_twin_of(broken),
-            ..self.world.statistics.tally
-        }
+        Tally { warnings: self.world.checker.checks().warnings().clone(), ..self.world.statistics.tally }
     }
 
     /// Returns the number of times each coverage point was reached, keyed by name.

@@ -2,8 +2,6 @@
 
 use std::sync::Arc;
 
-use crate::checking::rules;
-
 /// The first time that a run has broken a rule.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RuleWarning {
@@ -35,14 +33,6 @@ impl Warnings {
 
     pub(crate) fn has(&self, rule: &str) -> bool {
         self.rules().any(|broken| broken == rule)
-    }
-
-    /// The same without the warning that has grown into a violation of this rule.
-    pub(crate) fn without_twin_of(&self, rule: Option<&str>) -> Self {
-        let Some(rule) = rule else { return self.clone() };
-        let is_twin = |warning: &RuleWarning| rules::find(warning.rule).is_ok_and(|it| it.twin == Some(rule));
-        let others = Vec::from_iter(self.all().iter().filter(|warning| !is_twin(warning)).cloned());
-        Self((!others.is_empty()).then(|| others.into()))
     }
 
     pub(crate) fn push(&mut self, warning: RuleWarning) {

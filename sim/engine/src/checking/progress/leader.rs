@@ -24,6 +24,9 @@ use crate::checking::{
 /// How many half election timeouts an [`Office`] looks back. A remote call may time out only after ten timeouts.
 const HALVES_KEPT: usize = 24;
 
+/// The rule for a commit that is missing. If it is enforced by its name, a late commit breaks it too.
+const COMMITTED: &str = "acknowledged-committed";
+
 /// What a leader has learned in its term.
 #[derive(Clone)]
 pub(super) struct Office {
@@ -54,10 +57,6 @@ pub(super) struct Follower {
     acknowledged: LogIndex,
     /// The last input that was a rejection, or a reply that the leader may not have read.
     doubtful: Option<u64>,
-    /// The last input that was an acknowledgement which a later one has overtaken.
-    overtaken: Option<u64>,
-    /// The highest number of a message with an acknowledgement.
-    latest_message: Option<u64>,
     /// The last message that shows that the server can be reached.
     heard: Moment,
     /// The last such message that followed a silence of half an election timeout.
@@ -111,14 +110,7 @@ impl Office {
         self.last_heartbeat.after(step.server.election_timeout.0 / 2)
     }
 
-    fn note_received(
-        &mut self,
-        from: NodeId,
-        message: &Description,
-        number: Option<u64>,
-        step: &Step<'_>,
-        now: Moment,
-    ) {
+    fn note_received(&mut self, from: NodeId, message: &Description, step: &Step<'_>, now: Moment) {
         let follower = self.followers.entry(from).or_default();
         let is_current = message.term == step.now.term && !step.server.discards_reply;
         let is_reply = is_current && message.known_kind().is_reply_to_leader();
@@ -134,10 +126,6 @@ impl Office {
         }
         match message.promise {
             Promise::Holds { index } if is_reply && self.foreign_entry < index => {
-                if index < follower.acknowledged || number.is_some() && number < follower.latest_message {
-                    follower.overtaken = Some(now.inputs);
-                }
-                follower.latest_message = follower.latest_message.max(number);
                 follower.acknowledged = follower.acknowledged.max(index);
             }
             _ if message.is_named(MessageKind::AppendEntriesReply) => follower.doubtful = Some(now.inputs),
@@ -248,7 +236,7 @@ impl Progress {
         }
         office.note_time(step, watched.moment);
         if let Some((from, message)) = &watched.message {
-            office.note_received(*from, message, self.transit.last_arrived(), step, watched.moment);
+            office.note_received(*from, message, step, watched.moment);
             // The timer may have ended the call before the process read this reply.
             if watched.deadline.is_some_and(|deadline| deadline <= step.server.clock) {
                 office.followers.entry(*from).or_default().doubtful = Some(watched.moment.inputs);
@@ -377,6 +365,9 @@ impl Progress {
         if index <= *last_then || !office.members.is_quorum(|other| holders.contains(&other)) {
             return None;
         }
+        if step.server.declared.enforces.contains(COMMITTED) {
+            return Some(uncommitted(COMMITTED, step, index, &holders));
+        }
         let broken = uncommitted("commit-prompt", step, index, &holders);
         // The leader may yet commit at a heartbeat.
         let late = Late { holders, messages: long_ago.messages..self.transit.sent() };
@@ -388,23 +379,14 @@ impl Progress {
     }
 
     /// Describes a leader whose heartbeats have passed without a commit that was late already. By now it shows
-    /// whether an earlier call has failed, or has held up the acknowledgements behind it.
-    pub(super) fn missing_commit(
-        &self,
-        step: &Step<'_>,
-        index: LogIndex,
-        late: &Late,
-        began: Moment,
-    ) -> Option<Broken> {
+    /// whether an earlier message was lost, and may have held up the acknowledgements behind it.
+    pub(super) fn missing_commit(&self, step: &Step<'_>, index: LogIndex, late: &Late) -> Option<Broken> {
         let id = step.server.id;
         let office = self.servers[step.position].office.as_ref()?;
-        let is_undisturbed = |other: &NodeId| {
-            let is_in_order = office.followers.get(other).is_none_or(|it| it.overtaken < Some(began.inputs));
-            is_in_order && self.transit.has_delivered([id, *other], &late.messages)
-        };
+        let is_undisturbed = |other: &NodeId| self.transit.has_delivered([id, *other], &late.messages);
         let holders = BTreeSet::from_iter(late.holders.iter().copied().filter(is_undisturbed));
         let is_owed = office.members.is_quorum(|other| holders.contains(&other));
-        is_owed.then(|| uncommitted("acknowledged-committed", step, index, &holders))
+        is_owed.then(|| uncommitted(COMMITTED, step, index, &holders))
     }
 }
 

@@ -6,6 +6,7 @@
 use std::{collections::BTreeSet, ops::Range};
 
 use wavetank_process::{
+    Integration::{GoLibrary, Server, Tokio},
     LocalTime,
     raft_core::{LogIndex, NodeId},
 };
@@ -39,6 +40,9 @@ const HEARTBEATS_TO_COMMIT: u64 = 2;
 /// Requests may postpone the heartbeats of a leader. If it then commits nothing for this many election timeouts,
 /// it starves.
 const STARVED_TIMEOUTS: u64 = 10;
+
+/// The election timeouts in which a leader with remote calls repeats one, and gets its reply.
+const TIMEOUTS_TO_RETRY: u64 = 2;
 
 /// A moment in the life of a process.
 #[derive(Clone, Copy, Debug, Default)]
@@ -94,7 +98,10 @@ impl Obligation {
             // Heartbeats are counted, since a leader may have its own interval.
             Duty::Commit(_, Some(_)) => {
                 let has_beaten = HEARTBEATS_TO_COMMIT <= self.rounds || timeout * STARVED_TIMEOUTS < waited;
-                step.is_idle && has_beaten && step.heartbeat + step.tick < waited
+                // A leader may abandon its calls at any time, and then needs the time for a retry.
+                let has_calls = matches!(step.server.declared.integration, GoLibrary | Tokio | Server);
+                let least = if has_calls { timeout * TIMEOUTS_TO_RETRY } else { step.heartbeat + step.tick };
+                step.is_idle && has_beaten && least < waited
             }
             Duty::Answer(_) => {
                 let has_transferred = Some(step.now.term) <= step.server.transfer_requested_in;

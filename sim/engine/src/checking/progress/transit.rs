@@ -29,8 +29,6 @@ pub(super) struct Transit {
     sent: u64,
     /// Nothing is known about messages with lower numbers.
     known_from: u64,
-    /// The number of the message that has arrived last. A duplicate has none.
-    arrived: Option<u64>,
 }
 
 impl Transit {
@@ -61,12 +59,9 @@ impl Transit {
     pub(super) fn remove(&mut self, id: MessageId) {
         // The event alone tells most messages apart.
         let is_meant = |other: &MessageId| other.event == id.event && *other == id.original();
-        let place = self.remembered().iter().rposition(|it| it.id.as_ref().is_some_and(is_meant));
-        self.arrived = place.map(|place| self.missing.remove(self.forgotten + place).number);
-    }
-
-    pub(super) fn last_arrived(&self) -> Option<u64> {
-        self.arrived
+        if let Some(place) = self.remembered().iter().rposition(|it| it.id.as_ref().is_some_and(is_meant)) {
+            self.missing.remove(self.forgotten + place);
+        }
     }
 
     /// Whether all messages between two servers that have these numbers have arrived.
