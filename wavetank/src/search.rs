@@ -124,6 +124,8 @@ pub(crate) struct Findings {
     pub(crate) lacks_trials: bool,
     /// Why the search is inconclusive even if nothing has failed. Each is a sentence for the user.
     pub(crate) doubts: Vec<String>,
+    /// Whether the user has accepted the reason of every inconclusive run.
+    pub(crate) accepts_inconclusive_runs: bool,
     /// A sentence about each feature that the implementation declares, but always refuses.
     pub(crate) refused_features: Vec<String>,
     pub(crate) known: Conclusion,

@@ -226,7 +226,7 @@ pub(crate) fn explain(summary: &Summary, tested: &Tested, effort: Effort, cutoff
         let mut warning = Warning::of_rule(rule, &*tested.program)?;
         // Earlier versions have also stored the rules that are for another design.
         let has = |feature: Feature| tested.has(feature);
-        if warned.first.is_none() && !invariants::find(rule).ok()?.applies(has) {
+        if warned.first.is_none() && invariants::find(rule).ok()?.applies(has) != Some(true) {
             return None;
         }
         warning.runs = warned.runs;

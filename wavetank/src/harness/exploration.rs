@@ -117,6 +117,8 @@ impl Harness {
         let search = Search { tested, gate, questions, seeds, shrinking, interrupt: Cutoff::current() };
         let mut found = search.run(None, &mut Notes { harness: self, tested, place, pace: Pace::of(self) });
         found.doubts.retain(|doubt| !self.inconclusive.iter().any(|words| doubt.contains(words)));
+        found.accepts_inconclusive_runs =
+            found.runs.iter().all(|runs| self.first_unjudged(&runs.summary).is_none());
         found.unaccepted.take().map_or(Ok(found), |mistake| Err(Failure::KnownFailures(Box::new(mistake))))
     }
 
@@ -141,7 +143,8 @@ impl Harness {
             samples_determinism: true,
         };
         let found = self.search(tested, gate, &[], Some(seeds), &place)?;
-        let objection = found.objection();
+        let outcome = found.outcome();
+        let objection = found.objection().map(|(_, reason)| reason);
         let Findings { runs, groups, warnings, blind_spots, gaps, known, .. } = found;
         let Runs { summary, unrepeatable, .. } = runs.unwrap_or_default();
         // One of these may be why the runs fail.
@@ -178,10 +181,11 @@ impl Harness {
             return Err(Failure::NothingJudged { runs: summary.runs() });
         }
         self.announce_lines(&known.lines());
-        match objection {
-            Some((SearchOutcome::Failed, reason)) => return Err(Failure::Objection { reason }),
-            Some((_, reason)) => return Err(Failure::NothingTested { reason }),
-            None => (),
+        let reason = objection.unwrap_or_else(|| "the search was interrupted".to_owned());
+        match outcome {
+            SearchOutcome::Failed => return Err(Failure::Objection { reason }),
+            SearchOutcome::Inconclusive => return Err(Failure::NothingTested { reason }),
+            SearchOutcome::Passed => (),
         }
         warnings.iter().for_each(|warning| self.announce_lines(&warning.lines()));
         self.announce_evidence(&summary);

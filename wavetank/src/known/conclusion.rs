@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use serde::Serialize;
-use wavetank_sim::signature::StableSignature;
+use wavetank_sim::{checking::names, signature::StableSignature};
 
 use super::{
     accept::Change,
@@ -98,7 +98,12 @@ fn possible_increase(file: &KnownFile, seen: &Seen) -> Option<String> {
 fn unlisted_questions(file: &KnownFile, seen: &Seen) -> Option<String> {
     let mut unlisted = BTreeSet::new();
     for (signature, Occurrences { questions, cases, .. }) in &seen.failures {
-        let alike = || file.entries.iter().filter(|entry| entry.signature.check == signature.check);
+        // The signature of an expectation is its step, which an update may have edited.
+        let is_expectation = |signature: &StableSignature| signature.check == names::EXPECTATION;
+        let is_alike = |entry: &&Entry| {
+            entry.signature.covers(signature) || is_expectation(signature) && is_expectation(&entry.signature)
+        };
+        let alike = || file.entries.iter().filter(is_alike);
         unlisted
             .extend(questions.iter().filter(|name| !alike().any(|entry| entry.questions.contains(*name))));
         let new_cases =

@@ -90,10 +90,7 @@ impl Search<'_> {
 fn too_little_work(done: u64, wanted: u64) -> Option<String> {
     let percent = 100 * done / wanted;
     (percent < LEAST_WORK_PERCENT).then(|| {
-        format!(
-            "the random runs timed out when {percent}% complete. Choose their time with --until, or skip them \
-             with --until 0"
-        )
+        format!("the random runs timed out when {percent}% complete. Choose their time with --until")
     })
 }
 
@@ -152,7 +149,8 @@ impl Findings {
 
     /// The verdict without the results of the questions.
     pub(crate) fn outcome_of_runs(&self) -> SearchOutcome {
-        let of_runs = self.runs.as_ref().map_or(SearchOutcome::Passed, Runs::outcome);
+        let outcome = |runs: &Runs| runs.outcome(self.accepts_inconclusive_runs);
+        let of_runs = self.runs.as_ref().map_or(SearchOutcome::Passed, outcome);
         self.objection().map_or(of_runs, |(outcome, _)| outcome.max(of_runs))
     }
 
@@ -173,10 +171,12 @@ impl Findings {
 }
 
 impl Runs {
-    fn outcome(&self) -> SearchOutcome {
-        if !self.summary.failed.is_empty() {
+    fn outcome(&self, accepts_inconclusive_runs: bool) -> SearchOutcome {
+        let Summary { failed, inconclusive, passed, known, .. } = &self.summary;
+        let has_open_runs = !inconclusive.is_empty() && !accepts_inconclusive_runs;
+        if !failed.is_empty() {
             SearchOutcome::Failed
-        } else if !self.summary.inconclusive.is_empty() || self.is_interrupted || self.summary.runs() == 0 {
+        } else if has_open_runs || self.is_interrupted || passed + known == 0 {
             SearchOutcome::Inconclusive
         } else {
             SearchOutcome::Passed

@@ -86,9 +86,11 @@ impl Rule {
         first.to_lowercase() + rest
     }
 
-    /// Whether the rule applies to an implementation that has not asked for it. `has` tells its features.
-    pub fn applies(&self, has: impl Fn(Feature) -> Option<bool>) -> bool {
-        self.condition.is_none_or(|(feature, is_needed)| has(feature) == Some(is_needed))
+    /// Whether the rule applies to an implementation that has not asked for it. `has` tells its features. `None`
+    /// if the feature on which this depends is unknown.
+    pub fn applies(&self, has: impl Fn(Feature) -> Option<bool>) -> Option<bool> {
+        let Some((feature, is_needed)) = self.condition else { return Some(true) };
+        Some(has(feature)? == is_needed)
     }
 
     const fn only_with(self, feature: Feature) -> Self {
@@ -439,10 +441,11 @@ impl Consequence {
         if enforces.contains(rule.name) || rule.field.is_some_and(|field| (field.is_set)(semantics)) {
             return Self::Failure;
         }
-        match rule.level {
-            _ if !rule.applies(has) => Self::Inapplicable,
-            Level::Fails => Self::Failure,
-            Level::Warns => Self::Warning,
+        match (rule.applies(has), rule.level) {
+            (Some(false), _) => Self::Inapplicable,
+            (Some(true), Level::Fails) => Self::Failure,
+            // If the design is unknown, only the user can tell whether this is a bug.
+            (Some(true), Level::Warns) | (None, _) => Self::Warning,
         }
     }
 }
@@ -467,7 +470,7 @@ mod tests {
         let undeclared = Semantics::default();
         assert_eq!(of(&undeclared, Some(false)), Consequence::Failure);
         assert_eq!(of(&undeclared, Some(true)), Consequence::Inapplicable);
-        assert_eq!(of(&undeclared, None), Consequence::Inapplicable);
+        assert_eq!(of(&undeclared, None), Consequence::Warning);
         let declared = Semantics { confirms_answers: true, ..Semantics::default() };
         assert_eq!(of(&declared, Some(true)), Consequence::Failure);
     }

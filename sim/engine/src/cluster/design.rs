@@ -3,7 +3,7 @@
 //! Most implementations never break such a rule, so the [trial](super::trial) only runs on demand, and once for each
 //! implementation. It has a thread of its own, since the state of the run that waits for it is local to its thread.
 //!
-//! Invariant: the answer depends only on the implementation, and not on the run that asks first.
+//! Invariant: the answer does not depend on the settings or the seed of the run that asks first.
 
 use std::{
     sync::{Arc, Mutex, OnceLock, PoisonError, Weak},

@@ -58,7 +58,7 @@ impl Feature {
             Self::LeadershipTransfers => trial.accepts_any(vec![Control::Transfer(trial.follower()?)])?,
             Self::PreVotes => trial.has_sent(MessageKind::RequestPreVote),
             Self::Snapshots => trial.accepts_any(vec![Control::Snapshot])?,
-            Self::Leases => trial.reads_alone()?,
+            Self::Leases => trial.has_lease()?,
             Self::CheckQuorum => trial.steps_down_alone(),
             Self::LeaderStickiness => trial.outlasts_candidate()?,
             Self::PromptElections => trial.campaigns_promptly()?,
@@ -167,6 +167,9 @@ const SEED: u64 = 0;
 
 /// How many of its longest election timeouts a cluster may take to serve a client.
 const PATIENCE: u64 = 60;
+
+/// After how many election timeouts in office a leader has a lease, if it ever has one.
+const SETTLED_TIMEOUTS: u64 = 5;
 
 /// How many writes a follower misses, to see whether they are sent in several messages.
 const MISSED_WRITES: u64 = 8;
@@ -298,6 +301,18 @@ impl Trial {
 
     fn has_sent(&self, kind: MessageKind) -> bool {
         self.cluster.messages().iter().any(|message| message.payload.known_kind() == kind)
+    }
+
+    /// Some leaders only rely on their lease after a while in office.
+    fn has_lease(&mut self) -> Option<bool> {
+        if self.reads_alone()? {
+            return Some(true);
+        }
+        for from in self.cluster.ids() {
+            _ = self.cluster.apply(Action::Mend { from, to: self.leader });
+        }
+        self.pass(self.election_timeout() * SETTLED_TIMEOUTS, |_| false);
+        Some(leads(&self.cluster, self.leader) && self.reads_alone() == Some(true))
     }
 
     /// Whether the leader answers a read just after it was cut off. `None` if it answers none before,

@@ -206,6 +206,19 @@ pub(super) fn assert_watched(rule: &str, design: &[Edit], bug: &[Edit], cluster:
 
 #[test]
 #[ignore = "needs node"]
+fn a_lease_that_only_a_settled_leader_uses_is_recognised() {
+    let settled = (
+        "|| this.now - this.peer(id).heard",
+        "|| this.now > 4 * this.electionTicks && this.now - this.peer(id).heard",
+    );
+    let raft = raft("late-lease", &[&CLOCK[..], &LEASE_FOLLOWERS, &[HALF_A_TIMEOUT, settled]].concat(), "");
+    let reads_alone =
+        r#"run_for("600ms"), get(key: "x"), deliver(from: c1), deliver(to: c1), expect(not(waiting(c1)))"#;
+    assert_passes(&raft, "", reads_alone);
+}
+
+#[test]
+#[ignore = "needs node"]
 fn a_deviation_for_a_lease_does_not_allow_one_without_an_end() {
     let edits = [&CLOCK[..], &LEASE_FOLLOWERS, &[FOR_EVER]].concat();
     let raft = raft(

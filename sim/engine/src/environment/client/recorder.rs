@@ -77,7 +77,7 @@ pub trait Recorder {
     }
 
     /// Returns a function that makes recorders like this one, for trials. Without it, the rules that depend on a
-    /// feature only apply if they are declared or enforced.
+    /// feature only warn, unless they are declared or enforced.
     fn factory(&self) -> Option<MakeRecorder> {
         None
     }
