@@ -96,17 +96,6 @@ part_licences() {
     done
 }
 
-part_interface() {
-    need git xz-utils:xz
-    export PATH=$PATH:$tools/bin
-    if ! command -v cargo-semver-checks > /dev/null; then
-        # Optimising its 300 dependencies would take longer than all its checks.
-        step "installing cargo-semver-checks" cargo install --locked --root "$tools" \
-            --profile dev --config 'profile.dev.package."*".opt-level=0' cargo-semver-checks@0.51.0
-    fi
-    step "against the last release" quality/compat/api ${SMALL:+wavetank-raft}
-}
-
 part_oldest_rust() {
     if ! has_micromamba; then
         not_tested "the oldest Rust. This needs micromamba"

@@ -525,7 +525,7 @@ mod tests {
     }
 
     #[test]
-    fn no_deviation_is_advised_from_a_safety_property_or_a_rule_that_the_raft_has_asked_for() {
+    fn a_deviation_is_advised_from_a_rule_and_never_from_a_safety_property() {
         let opened = What::Opened { backdrop: Backdrop::default().into() };
         let trace = [Event { event: 0, time: Time::ZERO, cause: None, what: opened }];
         let is_advised = |name: Option<&str>| {
@@ -534,7 +534,7 @@ mod tests {
             texts(&rule(&violation, &trace)).iter().any(|line| line.starts_with("to allow it: harness."))
         };
         assert!(is_advised(Some("vote-durable")) && is_advised(Some("term-by-election")));
-        assert!(!is_advised(Some("leadership-kept")) && !is_advised(None));
+        assert!(is_advised(Some("leadership-kept")) && !is_advised(None));
         let properties = ["ElectionSafety", "LogMatching", "LeaderCompleteness", "StateMachineSafety"];
         assert!(invariants::RULES.iter().all(|rule| !properties.contains(&rule.check)));
     }

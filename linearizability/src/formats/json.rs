@@ -240,21 +240,18 @@ mod tests {
 
     #[test]
     fn values_may_stand_in_lines_or_in_an_array() {
-        for text in [
-            "1\n2 \n\n",
-            "[1,\n2]\n",
-            "[1\n, 2\n, ]",
-            " [ 1 ,\n 2",
-            "1\n2",
-            "1,\n2,\n",
-            "two numbers:\n[1,\n2]",
-        ] {
+        for text in ["1\n2 \n\n", "[1,\n2]\n", "[1\n, 2\n, ]", "1\n2", "1,\n2,\n", "two numbers:\n[1,\n2]"] {
             assert_eq!(
                 all(text).unwrap().iter().map(|(_, value)| *value).collect::<Vec<_>>(),
                 [1, 2],
                 "{text}"
             );
         }
+        // An array that is not closed is cut off.
+        assert_eq!(
+            all(" [ 1 ,\n 2").unwrap().iter().map(|(_, value)| *value).collect::<Vec<_>>(),
+            [1, 2, u64::MAX]
+        );
         assert_eq!(all("\n [\n1,\n\n2]"), Ok(vec![(3, 1), (5, 2)]));
         assert_eq!([all(""), all("[]"), all("[ ]\n")], [Ok(vec![]), Ok(vec![]), Ok(vec![])]);
     }

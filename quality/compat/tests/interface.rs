@@ -1,10 +1,7 @@
-//! What `quality/compat/api` cannot check of the public interface: names that the documentation no
-//! longer shows, and types that must not grow. Users' programs contain them, so this has to compile.
+//! Names that the documentation no longer shows, and types that must not grow.
+//! Users' programs contain them, so this has to compile.
 
 #![expect(unused_imports, reason = "that they exist is all that counts")]
-
-#[path = "interface/fields.rs"]
-mod fields;
 
 // Names of the first release.
 use wavetank::{

@@ -137,7 +137,12 @@ impl Implementation for OwnLease {
 
 #[test]
 fn a_lease_without_a_setting_is_respected_too() {
-    assert_stays_whole(Arc::new(OwnLease(core())), &script(&CLOCKS_BREAK_A_LEASE), names::LINEARIZABILITY);
+    // Otherwise the run would end before a client sees the stale read.
+    let program =
+        ["answer-current", "answer-recent"].iter().fold(Arc::new(OwnLease(core())) as _, |program, rule| {
+            wavetank_engine::cluster::implementation::deviating(program, rule, "for this test").unwrap()
+        });
+    assert_stays_whole(program, &script(&CLOCKS_BREAK_A_LEASE), names::LINEARIZABILITY);
 }
 
 /// Objects to every crash.
