@@ -77,7 +77,7 @@ pub const FINAL_RESTART: &str = "final_restart";
 pub const LOSS_PLANNED: &str = "loss_planned";
 /// The others have had to serve without one server until the end of a run.
 pub const SERVER_LOST: &str = "server_lost";
-/// That loss came after the cluster had recovered.
+/// A server was lost after the cluster had recovered. It may have come back.
 pub const FINAL_LOSS: &str = "final_loss";
 
 /// A process has opened the device for its Raft's facts.

@@ -218,7 +218,7 @@ impl Audit<'_> {
         self.property(
             "the cluster survives the loss of a server",
             "the loss of a server",
-            &[(!self.service.no_failover, "`NoFailover`"), (was_lost, "no run lost one")],
+            &[(!self.service.no_failover, "`NoFailover`"), (was_lost, "no run tested it")],
         );
         self.require(
             self.has(seen::LOSS_PLANNED),

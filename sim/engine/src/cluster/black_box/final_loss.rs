@@ -25,10 +25,15 @@ impl Cluster {
             Server::Follower => Some(*id) != leader,
             Server::LastCrashed => Some(*id) == last_crashed,
         };
-        let mut expendable = state.roster.intact_members();
-        expendable.retain(|id| state.roster.may_damage(*id));
+        let expendable = self.expendable_members();
         // If no leader is known, the first member is the most likely one.
         expendable.iter().copied().find(is_wanted).or(expendable.first().copied())
+    }
+
+    /// Returns the members without any one of which a majority remains.
+    pub(crate) fn expendable_members(&self) -> Vec<NodeId> {
+        let roster = &self.world.service.roster;
+        roster.intact_members().into_iter().filter(|id| roster.may_damage(*id)).collect()
     }
 
     /// Kills this server, and keeps clients from asking it.
@@ -36,7 +41,6 @@ impl Cluster {
         // It may have halted already.
         _ = self.apply(Action::Crash(victim));
         self.world.service.roster.lost = Some(victim);
-        self.count(service_branches::SERVER_LOST);
         self.count(service_branches::FINAL_LOSS);
     }
 

@@ -11,6 +11,7 @@ use wavetank_process::{
 use crate::{
     cluster::{
         Cluster,
+        action::Demand,
         black_box_state::{ServiceState, Setup, roster::Roster},
     },
     environment::time::Span,
@@ -73,12 +74,18 @@ impl<'a> AsService<'a> {
         active.filter_map(|client| Some((client.id(), client.only()?))).collect()
     }
 
-    /// Returns the server that was lost after the cluster had recovered. It is the only one whose prober was not
-    /// replaced, which a replayed recording shows too.
-    pub(crate) fn finally_lost(self) -> Option<NodeId> {
+    /// Returns the server without which the cluster has to meet this demand, after it had recovered.
+    ///
+    /// A recording has this loss as a crash that is followed by new probers for all other members.
+    pub(crate) fn finally_lost(self, demand: Demand) -> Option<NodeId> {
+        // During other demands the probers are stopped, and each remains only until its last request ends.
+        if demand != Demand::Service {
+            return None;
+        }
         let probers = Some(self.probers()).filter(|probers| !probers.is_empty())?;
-        let mut ever_probed = self.cluster.all_clients().filter_map(|client| client.only());
-        ever_probed.find(|server| probers.iter().all(|(_, probed)| probed != server))
+        let is_unprobed = |server: &NodeId| probers.iter().all(|(_, probed)| probed != server);
+        let ever_probed = self.cluster.all_clients().filter_map(|client| client.only());
+        ever_probed.filter(is_unprobed).find(|server| !self.cluster.server(*server).is_up())
     }
 
     pub(crate) fn restored_snapshots(self) -> u64 {

@@ -100,7 +100,8 @@ fn outlier(cluster: &Cluster) -> Option<Unsettled> {
 pub(super) fn check(cluster: &mut Cluster, demand: Demand, has_status: bool) {
     let Some(Unsettled { kind, mut servers, words }) = unsettled(cluster, demand) else { return };
     let is_outage = [Unsettled::CLIENT_NOT_SERVED, Unsettled::MEMBER_DOES_NOT_SERVE].contains(&kind);
-    let indispensable = cluster.as_service().finally_lost().filter(|_| is_outage);
+    let finally_lost = cluster.as_service().finally_lost(demand);
+    let indispensable = finally_lost.filter(|_| is_outage);
     let last_exit = cluster.ids().find_map(|id| match last_error(cluster, id)? {
         LastError::Exit(line) => Some(line),
         LastError::Call(_) => None,
@@ -116,7 +117,7 @@ pub(super) fn check(cluster: &mut Cluster, demand: Demand, has_status: bool) {
         ..About::default()
     });
     let mut message = format!("{words}{DESPITE_HEALING}");
-    let lost = cluster.lost_member().or(cluster.as_service().finally_lost());
+    let lost = cluster.lost_member().or(finally_lost);
     message.extend(lost.map(|lost| format!(", except that {lost} stays down")));
     if !cluster.as_service().roster().damaged.is_empty() {
         message += &format!(", except for the damage to {}", listed(&cluster.as_service().roster().damaged));
@@ -177,7 +178,9 @@ fn awaited_function(cluster: &Cluster, kind: &str) -> Option<&'static str> {
     match kind {
         _ if !cluster.as_service().is_set_up() => Some(SETUP),
         Unsettled::MEMBER_DOES_NOT_SERVE if starting_member(cluster).is_some() => Some(STARTED),
-        Unsettled::MEMBER_DOES_NOT_SERVE if cluster.as_service().finally_lost().is_none() => Some(FINAL),
+        Unsettled::MEMBER_DOES_NOT_SERVE if cluster.as_service().finally_lost(Demand::Service).is_none() => {
+            Some(FINAL)
+        }
         _ => None,
     }
 }

@@ -24,7 +24,8 @@ pub(super) const PLAN: RecoveryPlan = RecoveryPlan {
         Run::check_history,
         Run::lose_server,
         Run::await_formation,
-        Run::lose_server_again,
+        Run::lose_next_member,
+        Run::count_loss,
     ],
     wait: Run::wait_for_service,
     factor_name: "`RecoveryFactor`",
@@ -46,6 +47,17 @@ const PAUSE_DIVISOR: u64 = 20;
 /// The time limit suits a prober that reads this many keys. Each further one adds an election timeout.
 const USUAL_KEYS: u64 = 24;
 
+/// How far the test of failover has come.
+#[derive(Debug, Default)]
+pub(super) struct Losses {
+    /// The server that is down for this test.
+    down: Option<NodeId>,
+    /// The server whose loss has caused the one outage that is forgiven.
+    reprieved: Option<NodeId>,
+    /// The servers that have been lost since that outage.
+    since_reprieve: Vec<NodeId>,
+}
+
 impl Run {
     /// Begins the next step if the demand is met. Otherwise runs the next event, or checks the
     /// demand once the deadline has passed. Only the first loss of a server gets a second chance.
@@ -58,11 +70,13 @@ impl Run {
                 synchronise_clocks(&mut self.cluster);
             }
             _ = self.injector.step(&mut self.cluster);
-        } else if let (Some(lost), None) = (self.cluster.as_service().finally_lost(), self.recovery.reprieved)
-        {
-            self.recovery.reprieved = Some(lost);
+        } else if demand != Demand::Service || self.recovery.losses.down.is_none() {
+            self.check_demand(demand);
+        } else if self.recovery.losses.reprieved.is_none() {
+            self.recovery.losses.reprieved = self.recovery.losses.down;
             self.begin_next_step();
         } else {
+            self.cluster.count(service_branches::SERVER_LOST);
             self.check_demand(demand);
         }
     }
@@ -174,14 +188,44 @@ impl Run {
     }
 
     /// A cluster may serve before all its members vote, since some designs promote them only after a while. So one
-    /// that has not survived the loss gets its server back, and time to finish forming.
+    /// that has not survived the loss gets its server back, and time to finish forming. So it does after each
+    /// further loss, which may have demoted that server.
     fn await_formation(&mut self) -> Option<Stage> {
-        self.cluster.undo_final_loss(self.recovery.reprieved?);
+        self.recovery.losses.reprieved?;
+        if self.untested_members().is_empty() {
+            return None;
+        }
+        self.cluster.undo_final_loss(self.recovery.losses.down.take()?);
         Some(Stage::Rest { demand: None, until: self.service_deadline() })
     }
 
-    fn lose_server_again(&mut self) -> Option<Stage> {
-        self.probe_without(self.recovery.reprieved?)
+    /// The return of a server may move the role that the cluster depends on. So after an outage, this step and the
+    /// previous one repeat until each member has been lost. The most likely culprits come first.
+    fn lose_next_member(&mut self) -> Option<Stage> {
+        let reprieved = self.recovery.losses.reprieved?;
+        let expendable = self.cluster.expendable_members();
+        let candidates = self.untested_members().into_iter().filter(|id| expendable.contains(id));
+        let leader = self.cluster.leading_server().map(|leader| leader.id);
+        let victim = candidates.min_by_key(|id| (Some(*id) != leader, *id != reprieved))?;
+        self.recovery.losses.since_reprieve.push(victim);
+        self.recovery.begun_steps -= 2;
+        self.probe_without(victim)
+    }
+
+    /// Returns the members that are up, and have not been lost since the outage.
+    fn untested_members(&self) -> Vec<NodeId> {
+        let mut members = self.cluster.as_service().roster().intact_members();
+        members.retain(|id| !self.recovery.losses.since_reprieve.contains(id));
+        members
+    }
+
+    /// If the last victim is back, some member could not be lost without losing the majority. Such a run has not
+    /// explained its outage, and is no evidence of failover.
+    fn count_loss(&mut self) -> Option<Stage> {
+        if self.recovery.losses.down.is_some() {
+            self.cluster.count(service_branches::SERVER_LOST);
+        }
+        None
     }
 
     fn probe_without(&mut self, victim: NodeId) -> Option<Stage> {
@@ -189,6 +233,7 @@ impl Run {
         self.cluster.apply(Action::StopClients).ok()?;
         give_up_requests(&mut self.cluster);
         self.cluster.lose_finally(victim);
+        self.recovery.losses.down = Some(victim);
         self.probe_members()
     }
 }
