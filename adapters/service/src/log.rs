@@ -44,6 +44,9 @@ const MAX_PROBLEMS: usize = 100;
 /// The size of the log is reported in steps of this many bytes.
 const REPORTED_BYTES: u64 = 1 << 16;
 
+/// An announced exit that follows a thread's panic gets as much time as this one.
+const EXIT_AFTER_PANIC: Exit = Exit { code: 1, manner: Manner::Plain };
+
 /// What one start of a service has printed.
 #[derive(Default)]
 pub(crate) struct Log {
@@ -206,7 +209,7 @@ impl Log {
         self.uptime += LAST_MOMENT;
     }
 
-    /// The process has exited as expected, so a panic in its last moment is a part of that exit.
+    /// The process has exited as expected, so a panic that has led up to it is a part of that exit.
     pub(crate) fn excuse_panic(&mut self) {
         self.panic.clear();
     }
@@ -215,7 +218,11 @@ impl Log {
     /// for which the process will now do nothing by itself.
     pub(crate) fn take_survived_panic(&mut self, rest: Duration) -> Option<CrashInfo> {
         let began = self.panic.first()?.uptime;
-        if self.uptime + rest - began < LAST_MOMENT {
+        let age = self.uptime - began;
+        // Any input may lead to an announced exit, so the rest does not count. Repeating the line gains no time.
+        let awaits_exit =
+            self.excuses(EXIT_AFTER_PANIC) && age < LAST_MOMENT + time_to_exit(EXIT_AFTER_PANIC);
+        if awaits_exit || age + rest < LAST_MOMENT {
             return None;
         }
         let mut lines = mem::take(&mut self.panic);

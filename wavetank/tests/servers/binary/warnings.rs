@@ -31,6 +31,19 @@ fn a_panic_that_the_process_survives_fails_the_run() {
 }
 
 #[test]
+fn a_panic_that_announces_an_exit_has_the_time_for_that_exit() {
+    let after_panic = |rest: &str| {
+        let panic = r#"puts("thread 'worker' panicked at src/worker.rs:7:5:\nthe lease is over");"#;
+        let subject = program(&format!("void run(void) {{ {panic} {rest} }}"));
+        subject.with(r#"expected_exits: ["lease is over"]"#).play(&[WAIT; 12])
+    };
+    after_panic("sleep(8); exit(1);").passes().shows(&["exits as expected"]);
+    for survival in ["for (;;) sleep(1);", r#"for (;;) sleep(1), puts("the lease is over");"#] {
+        after_panic(survival).violates("Panic", &["one of its threads panics"]);
+    }
+}
+
+#[test]
 fn a_scenario_runs_the_check_after_the_final_reads() {
     let check = r#"check = lambda r: "last: " + r.history[-1]["op"] if any(c["op"] == "final" for c in r.history) else None"#;
     client(check, "requests: [get, put, final, check]").start().violates("History", &["last: "]);
