@@ -119,7 +119,7 @@ pub struct Recording<I, O> {
     /// The process name of each client that the file identifies by name rather than by number.
     pub names: BTreeMap<ClientId, String>,
     /// The largest amount, in nanoseconds, by which an event's timestamp precedes that of an event
-    /// earlier in the file. This is 0 if the events have no timestamps or a clock went backwards.
+    /// earlier in the file. This is 0 if a timestamp is missing or a clock went backwards.
     pub disorder_ns: u64,
     /// Whether the events are ordered by file position or by timestamp.
     pub order: Order,
@@ -144,7 +144,7 @@ impl<I, O> Recording<I, O> {
         let times = order::Times::of(&history);
         Ok(Self {
             disorder_ns: times.as_ref().map_or(0, |times| times.disorder_ns),
-            order: times.map_or(Order::File, |times| times.order()),
+            order: times.unwrap_or_else(|| order::Times::widest(&history)).order(),
             history,
             initial: None,
             contents,

@@ -389,6 +389,16 @@ impl<I, O> History<I, O> {
         History { events, operations: operations.collect(), open, notes }
     }
 
+    /// The same history, in which each operation has a client of its own.
+    #[cfg(feature = "formats")]
+    pub(crate) fn with_separate_clients(mut self) -> Self {
+        for operation in &mut self.operations {
+            operation.client = ClientId(operation.id.0);
+        }
+        self.open = self.open.values().map(|id| (ClientId(id.0), *id)).collect();
+        self
+    }
+
     /// A history of these events of this one, in this order. An operation's invocation comes first,
     /// and the events of a client keep their order. A note stands `after` an event of the new
     /// history, or is left out.

@@ -3,6 +3,8 @@
 //! The verdict depends on the order in which events occurred. Some files list them in a different
 //! order, for example grouped by client. In that case, the events are ordered by their timestamps.
 
+use std::collections::BTreeMap;
+
 use super::{ReadError, ReadProblem, Recording};
 use crate::{
     hash::Lookup,
@@ -37,6 +39,21 @@ pub(super) struct Times {
     by_event: Vec<(u64, u8)>,
     /// How long before an earlier event in the file an event happened, at most.
     pub(super) disorder_ns: u64,
+    /// The time from the earliest event to the latest one.
+    length_ns: u64,
+}
+
+/// Returns the client, the kind and the recorded time of each event.
+fn stamped<I, O>(history: &History<I, O>) -> impl Iterator<Item = (ClientId, EventKind, Option<u64>)> {
+    history.events().iter().filter_map(|event| {
+        let operation = history.operation(event.operation)?;
+        let told = match (event.kind, &operation.ending) {
+            (EventKind::Invoke, _) => Some(operation.invoked_at_ns),
+            (_, Ending::Completed { at_ns, .. }) => Some(*at_ns),
+            _ => None,
+        };
+        Some((operation.client, event.kind, told))
+    })
 }
 
 impl Times {
@@ -44,16 +61,7 @@ impl Times {
     /// client's clock was set back. An event without an answer counts as simultaneous with the one
     /// before it, which changes no verdict.
     pub(super) fn of<I, O>(history: &History<I, O>) -> Option<Self> {
-        let mut events = history.events().iter().filter_map(|event| {
-            let operation = history.operation(event.operation)?;
-            let told = match (event.kind, &operation.ending) {
-                (EventKind::Invoke, _) => Some(operation.invoked_at_ns),
-                (_, Ending::Completed { at_ns, .. }) => Some(*at_ns),
-                _ => None,
-            };
-            Some((operation.client, event.kind, told))
-        });
-        Self::of_events(&mut events)
+        Self::of_events(&mut stamped(history))
     }
 
     /// The same, from the client, the kind and the recorded time of each event.
@@ -82,14 +90,55 @@ impl Times {
             }
             by_event.push((time, turn));
         }
-        Some(Self { by_event, disorder_ns })
+        let times = by_event.iter().map(|(time, _)| *time);
+        let length_ns = times.clone().max().unwrap_or_default() - times.min().unwrap_or_default();
+        Some(Self { by_event, disorder_ns, length_ns })
+    }
+
+    /// Times for any history. A request without a timestamp is as early as the other timestamps of
+    /// its client allow, and an answer as late. Once a client's clock was set back, its timestamps
+    /// count as missing. The operations of one client may overlap in these times.
+    pub(super) fn widest<I, O>(history: &History<I, O>) -> Self {
+        Self::widest_of_events(&mut stamped(history))
+    }
+
+    fn widest_of_events(events: &mut dyn Iterator<Item = (ClientId, EventKind, Option<u64>)>) -> Self {
+        #[derive(Default)]
+        struct Clock {
+            reading: u64,
+            was_set_back: bool,
+            /// The places of the answers that wait for the next reading.
+            untimed: Vec<usize>,
+        }
+        let (mut by_event, mut disorder_ns) = (Vec::<(u64, u8)>::new(), 0);
+        let (mut earliest, mut latest) = (u64::MAX, 0);
+        let mut clocks = Lookup::<ClientId, Clock>::default();
+        for (client, kind, told) in events {
+            let clock = clocks.entry(client).or_default();
+            let told = told.filter(|told| 0 < *told);
+            clock.was_set_back |=
+                told.is_some_and(|told| USUAL_DISORDER_NS < clock.reading.saturating_sub(told));
+            let known = told.filter(|_| !clock.was_set_back).map(|told| told.max(clock.reading));
+            if let Some(time) = known {
+                clock.reading = time;
+                clock.untimed.drain(..).for_each(|place| by_event[place].0 = time);
+                (earliest, latest) = (time.min(earliest), time.max(latest));
+                disorder_ns = disorder_ns.max(latest - time);
+            }
+            // Simultaneous operations overlap.
+            if kind == EventKind::Invoke {
+                by_event.push((clock.reading, 0));
+            } else {
+                clock.untimed.extend(known.is_none().then_some(by_event.len()));
+                by_event.push((known.unwrap_or(u64::MAX), 1));
+            }
+        }
+        Self { by_event, disorder_ns, length_ns: latest.saturating_sub(earliest) }
     }
 
     /// Whether the file seems to have the events in another order than that in which they happened.
     pub(super) fn order(&self) -> Order {
-        let times = self.by_event.iter().map(|(time, _)| *time);
-        let length = times.clone().max().unwrap_or_default() - times.min().unwrap_or_default();
-        let usual = (length / UNUSUAL_PART).clamp(CLOCKS_DIFFER_NS, USUAL_DISORDER_NS);
+        let usual = (self.length_ns / UNUSUAL_PART).clamp(CLOCKS_DIFFER_NS, USUAL_DISORDER_NS);
         if usual < self.disorder_ns { Order::DoubtfulFile } else { Order::File }
     }
 
@@ -129,6 +178,20 @@ impl<I, O> Recording<I, O> {
         let times =
             Times::of(&self.history).ok_or_else(|| ReadError::new(1, "", ReadProblem::expected(expected)))?;
         Ok(Self { history: times.sort(self.history), order: Order::Time, ..self })
+    }
+
+    /// Like [`by_time`](Self::by_time), but accepts timestamps that are missing or go backwards.
+    ///
+    /// An operation without them lasts as long as the other timestamps of its client allow, so a
+    /// violation in the result does not depend on them. Since a client's operations may then overlap,
+    /// each gets a client of its own.
+    #[must_use]
+    pub fn by_known_times(self) -> Self {
+        if let Some(times) = Times::of(&self.history) {
+            return Self { history: times.sort(self.history), order: Order::Time, ..self };
+        }
+        let history = Times::widest(&self.history).sort(self.history.with_separate_clients());
+        Self { history, order: Order::Time, names: BTreeMap::new(), ..self }
     }
 
     /// The same recording, sorted by time if the file has another order than correct recordings.

@@ -275,7 +275,7 @@ impl Task<'_> {
                 |taken: &Taken, nodes| Some(read(taken).ok()?.judge(budget(nodes), &self.is_late).verdict);
             let doubt = match report.verdict {
                 Verdict::Linearizable { .. } => Doubt::find(&recorded.summary(), || {
-                    judge(&Taken { by_time: true, ..taken.clone() }, nodes)
+                    judge(&Taken { by_known_times: true, ..taken.clone() }, nodes)
                 }),
                 Verdict::Violation(_) | Verdict::Unknown { .. } => None,
             };

@@ -517,6 +517,35 @@ fn timestamps_in_another_order_matter_only_if_they_show_a_violation() {
 }
 
 #[test]
+fn timestamps_count_even_if_others_are_missing_or_go_back() {
+    // Each operation has its client, its request, its value and its seconds. 0 stands for no timestamp.
+    let check = |name: &str, operations: &[(u64, &str, &str, [u64; 2])]| {
+        let mut text = String::new();
+        for (client, function, value, seconds) in operations {
+            for (kind, second) in ["invoke", "ok"].into_iter().zip(seconds) {
+                let time = if *second == 0 { String::new() } else { format!(":time {second}000000000") };
+                text +=
+                    &format!("{{:process {client} :type :{kind} :f :{function} :value {value} {time}}}\n");
+            }
+        }
+        wavetank(&["check", &file(&format!("{name}.edn"), &text)])
+    };
+    let (write, early_read) = ((0, "write", "1", [20, 21]), (1, "read", "1", [10, 11]));
+    for (name, seconds) in [("no-end", [30, 0]), ("no-times", [0, 0]), ("set-back", [2, 3])] {
+        let last = (1, "read", "1", seconds);
+        check(name, &[write, early_read, last]).exited(3).says("show a violation");
+    }
+    // The next timestamp of a client limits an answer without one.
+    let (endless_read, other) = ((1, "read", "1", [10, 0]), (2, "write", "2", [30, 31]));
+    check("limited", &[write, endless_read, (1, "write", "3", [12, 13])]).exited(3);
+
+    check("endless", &[write, endless_read]).exited(0);
+    check("untimed", &[write, endless_read, (1, "read", "1", [0, 0]), other]).exited(0);
+    check("early-write", &[(0, "write", "1", [0, 21]), early_read, other]).exited(0);
+    check("stays-back", &[write, (1, "read", "1", [22, 23]), other, (1, "read", "2", [2, 24])]).exited(0);
+}
+
+#[test]
 fn a_failed_cas_need_not_have_compared() {
     let text = answered("write", "4", "4") + "0 :invoke :cas [4 6]\n0 :fail :cas [4 6]\n";
     let refused = file("refused-cas.txt", &text);

@@ -55,7 +55,8 @@ impl Doubt {
                 "record the history to its end. To check only the complete events, repair the file's end"
             }
             Self::ViolationByTime | Self::UnknownByTime => {
-                "if the timestamps are right, pass --by-time. If the order of the lines is right, remove the timestamps"
+                "if the timestamps are right, pass --by-time, which needs one on every request and response. If the order \
+                 of the lines is right, remove the timestamps"
             }
         }
     }

@@ -130,7 +130,13 @@ impl<S: Specification + 'static> Typed<S> {
 
     /// The history, with its events in the order that was asked for.
     fn taken(self, taken: &Taken) -> Result<Box<dyn Recorded>, ReadError> {
-        let recording = if taken.by_time { self.recording.by_time()? } else { self.recording };
+        let recording = if taken.by_time {
+            self.recording.by_time()?
+        } else if taken.by_known_times {
+            self.recording.by_known_times()
+        } else {
+            self.recording
+        };
         Ok(Box::new(Self { recording, ..self }))
     }
 }

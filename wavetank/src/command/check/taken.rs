@@ -10,6 +10,8 @@ pub(super) struct Taken {
     pub(super) reading: Reading,
     pub(super) initial: Option<String>,
     pub(super) by_time: bool,
+    /// Sorts by time even if some timestamps are missing or go backwards.
+    pub(super) by_known_times: bool,
     /// The options for this reading, beside those that were given.
     pub(super) options: Vec<String>,
     pub(super) supposing: Vec<String>,
@@ -24,7 +26,14 @@ impl Taken {
             nil_is_unknown: nil_unknown,
             ignores_quotes: ignore_quotes,
         };
-        Self { reading, initial: initial.clone(), by_time, options: Vec::new(), supposing: Vec::new() }
+        Self {
+            reading,
+            initial: initial.clone(),
+            by_time,
+            by_known_times: false,
+            options: Vec::new(),
+            supposing: Vec::new(),
+        }
     }
 
     /// The initial value of every key, spelt as this reading spells the values of the file.
