@@ -61,7 +61,18 @@ impl Scene<'_> {
         })
     }
 
+    /// Nobody has a link to itself, so the absence of such a message proves nothing.
+    fn require_different_ends(&self, messages: &Messages) -> Evaluation {
+        match self.filter(messages)? {
+            Filter { from: Some(from), to: Some(to), .. } if from == to => Err(Instead::Unjudged(format!(
+                "no message can match this condition, since `from` and `to` are both {from}: change one, or leave it out"
+            ))),
+            _ => Ok(()),
+        }
+    }
+
     pub(super) fn is_queued(&self, messages: &Messages) -> Evaluation {
+        self.require_different_ends(messages)?;
         if self.matching(messages, self.cluster.network().in_flight())?.is_empty() {
             return Err(Instead::Otherwise("no such message is queued".to_owned()));
         }
@@ -75,6 +86,7 @@ impl Scene<'_> {
         if expected == (0..=u64::MAX) {
             return Err(Instead::Unjudged("every number is at least 0: use `at_most`".to_owned()));
         }
+        self.require_different_ends(messages)?;
         let filter = self.filter(messages)?;
         let interceptor = self.cluster.network().interceptor.as_ref();
         Err(Instead::Otherwise(match interceptor.map_or(0, |interceptor| interceptor.sent(&filter)) {
