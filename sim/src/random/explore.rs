@@ -247,8 +247,9 @@ impl Summary {
     /// Returns what these runs have tested, if the implementation brings its own checks.
     #[doc(hidden)] // Internal.
     pub fn evidence(&self, program: &dyn Implementation) -> Option<Evidence> {
+        let declared = &program.declared();
         let of = |checks, branches| {
-            program.evidence(Counts { runs: self.runs(), passed: self.passed, checks, branches })
+            program.evidence(Counts { declared, runs: self.runs(), passed: self.passed, checks, branches })
         };
         let of_all = of(&self.checks, &self.branches)?;
         if self.passed_branches.is_empty() {

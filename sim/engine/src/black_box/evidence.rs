@@ -9,7 +9,7 @@
 use std::collections::BTreeSet;
 
 use wavetank_process::{
-    Semantics, Service, branches,
+    Declaration, Service, branches,
     counter::Counter,
     service::{Function, OperationKind, SILENT_LOG},
     service_branches as seen,
@@ -331,16 +331,16 @@ impl Audit<'_> {
             };
             return self.evidence.unchecked.push(format!("Raft's own invariants ({why})"));
         }
-        let semantics = Semantics { deviations: self.service.deviations.clone(), ..Semantics::default() };
+        let Declaration { semantics, enforces, .. } = self.counts.declared;
         for Property { check, rule, counter, claim, lack } in PROPERTIES {
             self.evidence.explained_checks.push((*check).to_owned());
             let is_required = rule.is_none_or(|rule| {
-                Consequence::of(rule, &semantics, &BTreeSet::new(), |_| None) == Consequence::Failure
+                Consequence::of(rule, semantics, enforces, |_| None) == Consequence::Failure
             });
             self.property(
                 claim,
                 claim,
-                &[(is_required, "allowed by `Deviations`"), (self.has(counter), lack)],
+                &[(is_required, "a deviation allows a breach"), (self.has(counter), lack)],
             );
         }
         if let groups @ 1.. = self.count(seen::GROUP_EXEMPT) {

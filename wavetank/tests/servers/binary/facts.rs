@@ -41,6 +41,14 @@ fn a_failure_shrinks_and_is_explained() {
 }
 
 #[test]
+fn a_rule_that_a_flag_allows_is_not_listed_as_checked() {
+    let claim = "syncs before promises";
+    raft("").explore_with(2, &["--without=all"]).lists(&[claim], &[]);
+    let allowed = raft("").explore_with(2, &["--without=all", "--allow-deviation=written-before-sent"]);
+    allowed.lists(&[], &[&format!("{claim} (a deviation allows a breach)")]);
+}
+
+#[test]
 fn an_invalid_report_ends_the_run() {
     let misspelt = r#"{"fact":"commited","index":1}"#;
     report(misspelt).violates("Unsupported", &["invalid Raft fact", "`committed`", misspelt]);

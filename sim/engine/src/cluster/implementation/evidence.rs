@@ -2,11 +2,15 @@
 
 use std::collections::BTreeMap;
 
+use wavetank_process::Declaration;
+
 use crate::checking::checks::CheckCounters;
 
 /// The counters of a number of runs.
 #[derive(Clone, Copy, Debug)]
 pub struct Counts<'a> {
+    /// What applied to these runs, including the rules that a wrapper allows or enforces.
+    pub declared: &'a Declaration,
     /// The number of runs.
     pub runs: u64,
     /// The number of runs that passed.
