@@ -252,6 +252,8 @@ mod tests {
             all(" [ 1 ,\n 2").unwrap().iter().map(|(_, value)| *value).collect::<Vec<_>>(),
             [1, 2, u64::MAX]
         );
+        // An array that is not closed is noted as cut off.
+        assert_eq!(all(" [ 1 ,\n 2"), Ok(vec![(1, 1), (2, 2), (2, u64::MAX)]));
         assert_eq!(all("\n [\n1,\n\n2]"), Ok(vec![(3, 1), (5, 2)]));
         assert_eq!([all(""), all("[]"), all("[ ]\n")], [Ok(vec![]), Ok(vec![]), Ok(vec![])]);
     }
