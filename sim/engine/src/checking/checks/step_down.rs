@@ -70,6 +70,8 @@ struct Follower {
     heard: [LocalTime; 2],
     /// What the follower's clock showed when a leader last told the follower to take over.
     told: LocalTime,
+    /// What its clock showed when it first heard from that leader.
+    heard_since: Unhashed<LocalTime>,
     /// What its clock showed at the last message that was neither entries nor a heartbeat.
     other_message: Unhashed<LocalTime>,
     /// Whether it has ever shown which server it follows.
@@ -118,6 +120,7 @@ impl Follower {
     fn note_leader(&mut self, term: Term, now: LocalTime) {
         if self.term < term {
             (self.term, self.heard) = (term, [now, LocalTime(0)]);
+            self.heard_since.0 = now;
         } else if self.term == term && self.heard[0] != now {
             self.heard = [now, self.heard[0]];
         }
@@ -125,7 +128,7 @@ impl Follower {
 
     /// A follower campaigns. Its timer may have expired before it handled the message of this
     /// event.
-    fn check_campaign(&self, Transition { server, before, now, .. }: Transition<'_>) -> Finding {
+    fn check_campaign(&self, Transition { server, before, now, cluster }: Transition<'_>) -> Finding {
         let lately = ago(server, server.election_timeout / 2);
         let is_told = lately < self.told || server.campaign_requested_at.is_some_and(|told| lately < told);
         let has_had_leader = self.term != Term(0);
@@ -140,6 +143,11 @@ impl Follower {
             let members = server.members();
             let is_leader_removed = before.leader.is_some_and(|leader| !members.votes(leader));
             if lately < self.other_message.0 || members.is_only_voter(server.id) || is_leader_removed {
+                return Finding::Unconcerned;
+            }
+            // The target of a transfer may wait until it has caught up, however long that takes.
+            let transfers = |other: &ObservedServer| Some(before.term) <= other.transfer_requested_in;
+            if self.heard_since.0 < self.told || cluster.iter().any(transfers) {
                 return Finding::Unconcerned;
             }
             // It may have timed out before the message arrived, and show the election only now.
