@@ -136,12 +136,16 @@ fn requests_of_web_pages_are_refused() {
         "host: localhost\r\norigin: http://shop.test",
         "host: localhost\r\norigin: http://localhost:3000",
         "host: localhost\r\norigin: null",
+        "host: localhost\r\nsec-fetch-site: cross-site",
+        "host: localhost\r\nsec-fetch-site: same-site",
     ] {
         for request in ["PUT /kv/there", "GET /dump", "DELETE /members/1", "GET /nothing"] {
             assert_eq!(status(request, head), "403", "{request} with {head}");
         }
     }
     assert_eq!(ask(address, "GET", "/kv/there", "", "").2, "yes");
+    assert_eq!(header(&ask(address, "GET", "/kv/there", "", ""), "x-content-type-options"), "nosniff");
+    assert_eq!(status("PUT /kv/there", "host: localhost\r\nsec-fetch-site: none"), "204");
     for host in ["LocalHost", "localhost:8000", "127.0.0.9:1", "[::1]:7101"] {
         assert_eq!(status("PUT /kv/there", &format!("host: {host}")), "204", "{host}");
     }
