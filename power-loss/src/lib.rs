@@ -79,6 +79,7 @@ mod raft_log;
 #[cfg(feature = "raft")]
 mod storage;
 mod cargo;
+mod shell;
 mod place;
 mod process;
 mod recording;

@@ -9,7 +9,7 @@ use std::{
     thread,
 };
 
-use crate::cargo;
+use crate::{cargo, shell::quoted};
 
 thread_local! {
     /// How many tests this thread has begun: a test function may contain several.
@@ -53,7 +53,7 @@ impl Place {
         let variables = variables.iter().map(|(name, value)| format!("{name}={} ", quoted(value)));
         let variables: String = variables.collect();
         let Some(test) = self.test() else {
-            let words: Vec<_> = env::args().map(|word| quoted(&word)).collect();
+            let words: Vec<_> = env::args().map(|word| quoted(&word).into_owned()).collect();
             return format!("{variables}{}", words.join(" "));
         };
         let executable = env::current_exe().unwrap_or_default();
@@ -92,11 +92,6 @@ fn program() -> Option<String> {
     let is_hash = |hash: &str| hash.len() == 16 && hash.chars().all(|c| c.is_ascii_hexdigit());
     let plain = name.rsplit_once('-').filter(|(_, hash)| is_hash(hash)).map(|(name, _)| name);
     Some(plain.unwrap_or(name).to_owned())
-}
-
-/// A word as a shell understands it.
-fn quoted(word: &str) -> String {
-    shlex::try_quote(word).unwrap_or(word.into()).into_owned()
 }
 
 #[cfg(test)]

@@ -1,0 +1,1 @@
+../../wavetank/src/shell.rs
