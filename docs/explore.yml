@@ -1,5 +1,6 @@
 # Runs the exam for every pull request. Every night, it also explores new seeds on eight machines, and
-# merges the results. Only failures that are not in known.ron fail a job: see known-failures.md.
+# merges the results. A job fails on a failure that is not in known.ron (see known-failures.md), and
+# on an inconclusive result, such as that of an interrupted shard.
 # Copy this file to .github/workflows/. The page of a run shows a summary. The artifacts `exam` and `night`
 # hold report.html and the scenarios: unpack one in your checkout to run the report's commands.
 on:
@@ -8,16 +9,30 @@ on:
   workflow_dispatch:
 env:
   # The command for your Raft in Rust: see "Use the command on your Raft" in your-raft.md.
-  # For another language, write `wavetank`. Add steps to all jobs that install it and build your
-  # program, and add `./my-raft` after `exam` and `explore`.
+  # For another language, write `./wavetank`. In the job `build`, install it there, build your program,
+  # and pack both. Add `./my-raft` after `exam` and `explore`.
   # For a service, do the same, and replace `exam ./my-raft` with `explore ./my-service --until 3m`.
   # For Go, install an exact version, such as `go-version: "1.26.8"`: the run of a seed depends on it.
-  COMMAND: cargo run --release --example cluster --
+  COMMAND: target/release/examples/cluster
 jobs:
-  exam:
+  # All jobs share one build. Two builds of the same source may differ, which makes `merge` inconclusive.
+  build:
     runs-on: ubuntu-latest
     steps:
       - uses: actions/checkout@v6
+      - run: cargo build --release --example cluster
+      # An artifact keeps no permissions, but an archive does.
+      - run: tar -cf build.tar "$COMMAND"
+      - uses: actions/upload-artifact@v6
+        with: { name: build, path: build.tar }
+  exam:
+    needs: build
+    runs-on: ubuntu-latest
+    steps:
+      - uses: actions/checkout@v6
+      - uses: actions/download-artifact@v7
+        with: { name: build }
+      - run: tar -xf build.tar
       - run: $COMMAND exam --known known.ron --html report.html --markdown summary.md
       - if: always() && hashFiles('summary.md') != ''
         run: cat summary.md >> "$GITHUB_STEP_SUMMARY"
@@ -30,11 +45,15 @@ jobs:
             found
             target/wavetank
   explore:
+    needs: build
     if: github.event_name != 'pull_request'
     strategy: { fail-fast: false, matrix: { shard: [1, 2, 3, 4, 5, 6, 7, 8] } }
     runs-on: ubuntu-latest
     steps:
       - uses: actions/checkout@v6
+      - uses: actions/download-artifact@v7
+        with: { name: build }
+      - run: tar -xf build.tar
       # Each run of the workflow has a new number, and so new seeds.
       - run: >-
           $COMMAND explore --known known.ron --until 10m --first-seed ${{ github.run_number }}000000000
@@ -48,6 +67,9 @@ jobs:
     runs-on: ubuntu-latest
     steps:
       - uses: actions/checkout@v6
+      - uses: actions/download-artifact@v7
+        with: { name: build }
+      - run: tar -xf build.tar
       - uses: actions/download-artifact@v7
         with: { path: shards, pattern: "shard-*" }
       - run: $COMMAND merge shards/* --known known.ron --html report.html --markdown summary.md
