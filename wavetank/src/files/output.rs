@@ -36,6 +36,13 @@ const PAGE_MARK: &str = "<!-- a page by wavetank -->\n";
 /// The first line of a history. It is a note, which has no effect on a verdict.
 const HISTORY_MARK: &str = "{\"event\":\"note\",\"time_ns\":0,\"text\":\"a history by wavetank\"}\n";
 
+/// The first lines of the trace of a test, and of the results of its exam.
+const TRACE_MARK: &str = "# a trace by wavetank\n";
+const ANSWERS_MARK: &str = "# the results of an exam by wavetank\n";
+
+/// The name of the folder, in the build directory, to which tests write by default.
+pub(crate) const FOLDER_FOR_TESTS: &str = "wavetank";
+
 /// The parts of the template that every page without a mark has had, in all releases.
 const EARLIER_PAGE: [&str; 4] = [
     "<!DOCTYPE html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n\
@@ -84,11 +91,13 @@ impl OutputKind {
         match self {
             Self::Page => text.replacen(DOCTYPE, &format!("{DOCTYPE}{PAGE_MARK}"), 1).into(),
             Self::History => format!("{HISTORY_MARK}{text}").into(),
+            Self::Trace => format!("{TRACE_MARK}{text}").into(),
+            Self::Answers => format!("{ANSWERS_MARK}{text}").into(),
             Self::Profile => match first_line_number(text) {
                 Some(start) => format!("{}{PROFILE_PADDING}{}", &text[..start], &text[start..]).into(),
                 None => text.into(),
             },
-            Self::Run | Self::Summary | Self::Trace | Self::Answers | Self::KnownFailures => text.into(),
+            Self::Run | Self::Summary | Self::KnownFailures => text.into(),
         }
     }
 
@@ -105,11 +114,14 @@ impl OutputKind {
             Self::Page => {
                 text.starts_with(EARLIER_PAGE[0]) && EARLIER_PAGE.iter().all(|part| text.contains(part))
             }
+            Self::Trace | Self::Answers if !folder.ends_with(FOLDER_FOR_TESTS) => false,
+            Self::Trace => text.starts_with("# seed ") || text.starts_with("# wavetank refuses to run seed "),
+            Self::Answers => text.starts_with("exam of "),
             _ if !is_in_our_folder => false,
             Self::Run => text.starts_with("Scenario(\n    implementation: \"") && !generated::has_stamp(text),
             Self::History => text.starts_with(r#"{"event":"invoke","op":1,"client":"#),
             Self::Profile => text.starts_with(PROFILE_MARK) && first_line_number(text).is_some(),
-            Self::Summary | Self::Trace | Self::Answers | Self::KnownFailures => false,
+            Self::Summary | Self::KnownFailures => false,
         }
     }
 
@@ -125,8 +137,8 @@ impl OutputKind {
                 // Without blocks, there is nothing to lose.
                 text.starts_with(PROFILE_MARK) && is_padded || text.trim_end() == PROFILE_MARK
             }
-            Self::Trace => text.starts_with("# seed ") || text.starts_with("# wavetank refuses to run seed "),
-            Self::Answers => text.starts_with("exam of "),
+            Self::Trace => text.starts_with(TRACE_MARK),
+            Self::Answers => text.starts_with(ANSWERS_MARK),
             Self::KnownFailures => true,
         }
     }
@@ -161,4 +173,26 @@ fn first_line_number(text: &str) -> Option<usize> {
     let (file, numbers) = rest.lines().next()?.rsplit_once(':')?;
     let is_block = numbers.split(['.', ',', ' ']).filter(|number| number.parse::<u64>().is_ok()).count() == 6;
     is_block.then_some(mode.len() + 1 + file.len() + 1)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{env, fs, process};
+
+    use super::*;
+
+    #[test]
+    fn the_first_words_of_a_trace_or_an_exam_are_no_mark() {
+        let folder = env::temp_dir().join(format!("wavetank-marks-{}", process::id()));
+        fs::create_dir_all(folder.join(FOLDER_FOR_TESTS)).unwrap();
+        for (kind, text) in [(OutputKind::Trace, "# seed 3 is odd"), (OutputKind::Answers, "exam of May")] {
+            let [users, earlier, ours] =
+                ["notes", "wavetank/earlier", kind.name()].map(|name| folder.join(name));
+            fs::write(&users, text).unwrap();
+            fs::write(&earlier, text).unwrap();
+            kind.write(&ours, text).unwrap();
+            assert_eq!([users, earlier, ours].map(|path| kind.may_replace(&path)), [false, true, true]);
+        }
+        fs::remove_dir_all(folder).unwrap();
+    }
 }

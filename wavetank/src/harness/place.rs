@@ -123,7 +123,7 @@ fn plain(name: &str) -> String {
 pub(super) fn usual_directory() -> PathBuf {
     let executable = env::current_exe().ok();
     let target = executable.as_deref().and_then(target_of);
-    target.map_or_else(env::temp_dir, Path::to_owned).join("wavetank")
+    target.map_or_else(env::temp_dir, Path::to_owned).join(crate::files::output::FOLDER_FOR_TESTS)
 }
 
 fn target_of(executable: &Path) -> Option<&Path> {

@@ -286,7 +286,7 @@ fn the_file_holds_the_whole_trace() {
     let text = fs::read_to_string(path).expect("it was written");
     let lines = failed.report.trace.iter().filter(|event| event.what.has_line());
     let lines = lines.map(|line| line.to_string().lines().count()).sum::<usize>();
-    assert_eq!(text.lines().count(), 4 + lines);
+    assert_eq!(text.lines().count(), 5 + lines);
     assert_says(&text, &["violates Panic", "3 servers", "WAVETANK_SEED=3", "60 inputs are too many"]);
     let WrittenFile::Written(path) = &failed.page_file else { panic!("{:?}", failed.page_file) };
     let page = fs::read_to_string(path).expect("it was written");
