@@ -41,8 +41,8 @@ pub use piped::Piped;
 // For the simulator and its command.
 #[doc(hidden)] // Internal.
 pub use program::{
-    ANSWER_SECONDS, FirstItem, Subprocess, command_line, earlier_hangs, end_programs, hangs, is_any_running,
-    plain_words, set_debugged, set_first_items, start_as, stop_waiting_when,
+    ANSWER_SECONDS, FirstItem, Subprocess, answers_with_open, command_line, earlier_hangs, end_programs,
+    hangs, is_any_running, plain_words, set_debugged, set_first_items, start_as, stop_waiting_when,
 };
 pub use trial::cannot_start;
 #[doc(hidden)] // Internal.

@@ -6,6 +6,7 @@ mod aliases;
 mod variables;
 mod group;
 mod usage;
+mod answerers;
 mod blame;
 mod errors;
 mod logs;
@@ -25,6 +26,7 @@ use crate::{
     text::shortened,
 };
 pub use aliases::{command_line, start_as};
+pub use answerers::answers_with_open;
 use blame::host_problem;
 use group::ProcessGroup;
 pub use group::is_any_running;

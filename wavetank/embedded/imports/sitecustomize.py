@@ -11,7 +11,7 @@ import sys
 import zipimport
 
 STANDARD_LIBRARY = os.path.dirname(os.__file__) + os.sep
-LIST = os.environ["WAVETANK_CODE_FILES"]
+LIST = os.path.join(os.path.dirname(__file__), "modules")
 
 
 def report(path: str) -> None:
@@ -51,6 +51,12 @@ def import_hidden_module() -> None:
         sys.modules.setdefault(__name__, this)
 
 
+# By this open file, wavetank recognises a process that reports. An `exec` closes it.
+try:
+    os.open(LIST, os.O_RDONLY)
+except FileNotFoundError:
+    # The search has ended.
+    pass
 import_hidden_module()
 report_after(importlib.machinery.SourceFileLoader, "__init__", "path")
 report_after(importlib.machinery.SourcelessFileLoader, "__init__", "path")

@@ -7,6 +7,7 @@
 //! the results themselves.
 
 mod imports;
+mod named;
 mod running;
 
 use std::{
@@ -25,8 +26,7 @@ use serde::Serialize;
 use wavetank_process::StateHasher;
 
 use super::{binaries, mistake::Mistake};
-pub(super) use imports::Imports;
-pub(super) use running::{RunningBuild, unknown_code};
+pub(super) use running::{PendingBuild, RunningBuild, unknown_code, unknown_file};
 
 /// How many digits of a digest name a build in reports.
 const SHOWN_DIGITS: usize = 12;
@@ -131,6 +131,11 @@ impl Build {
     /// Returns a file that these results have read in two versions.
     pub(super) fn edited_file(&self) -> Option<&String> {
         self.files.iter().flatten().find(|(_, hash)| **hash == imports::EDITED).map(|(path, _)| path)
+    }
+
+    /// Returns a file whose content at the time of the runs is not known. Two such files may differ.
+    pub(super) fn unknown_file(&self) -> Option<&String> {
+        self.files.iter().flatten().find(|(_, hash)| **hash == imports::UNKNOWN).map(|(path, _)| path)
     }
 
     fn add_files(&mut self, other: &Self) {

@@ -5,7 +5,7 @@ use std::{ops::RangeInclusive, path::PathBuf, time::Duration};
 use clap::Args;
 
 use super::{
-    build::{Build, Imports, RunningBuild, Stamp},
+    build::{Build, PendingBuild, RunningBuild, Stamp},
     duration::parse_duration,
     exit::{Exit, exit_codes},
     exploration::{Exploration, code::CoverageFile},
@@ -130,17 +130,21 @@ pub(super) fn explore(arguments: &Arguments, output: &mut Output) -> Result<Exit
     let Arguments { options, coverage, output: folder, until, json, .. } = arguments;
     let range = arguments.seed_range()?;
     let gate = &options.open_gate(&coverage.coverage)?;
-    let imports = folder.as_ref().map(|_| Imports::watch()).transpose()?;
+    let name = &arguments.implementation.or_usual();
+    let pending = folder.as_ref().map(|_| PendingBuild::of(name)).transpose()?;
     // While a program starts, a signal ends the command immediately.
-    let tested = &implementations::tested(&arguments.implementation.or_usual())?;
+    let tested = &implementations::tested(name).map_err(|mistake| match &pending {
+        Some(pending) => pending.explain(mistake),
+        None => mistake,
+    })?;
     coverage.check(wavetank_service::GoService::builds_with_counters())?;
     let interrupt = &Interrupt::watch()?;
     let seeds = search::seeds(tested, range, *until);
     let wanted = arguments.wanted().map(|_| seeds.count());
     let programs = [tested.name().to_owned()];
-    let (build, journal, Stored { runs, code, .. }) = match folder.as_ref().zip(imports) {
-        Some((folder, imports)) => {
-            let running = RunningBuild::of(&programs, imports)?;
+    let (build, journal, Stored { runs, code, .. }) = match folder.as_ref().zip(pending) {
+        Some((folder, pending)) => {
+            let running = RunningBuild::of(&programs, pending)?;
             let build = running.build.clone();
             let cutoff = &interrupt.cutoff(*until);
             let (journal, stored) =

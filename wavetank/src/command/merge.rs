@@ -110,20 +110,18 @@ pub(super) fn merge(arguments: &Arguments, output: &mut Output) -> Result<Exit, 
             let found = Watch::new(shown).run(search, Some(runs), output).found;
             (Some(tested), found)
         }
-        // Only new failures need the implementation. What it has shown in trials is stored.
-        Err(unavailable) => {
-            let mut found = Findings::of_stored(runs, gate).ok_or(unavailable)?;
-            for status in &merged.statuses {
-                add_new(&mut found.doubts, &status.doubts);
-                add_new(&mut found.refused_features, &status.refused_features);
-            }
-            (None, found)
-        }
+        // Only new failures need the implementation.
+        Err(unavailable) => (None, Findings::of_stored(runs, gate).ok_or(unavailable)?),
     };
+    // The program that starts here may be another build than the one that the explorations have judged.
+    for status in &merged.statuses {
+        add_new(&mut found.doubts, &status.doubts);
+        add_new(&mut found.refused_features, &status.refused_features);
+    }
     let mut caveats = caveats(implementation, &merged);
     // A failure holds for its build, whatever the others do.
     let has_failed = found.outcome() == SearchOutcome::Failed;
-    (if has_failed { &mut caveats } else { &mut found.doubts }).extend(merged.mixed_builds());
+    (if has_failed { &mut caveats } else { &mut found.doubts }).extend(merged.obstacles());
     let shards = merged.shards();
     let stamp = Stamp::of(merged.builds.iter().map(|(build, _)| build));
     let mut exploration = Exploration {

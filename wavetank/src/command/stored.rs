@@ -21,12 +21,7 @@ use wavetank_sim::{
     random::explore::{Outcome, Summary},
 };
 
-use super::{
-    build::Build,
-    journal::{self, problem},
-    mistake::Mistake,
-    rules::RuleFlags,
-};
+use super::{build::Build, journal, mistake::Mistake, rules::RuleFlags};
 use crate::search::seeds::Runs;
 
 /// The name of the file in its folder.
@@ -152,11 +147,11 @@ impl Stored {
     /// # Errors
     /// When the file cannot be read.
     pub(super) fn read(folder: &Path) -> Result<Self, Mistake> {
-        if folder.is_dir() && matches!(wavetank_fs::exists(folder.join(FILE)), Ok(false)) {
-            let why = "no exploration results in this folder: create them with `explore --output FOLDER`";
-            return Err(problem(folder, why));
-        }
         let mut stored = Self::default();
+        // An exploration creates its folder first.
+        if folder.is_dir() && matches!(wavetank_fs::exists(folder.join(FILE)), Ok(false)) {
+            return Ok(stored);
+        }
         journal::read(folder, FILE, |block| stored.add(block))?;
         Ok(stored)
     }

@@ -1,6 +1,6 @@
 //! Stored results are reused only for the code that gave them.
 
-use std::fs;
+use std::{fs, process::Command};
 
 use super::{
     Told, examples, needs,
@@ -122,4 +122,134 @@ fn results_from_before_and_after_an_edit_do_not_pass_together() {
     sandbox.write("start.py", "open('consensus.py', 'a').write('\\n')\nimport consensus\n");
     shard("--shard=1/2", "during").exited(3).says("consensus.py was changed during the exploration");
     sandbox.wavetank(&["merge", "during"]).exited(3);
+}
+
+/// A Raft that runs this statement for each input of a run. The trial at the start has none of these.
+fn raft_that_does(sandbox: &Sandbox, statement: &str) -> String {
+    let in_runs =
+        format!("{READS}    if 'start' not in event and 'stop' not in event: import os; {statement}\n");
+    sandbox.raft("raft.py", &[(READS, &in_runs)])
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn an_executable_that_is_replaced_during_a_search_does_not_pass() {
+    let sandbox = Sandbox::with_python("replaced-executable");
+    let script = "#!/bin/sh\nexec python3 raft.py\n";
+    raft_that_does(&sandbox, "os.path.exists('next') and os.rename('next', 'start')");
+    sandbox.write_executable("start", script);
+    sandbox.write_executable("next", script);
+    explore(&sandbox, "./start", "same").exited(0);
+    sandbox.write_executable("next", &format!("{script}# Another version.\n"));
+    explore(&sandbox, "./start", "other").exited(3).says("./start was changed during the exploration");
+    sandbox.wavetank(&["merge", "other"]).exited(3);
+    sandbox.write_executable("start", script);
+    explore(&sandbox, "./start", "other").exited(2);
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn only_a_change_of_its_content_makes_a_file_an_output() {
+    let sandbox = Sandbox::with_python("touched-option");
+    let raft = raft_that_does(&sandbox, "os.utime('limits.json'); open('log.txt', 'a').write('.')");
+    sandbox.write("limits.json", "{}");
+    sandbox.write("log.txt", "");
+    let program = format!("{raft} --limits=limits.json --log=log.txt");
+    explore(&sandbox, &program, "night").exited(0).complains("log.txt has changed since the start");
+    assert_build_has(&sandbox, &program, &["limits.json"]);
+    explore(&sandbox, &format!("{raft} --log log.txt"), "word").exited(0).complains("--log=FILE");
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+#[ignore = "needs python3"]
+fn code_is_known_only_if_the_process_that_answers_reports_it() {
+    let sandbox = Sandbox::with_python("answering-process");
+    sandbox.raft("raft.py", &[]);
+    sandbox.write("check.py", "");
+    let hidden = "[sys.executable, '-I', 'raft.py']";
+    sandbox.write("replaces.py", &format!("import os, sys\nos.execv(sys.executable, {hidden})\n"));
+    sandbox.write("waits.py", &format!("import subprocess, sys\nsubprocess.run({hidden})\n"));
+    sandbox.write("checks.sh", "python3 check.py\nexec python3 -I raft.py\n");
+    sandbox.write("resets.sh", "PYTHONPATH=lib exec python3 raft.py\n");
+    for program in ["python3 ./replaces.py", "python3 ./waits.py", "sh ./checks.sh", "sh ./resets.sh"] {
+        let folder = program.replace([' ', '/'], "");
+        explore(&sandbox, program, &folder).exited(0).complains("PYTHONPATH=lib:$PYTHONPATH");
+        explore(&sandbox, program, &folder).exited(2).complains("cannot tell which code");
+    }
+    sandbox.write("keeps.sh", "python3 check.py\nPYTHONPATH=lib:$PYTHONPATH python3 raft.py\nexit\n");
+    assert_build_has(&sandbox, "sh ./keeps.sh", &["raft.py"]);
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_file_of_unknown_content_is_unknown_code() {
+    let sandbox = Sandbox::with_python("unknown-file");
+    fs::create_dir(sandbox.0.join("lib")).unwrap();
+    sandbox.raft("lib/raft.py", &[]);
+    sandbox.write("moves.sh", "cd lib\necho raft.py >> \"$WAVETANK_CODE_FILES\"\nexec python3 -I raft.py\n");
+    let generates = "import sys, tempfile
+with tempfile.TemporaryDirectory() as folder:
+    open(folder + '/generated.py', 'w').close()
+    sys.path.append(folder)
+    import generated
+import lib.raft
+";
+    sandbox.write("generates.py", generates);
+    for (program, file) in [("sh ./moves.sh", "raft.py"), ("python3 ./generates.py", "generated.py")] {
+        let reason = format!("{file} contained");
+        let [one, two] = [1, 2].map(|number| format!("{file}-{number}"));
+        explore(&sandbox, program, &one).exited(0).complains("cannot be resumed").complains(&reason);
+        explore(&sandbox, program, &one).exited(2).complains(&reason);
+        sandbox.wavetank(&["explore", program, "--seeds=1..2", "--without=all", "--output", &two]).exited(0);
+        sandbox.wavetank(&["merge", &one, &two]).exited(3).says("may be of different builds").says(file);
+    }
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_compiled_program_resumes_although_its_folder_is_in_the_path() {
+    let sandbox = Sandbox::with_python("folder-in-path");
+    sandbox.raft("raft.py", &[]);
+    fs::create_dir(sandbox.0.join("bin")).unwrap();
+    // Any executable in machine code will do.
+    fs::copy("/bin/sh", sandbox.0.join("bin/my-raft")).unwrap();
+    let path = format!("{}/bin:{}", sandbox.0.display(), std::env::var("PATH").unwrap());
+    let program = "./bin/my-raft -c 'python3 -I raft.py'";
+    for _ in 0..2 {
+        let explore = ["explore", program, "--seeds=1", "--without=all", "--output=night"];
+        told(sandbox.command(&explore).env("PATH", &path)).exited(0);
+    }
+}
+
+#[test]
+#[ignore = "needs node"]
+fn data_that_javascript_reads_by_a_url_is_no_module() {
+    needs::program("node");
+    let sandbox = Sandbox::new("javascript-data");
+    sandbox.wavetank(&["new", "js", "kv"]).exited(0);
+    let start = "import fs from 'node:fs';
+import './kv/raft.js';
+const data = new URL('starts.txt', import.meta.url);
+fs.writeFileSync(data, fs.readFileSync(data) + '.');
+await fs.promises.readFile(data);
+";
+    sandbox.write("starts.txt", "");
+    sandbox.write("start.mjs", start);
+    assert_build_has(&sandbox, "node ./start.mjs", &["kv/raft.js"]);
+}
+
+#[test]
+#[ignore = "needs node"]
+fn the_error_names_a_way_out_if_node_may_not_load_the_added_module() {
+    needs::program("node");
+    let sandbox = Sandbox::new("javascript-permission");
+    sandbox.wavetank(&["new", "js", "kv"]).exited(0);
+    let is_stable = Command::new("node").args(["--permission", "-e", ""]).output().unwrap().status.success();
+    let flag = if is_stable { "--permission" } else { "--experimental-permission" };
+    let node = |readable: &str| format!("node {flag} '--allow-fs-read={readable}*' ./kv/raft.js");
+    let confined = node(&format!("{}/", sandbox.0.canonicalize().unwrap().display()));
+    explore(&sandbox, &confined, "night").exited(2).complains("env -u NODE_OPTIONS node");
+    explore(&sandbox, &format!("env -u NODE_OPTIONS {confined}"), "night").exited(0);
+    explore(&sandbox, &node(""), "reads-all").exited(0).complains("cannot be resumed");
 }

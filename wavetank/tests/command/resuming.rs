@@ -165,14 +165,34 @@ fn results_hold_only_for_the_rules_that_they_were_judged_by() {
 }
 
 #[test]
-fn a_merge_without_the_implementation_has_the_doubts_of_the_search() {
+fn a_merge_has_the_doubts_of_the_search_with_and_without_the_implementation() {
     let sandbox = Sandbox::new("stored-doubts");
     sandbox.wavetank(&["explore", "--seeds=1", "--output=night"]).exited(0);
-    let journal = sandbox.read("night/explored.jsonl").replace("raft-core", "elsewhere");
-    sandbox.write("night/explored.jsonl", &journal);
-    sandbox.wavetank(&["merge", "night"]).exited(0);
-    sandbox.write("night/explored.jsonl", &journal.replace(r#""doubts":[]"#, r#""doubts":["too little"]"#));
-    sandbox.wavetank(&["merge", "night"]).exited(3).says("too little");
+    let original = sandbox.read("night/explored.jsonl");
+    for journal in [original.replace("raft-core", "elsewhere"), original] {
+        sandbox.write("night/explored.jsonl", &journal);
+        sandbox.wavetank(&["merge", "night"]).exited(0);
+        sandbox
+            .write("night/explored.jsonl", &journal.replace(r#""doubts":[]"#, r#""doubts":["too little"]"#));
+        sandbox.wavetank(&["merge", "night"]).exited(3).says("too little");
+    }
+}
+
+#[test]
+fn a_shard_without_results_is_inconclusive_and_hides_no_failure() {
+    let sandbox = Sandbox::new("empty-shard");
+    sandbox.wavetank(&["explore", "--seeds=1", "--without=all", "--output=passed"]).exited(0);
+    for folder in ["failed", "created", "opened"] {
+        fs::create_dir(sandbox.0.join(folder)).expect("it can be made");
+    }
+    sandbox.write("failed/explored.jsonl", &(FIRST_RELEASE.replace('\n', "") + "\n"));
+    sandbox.write("opened/explored.jsonl", "");
+    for empty in ["created", "opened"] {
+        let reason = format!("{empty} has no results yet");
+        sandbox.wavetank(&["merge", empty, "passed"]).exited(3).says(&reason);
+        sandbox.wavetank(&["merge", empty, "failed", "--shrink=0"]).exited(1).says(&reason);
+        sandbox.wavetank(&["merge", empty]).exited(2).complains("no exploration results");
+    }
 }
 
 /// A stretch as the first release wrote it, with every kind of thing that it may hold.

@@ -57,6 +57,9 @@ fn a_declared_feature_must_not_be_refused_always() {
         for search in [&["explore", &program, "--seeds", "1"], &["exam", &program, "--until", "0"]] {
             sandbox.wavetank(search).exited(1).says(&format!("declares {feature}, but"));
         }
+        sandbox.wavetank(&["explore", &program, "--seeds=1", "--output", feature]).exited(1);
+        sandbox.raft("raft.py", &[]);
+        sandbox.wavetank(&["merge", feature]).exited(1).says(&format!("declares {feature}, but"));
     }
 }
 

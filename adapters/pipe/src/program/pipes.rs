@@ -95,6 +95,11 @@ impl Pipes {
         })
     }
 
+    /// Identifies the pipe of the answers.
+    pub(super) fn output_metadata(&self) -> io::Result<std::fs::Metadata> {
+        std::fs::File::from(std::os::fd::AsFd::as_fd(&self.output).try_clone_to_owned()?).metadata()
+    }
+
     pub(super) fn write(&mut self, mut bytes: &[u8], wait: &mut Wait) -> Result<(), Broken> {
         while !bytes.is_empty() {
             match self.input.as_mut().ok_or(Broken::Closed)?.write(bytes) {

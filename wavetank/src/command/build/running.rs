@@ -2,7 +2,7 @@
 //!
 //! Invariant: a search continues only results whose code is known to be unchanged.
 
-use std::{collections::BTreeSet, fs, io::Write as _, path::Path};
+use std::{collections::BTreeSet, fs, io::Write as _, mem, path::Path};
 
 use linearizability::printable::printable;
 use wavetank_sim::cluster::implementation::{self, UPGRADED_TO};
@@ -10,21 +10,59 @@ use wavetank_sim::cluster::implementation::{self, UPGRADED_TO};
 use super::{
     Build, digest,
     imports::{self, Hashes, Imports},
-    named_files, words_of,
+    named::{self, NamedFile},
+    words_of,
 };
 use crate::command::{binaries, journal::CHANGED, manual, mistake::Mistake, programs};
+
+/// What must be set up and read before a program starts.
+pub(in crate::command) struct PendingBuild {
+    program: String,
+    imports: Imports,
+    of_options: Hashes,
+}
 
 pub(in crate::command) struct RunningBuild {
     programs: Vec<String>,
     imports: Imports,
+    named: Vec<NamedFile>,
     /// With the files that the folder lists.
     pub(in crate::command) build: Build,
     /// A program whose code may be in files that wavetank does not know.
     opaque: Option<String>,
-    /// The files in options such as `--config=FILE`, once there have been runs.
-    of_options: Option<Hashes>,
+    /// The files in options such as `--config=FILE` as they were at the start, until the first block lists them.
+    of_options: Hashes,
     /// A file that runs have read in two versions.
     pub(in crate::command) edited: Option<String>,
+}
+
+impl PendingBuild {
+    /// # Errors
+    /// Returns an error if no temporary folder can be written.
+    pub(in crate::command) fn of(program: &str) -> Result<Self, Mistake> {
+        let of_options = named::files_of_options(program);
+        Ok(Self { program: program.to_owned(), imports: Imports::watch()?, of_options })
+    }
+
+    /// Adds a way out to the error of a program that the watch of its imports may keep from starting.
+    pub(in crate::command) fn explain(&self, mistake: Mistake) -> Mistake {
+        let may_be_node = |name: &str| {
+            !is_self_contained(name) && !programs::is_missing_path(name) && !Path::new(name).is_dir()
+        };
+        match mistake {
+            Mistake::Other { problem, advice: Some(advice) }
+                if self.program.split(UPGRADED_TO).any(may_be_node) =>
+            {
+                let advice = format!(
+                    "{advice}. With --output, wavetank adds a module to NODE_OPTIONS. If Node.js may not load it, \
+                     start it with `env -u NODE_OPTIONS node`: see {}",
+                    manual::page("explorations.md"),
+                );
+                Mistake::with_advice(problem, advice)
+            }
+            other => other,
+        }
+    }
 }
 
 impl RunningBuild {
@@ -32,18 +70,19 @@ impl RunningBuild {
     ///
     /// # Errors
     /// Returns an error if this executable cannot be found.
-    pub(in crate::command) fn of(programs: &[String], mut imports: Imports) -> Result<Self, Mistake> {
+    pub(in crate::command) fn of(programs: &[String], pending: PendingBuild) -> Result<Self, Mistake> {
+        let PendingBuild { mut imports, of_options, .. } = pending;
+        let named = NamedFile::all_of(programs);
         let mut build = Build::of(programs)?;
-        let at_start = imports.loaded();
+        let mut versions = programs.iter().flat_map(|name| name.split(UPGRADED_TO));
+        let opaque =
+            versions.find(|name| !is_self_contained(name) && !imports.covers(name)).map(str::to_owned);
         // Only the contents count, so the digest also shows if a module comes from another place.
-        let named = BTreeSet::from_iter(named_files(programs).iter().filter_map(imports::hash_of));
-        let others = BTreeSet::from_iter(at_start.values().filter(|hash| !named.contains(hash)));
-        for hash in others {
+        let is_named = |hash: u64| named.iter().any(|file| file.hash == hash);
+        for hash in BTreeSet::from_iter(imports.loaded().values().filter(|hash| !is_named(**hash))) {
             build.digest = digest(format!("{}{hash:x}", build.digest).as_bytes());
         }
-        let mut versions = programs.iter().flat_map(|name| name.split(UPGRADED_TO));
-        let opaque = versions.find(|name| at_start.is_empty() && !is_self_contained(name)).map(str::to_owned);
-        Ok(Self { programs: programs.to_vec(), imports, build, opaque, of_options: None, edited: None })
+        Ok(Self { programs: programs.to_vec(), imports, named, build, opaque, of_options, edited: None })
     }
 
     /// Continues stored results.
@@ -51,17 +90,19 @@ impl RunningBuild {
     /// # Errors
     /// Returns the reason if their code is different, or may be.
     pub(in crate::command) fn resume(&mut self, stored: &Build) -> Result<(), String> {
+        let refusal = |obstacle: String| {
+            format!("these results cannot be continued, so pass a different folder to --output. {obstacle}")
+        };
+        if let Some(path) = stored.unknown_file() {
+            return Err(refusal(unknown_file(path)));
+        }
         if let Some(changed) = self.changed_file(stored) {
             return Err(format!("{changed} differs now: {CHANGED}"));
         }
         if !self.build.add(stored) {
             return Err(CHANGED.to_owned());
         }
-        self.obstacle().map_or(Ok(()), |obstacle| {
-            Err(format!(
-                "these results cannot be continued, so pass a different folder to --output. {obstacle}"
-            ))
-        })
+        self.obstacle().map(refusal).map_or(Ok(()), Err)
     }
 
     pub(in crate::command) fn has_unknown_code(&self) -> bool {
@@ -71,19 +112,20 @@ impl RunningBuild {
     /// Tells the user before a long search if it could not be resumed.
     pub(in crate::command) fn announce_obstacle(&self) {
         if let Some(obstacle) = self.obstacle() {
-            let note = format!("note: this search cannot be resumed, or merged with others. {obstacle}");
-            _ = writeln!(anstream::stderr(), "{}", printable(&note));
+            note(&format!("this search cannot be resumed, or merged with others. {obstacle}"));
         }
     }
 
     fn obstacle(&self) -> Option<String> {
-        self.opaque.as_deref().map(unknown_code)
+        let of_file = || self.build.unknown_file().map(|path| unknown_file(path));
+        self.opaque.as_deref().map(unknown_code).or_else(of_file)
     }
 
     /// Adds the files that the runs of this process have read, and returns those that the folder does not list yet.
     pub(in crate::command) fn new_files(&mut self) -> Vec<Hashes> {
-        let mut of_programs = self.files_of_options().clone();
+        let mut of_programs = self.inputs_of_options();
         of_programs.extend(self.imports.loaded().clone());
+        of_programs.extend(self.named.iter_mut().filter_map(NamedFile::change));
         let of_binaries = binaries::among(&self.programs).into_iter().map(|service| service.read_files());
         let mut files = Vec::from_iter(of_binaries.chain([of_programs]));
         for (new, known) in files.iter_mut().zip(&self.build.files) {
@@ -92,19 +134,28 @@ impl RunningBuild {
         let new = Build { digest: self.build.digest.clone(), files };
         let edited = new.edited_file().or_else(|| self.build.differing_file(&new));
         self.edited = self.edited.take().or_else(|| edited.cloned());
+        let was_resumable = self.obstacle().is_none();
         self.build.add_files(&new);
+        if was_resumable {
+            self.announce_obstacle();
+        }
         if new.files.iter().all(Hashes::is_empty) { Vec::new() } else { new.files }
     }
 
-    /// An option may also name a file that runs write, such as a log. By now, they have touched it.
-    fn files_of_options(&mut self) -> &Hashes {
-        self.of_options.get_or_insert_with(|| {
-            let words = self.programs.iter().flat_map(|program| words_of(program));
-            let values = words.filter_map(|word| Some(word.split_once('=')?.1.to_owned()));
-            let is_input = |path: &Path| path.is_file() && self.imports.is_untouched(path);
-            let inputs = values.filter(|value| is_input(Path::new(value)));
-            inputs.filter_map(|path| Some((path.clone(), imports::hash_of(path)?))).collect()
-        })
+    /// An option may also name a file that runs write, such as a log. By the first block, they have changed it.
+    fn inputs_of_options(&mut self) -> Hashes {
+        let mut files = mem::take(&mut self.of_options);
+        files.retain(|path, hash| {
+            let is_input = imports::hash_of(path) == Some(*hash);
+            if !is_input {
+                note(&format!(
+                    "{path} has changed since the start, so it counts as an output of the runs, and not as part \
+                     of the build. If it is an input, use a new folder"
+                ));
+            }
+            is_input
+        });
+        files
     }
 
     /// Returns a file that is no longer as these results have read it.
@@ -120,10 +171,24 @@ impl RunningBuild {
     }
 }
 
+fn note(text: &str) {
+    _ = writeln!(anstream::stderr(), "note: {}", printable(text));
+}
+
+/// Says that a build has a file of unknown content, and what to do.
+pub(in crate::command) fn unknown_file(path: &str) -> String {
+    format!(
+        "wavetank cannot tell what {path} contained, since it is missing or was written during the search. \
+         Generate code beforehand, list it by absolute paths, and name an output as in --log=FILE: see {}",
+        manual::page("explorations.md"),
+    )
+}
+
 /// Says that the build of a program is incomplete, and what to do.
 pub(in crate::command) fn unknown_code(program: &str) -> String {
     format!(
-        "wavetank cannot tell which code {program} loads. Let it list those files in ${}: see {}",
+        "wavetank cannot tell which code {program} loads. A wrapper must keep PYTHONPATH and NODE_OPTIONS, as in \
+         PYTHONPATH=lib:$PYTHONPATH. Or let it list those files in ${}: see {}",
         imports::VARIABLE,
         manual::page("explorations.md"),
     )
@@ -144,8 +209,10 @@ fn is_self_contained(name: &str) -> bool {
     // Interpreters, and installed tools such as `cargo`, run code from elsewhere.
     let whole = |path: &Path| fs::canonicalize(path).ok();
     let is_installed = programs::installed(tool).is_some_and(|path| whole(&path) == whole(Path::new(first)));
+    // A tool needs arguments, and is not given by a relative path. A user's own folder may be in `PATH` too.
+    let is_tool = is_installed && Path::new(first).is_absolute() && !arguments.is_empty();
     first.contains('/')
         && programs::is_compiled(Path::new(first))
-        && !is_installed
+        && !is_tool
         && !programs::is_interpreter(tool)
 }

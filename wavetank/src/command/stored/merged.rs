@@ -12,7 +12,7 @@ use wavetank_service::coverage::Coverage;
 use super::{Status, Stored, Task, edit_during_exploration};
 use crate::{
     command::{
-        build::{Build, unknown_code},
+        build::{Build, unknown_code, unknown_file},
         journal::problem,
         mistake::Mistake,
     },
@@ -31,6 +31,8 @@ pub(in crate::command) struct Merged {
     pub(in crate::command) statuses: Vec<Status>,
     /// Whether a version without fingerprints of searches has saved any failures.
     pub(in crate::command) has_early_failures: bool,
+    /// The folders in which nothing is stored yet.
+    empty: Vec<PathBuf>,
     /// The consecutive seeds of each folder.
     seeds: Vec<Range<u64>>,
 }
@@ -43,11 +45,18 @@ impl Merged {
         let mut parts = Vec::new();
         for folder in folders {
             let mut stored = Stored::read(folder)?;
-            let task = stored.task.take().ok_or_else(|| problem(folder, "nothing has been explored yet"))?;
+            let Some(task) = stored.task.take() else {
+                merged.empty.push(folder.clone());
+                continue;
+            };
             // These two are large, and their order does not matter.
             _ = merged.code.merge(mem::take(&mut stored.code));
             merged.runs.summary.condensed.append(mem::take(&mut stored.runs.summary.condensed));
             parts.push((task, stored, folder));
+        }
+        if let Some(folder) = merged.empty.first().filter(|_| parts.is_empty()) {
+            let why = "no exploration results in this folder: create them with `explore --output FOLDER`";
+            return Err(problem(folder, why));
         }
         parts.sort_by_key(|(task, ..)| task.seeds.0);
         let mut first_free = 0;
@@ -100,17 +109,29 @@ impl Merged {
         self.seeds.iter().cloned().flatten().nth(runs.div_ceil(2) as usize).unwrap_or(u64::MAX)
     }
 
+    /// Says why these folders cannot pass together, whatever their runs show.
+    pub(in crate::command) fn obstacles(&self) -> Vec<String> {
+        let of_empty = self.empty.iter().map(|folder| {
+            format!("{} has no results yet. Wait for its exploration, or run it again", folder.display())
+        });
+        of_empty.chain(self.mixed_builds()).collect()
+    }
+
+    /// Says why the code of the runs is not known, if so.
+    fn unknown_code(&self) -> Option<String> {
+        let opaque = self.tasks.iter().find(|task| task.has_unknown_code);
+        let file = self.builds.iter().find_map(|(build, _)| build.unknown_file());
+        opaque.map(|task| unknown_code(&task.implementation)).or_else(|| file.map(|path| unknown_file(path)))
+    }
+
     /// Says why these results cannot pass, if they may come from several builds.
-    pub(in crate::command) fn mixed_builds(&self) -> Option<String> {
+    fn mixed_builds(&self) -> Option<String> {
         if let Some(path) = self.builds.iter().find_map(|(build, _)| build.edited_file()) {
             return Some(edit_during_exploration(path));
         }
         let [(first, _), _, ..] = &self.builds[..] else {
-            let opaque = self.tasks.iter().find(|task| task.has_unknown_code && 1 < self.tasks.len())?;
-            return Some(format!(
-                "these folders may be of different builds. {}",
-                unknown_code(&opaque.implementation)
-            ));
+            let reason = self.unknown_code().filter(|_| 1 < self.tasks.len())?;
+            return Some(format!("these folders may be of different builds. {reason}"));
         };
         let named = self.builds.iter().map(|(build, folder)| {
             let other_file = first.differing_file(build).map(|path| format!(" with another {path}"));

@@ -29,7 +29,7 @@ use wavetank_sim::{
 use super::{Stored, merged::Merged, writer::ExplorationJournal};
 use crate::{
     command::{
-        build::{Imports, RunningBuild},
+        build::{PendingBuild, RunningBuild},
         implementations,
         output::Output,
         search::{self, Shown, Watch},
@@ -114,7 +114,8 @@ fn explore(folder: &Path, until: Option<Duration>, signal: Signal, screen: &Scre
     }));
     let interrupt = Cutoff::when(move || signal.has_come.load(SeqCst));
     let seeds = search::seeds(&tested, 0..=SEEDS - 1, until);
-    let build = RunningBuild::of(&[tested.name().to_owned()], Imports::watch().unwrap()).unwrap();
+    let build =
+        RunningBuild::of(&[tested.name().to_owned()], PendingBuild::of(tested.name()).unwrap()).unwrap();
     let (journal, Stored { runs, .. }) =
         ExplorationJournal::open(folder, &tested, build, &seeds, None, &interrupt).unwrap();
     let shrinking = Shrinking { effort: Effort::For(Duration::ZERO), ..Shrinking::default() };
