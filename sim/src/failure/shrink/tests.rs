@@ -140,7 +140,7 @@ fn a_lease_without_a_setting_is_respected_too() {
     // Otherwise the run would end before a client sees the stale read.
     let program =
         ["answer-current", "answer-recent"].iter().fold(Arc::new(OwnLease(core())) as _, |program, rule| {
-            wavetank_engine::cluster::implementation::deviating(program, rule, "for this test").unwrap()
+            implementation::deviating(program, rule, "for this test").unwrap()
         });
     assert_stays_whole(program, &script(&CLOCKS_BREAK_A_LEASE), names::LINEARIZABILITY);
 }
