@@ -29,7 +29,10 @@ fn a_bug_is_found() {
     println!("{failure}");
     let Failure::Run(run) = &failure else { panic!("no run has failed") };
     let check = &run.violation().expect("a check has failed").check;
-    assert!(check == "Linearizability" || check == "StateMachineSafety", "{check} has failed");
+    assert!(
+        ["FreshAnswers", "Linearizability", "StateMachineSafety"].contains(&&**check),
+        "{check} has failed"
+    );
 }
 
 /// With every fault, snapshots and membership changes, most runs show a bug.
