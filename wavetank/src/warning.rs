@@ -71,6 +71,9 @@ pub(crate) struct Warning {
     /// Whether the reader is able to follow that advice.
     #[serde(skip)]
     can_declare: bool,
+    /// Whether the implementation is a subprocess, which users run with the command.
+    #[serde(skip)]
+    is_of_program: bool,
     /// The field of `Semantics` with which a stricter form of this rule applies, if there is one.
     declaration: Option<&'static str>,
     #[serde(skip)]
@@ -112,6 +115,7 @@ impl Warning {
             to_fail,
             to_allow,
             can_declare: syntax != DeclarationSyntax::None,
+            is_of_program: declared.is_program,
             declaration: invariants::declaration(rule),
             implementation: implementation.name().to_owned(),
             ..Self::default()
@@ -213,6 +217,11 @@ impl Warning {
         if self.can_declare {
             lines.push(Line::plain(format!("to make it a failure: {}", self.to_fail)));
             lines.push(Line::plain(format!("to allow it:          {}", self.to_allow)));
+            if self.is_of_program {
+                lines.push(Line::plain(
+                    "or use the flags --enforce and --allow-deviation, with the rule's name",
+                ));
+            }
         }
         lines.push(Line::EMPTY);
         lines

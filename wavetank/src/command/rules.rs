@@ -47,7 +47,7 @@ impl RuleFlags {
     }
 
     /// # Errors
-    /// Returns an error if a rule does not exist, which a file of a later version may name.
+    /// Returns an error if a rule is both allowed and enforced, or does not exist. A later version may have stored it.
     pub(super) fn apply(
         &self,
         mut program: Arc<dyn Implementation>,
@@ -56,6 +56,11 @@ impl RuleFlags {
             program = implementation::deviating(program, rule, REASON)?;
         }
         for rule in &self.enforce {
+            if program.declared().semantics.deviations.contains_key(rule) {
+                return Err(format!(
+                    "--enforce {rule} would have no effect, because that rule is also allowed: remove one of the two"
+                ));
+            }
             program = implementation::enforcing(program, rule)?;
         }
         Ok(program)

@@ -35,9 +35,11 @@ fn a_leader_that_starves_fails_and_one_that_commits_at_its_heartbeats_passes() {
 }
 
 #[test]
-fn an_unknown_rule_in_a_flag_is_refused() {
+fn an_unknown_rule_and_contrary_flags_are_refused() {
     let told = Sandbox::new("unknown-rule").wavetank(&["explore", "--enforce", "commit-promt"]);
     told.exited(2).complains("commit-prompt");
+    let both = ["explore", "--enforce", "commit-prompt", "--allow-deviation", "commit-prompt"];
+    Sandbox::new("contrary-flags").wavetank(&both).exited(2).complains("also allowed");
 }
 
 #[test]

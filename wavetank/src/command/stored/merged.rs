@@ -44,6 +44,12 @@ impl Merged {
         let mut merged = Self::default();
         let mut parts = Vec::new();
         for folder in folders {
+            if !folder.is_dir() {
+                return Err(problem(
+                    folder,
+                    "this is not a folder: pass the FOLDER of `explore --output FOLDER`",
+                ));
+            }
             let mut stored = Stored::read(folder)?;
             let Some(task) = stored.task.take() else {
                 merged.empty.push(folder.clone());
@@ -64,7 +70,11 @@ impl Merged {
             let first = merged.tasks.first().unwrap_or(&task);
             first.check_alike(&task).map_err(|why| problem(folder, why))?;
             if task.seeds.0 < first_free {
-                return Err(problem(folder, "the seeds in this folder overlap with another folder"));
+                let why = format!(
+                    "the seeds in this folder overlap with another folder from seed {} on: merge only one of them",
+                    task.seeds.0
+                );
+                return Err(problem(folder, &why));
             }
             first_free =
                 stored.runs.ahead.keys().next_back().map_or(stored.next_seed, |last| last.saturating_add(1));

@@ -154,12 +154,18 @@ impl ExplorationJournal {
 /// Fails unless the stored results are of this task and build.
 fn check_same(stored: &Stored, task: &Task, build: &mut RunningBuild) -> Result<(), String> {
     let Some(earlier) = &stored.task else { return Ok(()) };
-    if earlier.implementation != task.implementation || earlier.seeds != task.seeds {
-        return Err(
-            "these results are for different seeds or a different implementation: rerun the original \
-                    command, or use a different folder"
-                .to_owned(),
-        );
+    if earlier.implementation != task.implementation {
+        let name = &earlier.implementation;
+        return Err(format!(
+            "these results are for {name}: rerun the original command, or use a different folder"
+        ));
+    }
+    if earlier.seeds != task.seeds {
+        let (first, last) = earlier.seeds;
+        return Err(format!(
+            "these results are for different seeds, from {first} to {last}: rerun the original command, or use a \
+             different folder"
+        ));
     }
     if earlier.without != task.without {
         return Err(
@@ -167,9 +173,9 @@ fn check_same(stored: &Stored, task: &Task, build: &mut RunningBuild) -> Result<
         );
     }
     if earlier.rules != task.rules {
-        return Err("these results are for other rules: use the same --allow-deviation and --enforce, or a \
-                    different folder"
-            .to_owned());
+        let flags = earlier.rules.words();
+        let stored = if flags.is_empty() { "no --allow-deviation or --enforce" } else { flags.trim_start() };
+        return Err(format!("these results are for other rules: use {stored}, or a different folder"));
     }
     stored.builds.iter().try_for_each(|earlier| build.resume(earlier))
 }
