@@ -76,7 +76,7 @@ fn with_json_an_error_is_a_line_on_standard_output() {
         (&["shrink", "17x"], "`17x` is neither a seed nor an existing file"),
         (&["explain", "17x"], "`17x` is neither a seed nor an existing file"),
         (&["diff", "17x", "3"], "`17x` is neither a seed nor an existing file"),
-        (&["merge", "nowhere"], "cannot read nowhere"),
+        (&["merge", "nowhere"], "this is not a folder"),
         (&["merge", &empty], "no exploration results in this folder"),
         (&["explore", "--seed", "5"], "replay 5"),
         (&["explore", "--seeds", "2", "--shard", "1/3"], "cannot split 2 seeds into 3 shards"),
@@ -101,7 +101,7 @@ fn system_errors_are_reported_in_plain_words() {
     for (arguments, words) in [
         (["explore", "--output", &folder], "expected a directory, but a file with this name exists"),
         (["explore", "--output", &below], "a component of the path is not a directory"),
-        (["merge", "--json", &folder], "a component of the path is not a directory"),
+        (["merge", "--json", &folder], "this is not a folder"),
         (["replay", "1", &format!("--save={below}")], "a component of the path is not a directory"),
         (["replay", "1", &format!("--save={}", path(&"x".repeat(300)))], "invalid file name"),
     ] {
