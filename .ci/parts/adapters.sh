@@ -16,7 +16,7 @@ part_tokio() {
 }
 
 part_examples() {
-    test_examples_twice --workspace --exclude openraft-app
+    test_examples_twice --workspace
 }
 
 part_coverage() {
@@ -56,7 +56,7 @@ part_workspace() {
     step "adapters, the server and power losses" \
         cargo_wide test --no-fail-fast --lib --bins "${programs[@]}" -- "${ignored[@]}" --skip torture_passes
     step "what needs a feature of wavetank" \
-        tests_named "logs:: other_rafts:: histories_of_raft_rs histories_of_openraft golden_hashes::" \
+        tests_named "logs:: other_rafts:: histories_of_raft_rs golden_hashes::" \
         cargo_wide test --no-fail-fast --test api --test command --test seeds --
     step "scenarios with another Raft" tests_named "another_implementation published_code" \
         cargo_wide test --test scenarios --
@@ -80,9 +80,7 @@ part_gates() {
     step "compiling Canonical's raft" gcc -std=gnu11 -O2 quality/rafts/c-raft.c -lraft -ljansson -o "$built/c-raft"
     step "compiling etcd's raft" "$GO" -C examples/etcd-raft build -o "$built/etcd-raft"
     step "compiling HashiCorp's Raft" examples/hashicorp-raft/build
-    for raft in raft-rs openraft; do
-        gate "$raft" "adapters/$raft/known.ron"
-    done
+    gate raft-rs adapters/raft-rs/known.ron
     for raft in raftlog simple-raft raft-consensus c-raft; do
         gate "$built/$raft" "$known/$raft.ron"
     done

@@ -24,7 +24,7 @@ parts_for_path() {
         wavetank/tests/servers/*) echo go binaries ;;
         adapters/tokio/* | quality/tonic/* | quality/compat/* | quality/doctests/* | quality/mutants/*) echo tokio ;;
         adapters/openraft-tokio/*) echo openraft ;;
-        adapters/raft-rs/* | adapters/openraft/* | driver/* | server/* | power-loss/*) echo workspace ;;
+        adapters/raft-rs/* | driver/* | server/* | power-loss/*) echo workspace ;;
         adapters/pipe/* | examples/js-raft/* | examples/etcd-raft/* | quality/rafts/*.js) echo more-tests smoke ;;
         quality/rafts/*) echo gates:small ;;
         examples/*.rs | examples/*.toml) echo examples ;;

@@ -26,11 +26,10 @@ part_scopes() {
 
 part_other_seeds() {
     step "optimised runs are the same" .ci/test_optimised_hashes
-    local explore=(cargo run --release --locked --features "wavetank/raft-rs,wavetank/openraft" -- explore)
+    local explore=(cargo run --release --locked --features wavetank/raft-rs -- explore)
     explore+=(--seeds "$(amount 2000 20)")
     # Not new seeds: some of its known bugs are too rare to have an entry in the file.
     step "TiKV's raft" with_known adapters/raft-rs/known.ron "${explore[@]}" raft-rs
-    step "openraft" with_known adapters/openraft/known.ron "${explore[@]}" openraft "$(new_seeds)"
 }
 
 part_histories() {

@@ -75,10 +75,6 @@ part_export() {
     grep "raft-state: expected" <<< "$shown"
 }
 
-part_openraft_app() {
-    test_examples_twice --package openraft-app
-}
-
 # The power-loss test of a store, on ext4, with at most this many power losses.
 lose_power() {
     "$CARGO_TARGET_DIR/debug/$1" --ext4 --skip-creation --power-losses "$2"

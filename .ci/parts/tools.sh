@@ -55,10 +55,10 @@ tests_named() {
 # Cargo compiles the simulator again for other features or flags. All per-commit tests share the build
 # of plain `cargo test`. Other parts also use plain `--release`, and `cargo_wide`.
 
-features=wavetank/raft-rs,wavetank/openraft,wavetank/proptest,wavetank-kv/mistakes,wavetank-openraft/power-loss
+features=wavetank/raft-rs,wavetank/proptest,wavetank-kv/mistakes
 # What plain `cargo test` leaves out. The benchmarks are only compiled, by the lints.
 other_packages=(
-    wavetank-raft-rs wavetank-openraft wavetank-tokio on-tonic wavetank-driver wavetank-kv
+    wavetank-raft-rs wavetank-tokio on-tonic wavetank-driver wavetank-kv
     power-loss compat doctests mutants mistakes
 )
 

@@ -7,10 +7,8 @@
 use std::{fs, time::Duration};
 
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
-use wavetank::{
-    implementation,
-    run::{self, Keep},
-};
+use wavetank::implementation;
+use wavetank_sim::run::{self, Keep};
 
 const PROGRAM: &str = concat!("node '", env!("CARGO_MANIFEST_DIR"), "/../examples/js-raft/raft.js'");
 

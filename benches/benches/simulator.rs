@@ -6,13 +6,16 @@
 
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 use wavetank::{
-    checks::{self, Check},
+    checks::Check,
+    kv::KeyValue,
+    linearizability::{Budget, Online, Progress, formats::json_lines},
+};
+use wavetank_sim::{
+    checks,
     choices::{Choices, Random},
     client::ClientOptions,
     cluster::{Cluster, ClusterOptions},
     implementation,
-    kv::KeyValue,
-    linearizability::{Budget, Online, Progress, formats::json_lines},
     run::{self, Keep},
 };
 

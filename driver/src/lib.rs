@@ -1,6 +1,8 @@
 //! Runs a [`Process`](wavetank_process::Process) on real sockets, files and clocks. The same
 //! process can be tested in the simulator.
 //!
+//! This crate is internal to wavetank, and changes without notice.
+//!
 //! This crate is not covered by simulation, so it is kept as small as possible. All decisions are
 //! made by the process; this crate only handles its messages, disk requests and deadlines. To be
 //! correct, it must uphold the [process](wavetank_process) contract:
@@ -18,7 +20,6 @@
 pub mod disk;
 pub mod network;
 pub mod node;
-mod compat;
 
 pub use network::{GreetingPolicy, Network, Tls};
 pub use node::{Node, Service};

@@ -38,9 +38,6 @@ use rustls::{
 use serde::{Deserialize, Serialize};
 use wavetank_process::raft_core::NodeId;
 
-#[doc(hidden)]
-pub use crate::compat::network::*;
-
 /// TLS configuration for authenticating both ends of a connection.
 #[derive(Clone, Debug)]
 pub struct Tls {

@@ -65,13 +65,11 @@
 //! - `canonicalize`, file locks, file descriptors, links, permissions and timestamps.
 
 #[cfg(feature = "disk")]
+#[doc(hidden)] // The model of a disk, for the simulator and the power-loss test.
 pub mod disk;
 
 #[cfg(not(feature = "simulated"))]
 pub use std::fs::*;
-
-#[cfg(feature = "simulated")]
-mod compat;
 
 #[cfg(feature = "simulated")]
 pub mod simulated;

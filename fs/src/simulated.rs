@@ -11,6 +11,7 @@
 //! power loss can still tear the data it has written.
 
 pub mod metadata;
+#[doc(hidden)] // For the simulator and its model of Linux.
 pub mod disk;
 pub mod file;
 pub mod folder;

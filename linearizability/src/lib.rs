@@ -138,7 +138,7 @@ pub mod online;
 pub mod html;
 
 pub use check::{check, check_until, check_with_candidate};
-#[doc(hidden)] // Released.
+#[doc(hidden)] // The simulator's tables use it too.
 pub use hash::FixedHasher;
 pub use history::{
     ClientId, Ending, Event, EventKind, EventNumber, History, Note, Operation, OperationId, OutcomeCounts,

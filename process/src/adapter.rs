@@ -307,12 +307,7 @@ pub trait Adapter: Sized + 'static {
     /// checks can take them into account. For an adapter that supports several implementations, the
     /// argument is the [name](Boot::program) of one of them.
     fn semantics(_program: &str) -> Semantics {
-        Semantics {
-            removed_leader_stays: Self::REMOVED_LEADER_STAYS,
-            steps_down_as_etcd: Self::GIVES_UP_AS_ETCD,
-            deviations: Semantics::of_constants(Self::GIVES_UP_AS_ETCD),
-            ..Semantics::default()
-        }
+        Semantics::default()
     }
 
     /// Returns the lasting faults that the implementation tolerates: while a minority of servers
@@ -675,16 +670,4 @@ pub trait Adapter: Sized + 'static {
             None => format!("({} bytes)", bytes.len()),
         }
     }
-
-    // Older ways to declare fields of `Semantics`.
-
-    /// The value of [`Semantics::removed_leader_stays`], unless [`semantics`](Self::semantics) is
-    /// overridden. `false` means that [`Tuning::removed_leader_stays`](crate::Tuning::removed_leader_stays) decides.
-    #[doc(hidden)] // Released.
-    const REMOVED_LEADER_STAYS: bool = false;
-
-    /// The value of [`Semantics::steps_down_as_etcd`], unless [`semantics`](Self::semantics) is
-    /// overridden.
-    #[doc(hidden)] // Released.
-    const GIVES_UP_AS_ETCD: bool = false;
 }

@@ -51,14 +51,11 @@ mod transfer;
 mod replica;
 mod wal_store;
 mod storage;
-mod compat;
 
 pub use adapter::{
     Adapter, Boot, Committed, Outputs, Persist, ReadOutcome, Recovered, Refusal, SnapshotSend, StoredSnapshot,
 };
 pub use bytes::Bytes;
-#[doc(hidden)]
-pub use compat::Chance;
 pub use database::{Database, OnDisk};
 pub use declaration::{Declaration, DeclarationSyntax, Vocabulary};
 #[doc(hidden)] // Internal.

@@ -6,8 +6,6 @@ use bytes::Bytes;
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::Value;
 
-#[doc(hidden)]
-pub use crate::compat::message::*;
 pub use crate::recent::Recent;
 
 /// Encodes a message.

@@ -62,9 +62,6 @@ pub struct Semantics {
     /// instead drop requests and rely on the client to retry. If declared, random runs end with a
     /// phase in which clients do not retry.
     pub answers_every_request: bool,
-    // Left over from the second release. It has no effect.
-    #[doc(hidden)] // Released.
-    pub ids_are_names: bool,
     /// The rules that the implementation deliberately breaks, each with an explanation of why this
     /// is safe. The rules are listed in `docs/checks.md`.
     pub deviations: BTreeMap<String, String>,
@@ -72,20 +69,6 @@ pub struct Semantics {
     /// runs inject these errors. They inject no others, because Raft guarantees nothing after an
     /// undetected error.
     pub notices: BTreeSet<OperatorMistake>,
-}
-
-impl Semantics {
-    /// Returns the deviations of an implementation that declares `steps_down_as_etcd` only through
-    /// [`Adapter::GIVES_UP_AS_ETCD`](crate::Adapter::GIVES_UP_AS_ETCD). That constant predates the
-    /// rules concerned.
-    #[doc(hidden)] // Internal.
-    pub fn of_constants(steps_down_as_etcd: bool) -> BTreeMap<String, String> {
-        let rules = ["deaf-leader-steps-down", "heard-leader-followed", "old-reply-ignored"].map(|rule| {
-            let why = "this rule is part of `Semantics::steps_down_as_etcd`, but not of `GIVES_UP_AS_ETCD`";
-            (rule.to_owned(), why.to_owned())
-        });
-        rules.into_iter().filter(|_| steps_down_as_etcd).collect()
-    }
 }
 
 /// An error that an operator can make when starting a server.

@@ -2,6 +2,3 @@
 //! event loop that drives them. See [`wavetank_engine::cluster`] for details.
 
 pub use wavetank_engine::cluster::*;
-
-#[doc(hidden)]
-pub use crate::compat::cluster::*;

@@ -1,8 +1,8 @@
 //! The simulator. It runs a whole Raft cluster on a single thread in virtual time, injects faults,
 //! and checks invariants after every event. The same seed always produces the same run.
 //!
-//! To write tests, use [`wavetank`](https://docs.rs/wavetank), which re-exports the parts of this
-//! crate that tests need.
+//! This crate is internal to wavetank, and changes without notice. To write tests, use
+//! [`wavetank`](https://docs.rs/wavetank), which re-exports the parts that tests need.
 //!
 //! # Reading order
 //!
@@ -16,22 +16,19 @@
 //! 1. Running many [`random`] simulations.
 //! 2. Explaining a [`failure`]: summarising the run, shrinking it, and finding its turning point.
 
+#![allow(missing_docs, reason = "the crate is internal, and obvious names need none")]
+
 pub mod cluster;
-#[doc(hidden)] // Internal.
 pub mod signature;
 pub mod random;
 pub mod failure;
-mod compat;
 
-#[doc(hidden)] // Internal.
 pub use wavetank_engine::black_box;
 pub use wavetank_engine::{checking, environment, exhaustive, limits, script};
 
-// Short paths for users. Code in this crate and in `wavetank` names the module's real place.
+// Short paths for tests. Code in this crate and in `wavetank` names the module's real place.
 pub use checking::{audit, checks, invariants, members};
 pub use cluster::{action, event, implementation};
-#[doc(hidden)]
-pub use compat::root::*;
 pub use environment::{choices, client, clock, disk, kv, network, time};
 pub use failure::{explain, shrink, story};
 pub use limits::{memory, stopwatch};

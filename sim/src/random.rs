@@ -13,6 +13,3 @@ pub use wavetank_engine::{
     cluster::trial,
     random::{fault_injector, model, run, swarm},
 };
-
-#[doc(hidden)]
-pub use crate::compat::random::*;

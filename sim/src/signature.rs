@@ -237,7 +237,6 @@ impl StableSignature {
     }
 
     /// Returns the part of this signature that a file stores.
-    #[doc(hidden)] // Internal.
     #[must_use]
     pub fn as_entry(&self) -> Self {
         Self { of_version_3: None, earlier: Vec::new(), ..self.clone() }

@@ -43,7 +43,7 @@ impl Check for KeepsItsLeader {
 fn harness(partitions: Amount) -> Harness {
     let model = FaultModel {
         voters: Amount::OneOf(vec![3, 5]),
-        pre_vote: Amount::OFF,
+        pre_vote: Amount::NONE,
         partitions,
         ..FaultModel::without_faults()
     };

@@ -57,8 +57,8 @@ mod merge;
 mod replay;
 mod explain;
 mod run;
-mod schedule;
-mod exhaust;
+mod export;
+mod model_check;
 mod diff;
 mod check;
 mod new;
@@ -82,7 +82,6 @@ use render::Object;
 #[command(
     name = "wavetank",
     version,
-    mut_subcommands = usage::with_both_spellings,
     help_template = usage::help_template::<Subcommands>(&EVERYDAY),
     after_help = concat!(
         "Examples:\n",
@@ -138,11 +137,9 @@ enum Subcommands {
     /// Run scenarios
     Run(run::Arguments),
     /// Export scenarios for a bug report or as tests for another project
-    #[command(name = "export", visible_alias = "schedule")]
-    Schedule(schedule::Arguments),
+    Export(export::Arguments),
     /// Check every possible run within a small scope
-    #[command(name = "model-check", visible_alias = "exhaust")]
-    Exhaust(exhaust::Arguments),
+    ModelCheck(model_check::Arguments),
     /// Show where two runs differ
     Diff(diff::Arguments),
     /// Check whether recorded histories are linearizable
@@ -259,8 +256,8 @@ fn do_as_asked(subcommand: &Subcommands, json: bool, output: &mut Output) -> Res
         Subcommands::Shrink(arguments) => shrink::shrink(arguments, output),
         Subcommands::Explain(arguments) => explain::explain(arguments, output),
         Subcommands::Run(arguments) => run::run(arguments, output),
-        Subcommands::Schedule(arguments) => schedule::schedule(arguments, output),
-        Subcommands::Exhaust(arguments) => exhaust::exhaust(arguments, output),
+        Subcommands::Export(arguments) => export::export(arguments, output),
+        Subcommands::ModelCheck(arguments) => model_check::model_check(arguments, output),
         Subcommands::Diff(arguments) => diff::diff(arguments, output),
         Subcommands::Check(arguments) => check::check(arguments, output),
         Subcommands::New(arguments) => new::new(arguments, output),

@@ -207,7 +207,6 @@ use wavetank_sim::{
     environment::client::{KvWorkload, Workload},
     limits::{cutoff::Cutoff, debugger::Breakpoint},
     random::{
-        explore::Summary,
         run::{Report, Verdict},
         swarm::{Amount, FaultModel},
         trial::Feature,
@@ -218,7 +217,6 @@ use crate::{
     exam::catalogue,
     files::scenario,
     known::{self, Gate, Source},
-    minimize::Account,
     play::{self, Outcome},
     report,
     tested::Tested,
@@ -232,10 +230,14 @@ pub use failure::{BrokenScenario, FailedRun, Failure, MinimalScenario, Origin, W
 pub use place::Place;
 pub use playable::Playable;
 pub use run::Run;
-pub use wavetank_sim::limits::debugger::BreakError;
+#[doc(inline)]
+pub use wavetank_sim::{
+    exhaustive::{Ending, Searched},
+    limits::debugger::BreakError,
+    random::{explore::Summary, swarm::Unrunnable},
+};
 
-#[doc(hidden)]
-pub use crate::compat::harness::*;
+pub use crate::{minimize::Account, model_check::Unsearched};
 
 /// The number of seeds that a test runs by default.
 const SEEDS: u64 = 200;

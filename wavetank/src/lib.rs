@@ -40,7 +40,7 @@
 //! | a whole server, an upgrade, or a Raft in another language | | [`implementation`] |
 //!
 //! Use a [`FaultModel`] to choose the faults, and [`scenario`] to run scripts from files. Most tests
-//! need nothing from [`sim`], which exposes the simulator itself.
+//! need nothing from [`sim`], which runs a single seed without a harness.
 //!
 //! # Compatibility
 //!
@@ -70,30 +70,28 @@ mod search;
 mod export;
 pub mod scenario;
 #[cfg(feature = "cli")]
-#[doc(hidden)] // Released.
-pub mod command;
+mod command;
 pub mod commands;
 pub mod harness;
 #[cfg(feature = "proptest")]
 pub mod strategies;
-mod compat;
+pub mod checks;
+pub mod client;
+pub mod implementation;
+pub mod sim;
+#[doc(hidden)]
+pub mod internal;
 
 #[doc(inline)]
-pub use commands::Commands;
-#[doc(inline)]
-pub use harness::{Failure, Harness, TestCluster};
-pub use wavetank_process::{Adapter, Database, StateMachine, Storage};
-pub use wavetank_sim::{
+pub use {
     checks::Check,
     client::{KvWorkload, Workload},
-    swarm::{Amount, FaultModel},
+    commands::Commands,
+    harness::{Failure, Harness, TestCluster},
+    linearizability, wavetank_process as process,
+    wavetank_process::{Adapter, Database, StateMachine, Storage},
+    wavetank_sim::{
+        environment::kv,
+        random::swarm::{Amount, FaultModel},
+    },
 };
-
-pub use wavetank_sim::{checks, client, implementation, kv};
-#[doc(inline)]
-pub use {linearizability, wavetank_process as process, wavetank_sim as sim};
-
-#[doc(hidden)]
-pub use compat::root::*;
-#[doc(hidden)] // Internal.
-pub use known::rewrite_known_failures;

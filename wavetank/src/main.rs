@@ -5,5 +5,5 @@ use std::process::ExitCode;
 use wavetank_memory as _;
 
 fn main() -> ExitCode {
-    wavetank::command::main()
+    wavetank::internal::main()
 }

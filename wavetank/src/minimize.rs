@@ -46,7 +46,7 @@ use wavetank_sim::{
     script::Script,
 };
 
-pub use found::{Account, Found, Stage, find};
+pub use found::{Account, Found, find};
 pub(crate) use limit::{Effort, Limit};
 pub(crate) use wavetank_sim::failure::shrink::FailingRun;
 
@@ -88,7 +88,7 @@ impl ShrunkFailure {
     /// Describes a scenario that was shrunk earlier. `None` if it does not fail.
     pub(crate) fn of_scenario<'a>(mut scenario: Scenario, subject: impl Fn() -> Subject<'a>) -> Option<Self> {
         let program = &subject().programs[0];
-        scenario.untold_settings = program.declared().untold_settings;
+        scenario.untold_settings = program.declaration().untold_settings.clone();
         let options = scenario.run_options(vec![program.name().to_owned()]);
         let shrunk = shrink::Shrunk { options, done: Vec::new(), runs: 0, is_minimal: false };
         let found = Found { shrunk, scenario: Some(scenario), runs: 0, ended_early: false };
@@ -188,7 +188,7 @@ pub(crate) fn minimize(
         found.scenario = Some(for_any_raft);
     }
     if let (Some(scenario), [only]) = (&mut found.scenario, subject().programs) {
-        let untold = only.declared().untold_settings;
+        let untold = only.declaration().untold_settings.clone();
         let look = || unread_settings(scenario, untold.clone(), subject);
         // Each hang would be waited for again.
         let unread = if has_hung { None } else { cutoff.delayed(TIME_FOR_CORE).apply(look) };
@@ -199,7 +199,6 @@ pub(crate) fn minimize(
 
 /// Shrinks a run with the default settings, for use by tools that benchmark the shrinker. The
 /// search stops as soon as `enough` or fewer steps remain.
-#[doc(hidden)] // Internal.
 pub fn minimize_as_usual(run: &FailingRun<'_, '_>, enough: usize) -> Option<Found> {
     let is_short = Arc::new(AtomicBool::new(false));
     let seen = Arc::clone(&is_short);

@@ -208,7 +208,7 @@ pub(crate) fn ask(question: &Scenario, subject: Subject<'_>) -> Asked {
         }
         played
     };
-    let declared = subject.programs[0].declared();
+    let declared = subject.programs[0].declaration();
     let (mut outcome, watched) = play_with(&question.as_one_script(), subject, TRACE, &take_and_watch);
     if let Ok(Verdict::Fail(violation)) = &mut outcome.verdict
         && violation.check == names::EXPECTATION
@@ -526,7 +526,7 @@ impl Scenario {
             // Only a trace shows whether the events happened.
             if !self.preconditions.is_empty()
                 && !report.trace.is_empty()
-                && let Some(unmet) = situation.unmet(&report.trace, &programs[0].declared())
+                && let Some(unmet) = situation.unmet(&report.trace, &programs[0].declaration())
             {
                 report.verdict = Verdict::Inconclusive(unmet.without_level());
             }

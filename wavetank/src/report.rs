@@ -65,7 +65,7 @@ pub(crate) fn deviations(
     summary: &wavetank_sim::random::explore::Summary,
 ) -> impl Iterator<Item = String> {
     // Random runs cannot break a rule that only scenarios check.
-    let deviations = program.declared().semantics.deviations.into_iter();
+    let deviations = program.declaration().semantics.deviations.clone().into_iter();
     deviations.filter(|(rule, _)| !invariants::is_for_scenarios(rule)).map(|(rule, reason)| {
         let times = counted(summary.allowed.get(&rule).copied().unwrap_or(0), "time");
         format!("rule {rule} was broken {times}, which is allowed: {reason}")

@@ -9,14 +9,14 @@
 //! - `script`: the [steps](Step) to execute. The scenario fails if an `expect` step does not hold;
 //! - `variants`: other cases of the scenario. Each says how it differs in `about`, and replaces some
 //!   sections or adds steps in `more`;
-//! - `may`: what can happen after the script. `wavetank model-check` uses this to try [every
-//!   possible run](crate::sim::exhaustive) from that point.
+//! - `may`: what can happen after the script. `wavetank model-check` uses this to try every
+//!   possible run from that point.
 //!
 //! Only the events in the script happen. There are no random faults, disk requests complete
 //! immediately, and messages stay queued until a step delivers them explicitly or advances time.
 //!
 //! ```
-//! # let programs = [wavetank::implementation::built_in().remove(0)];
+//! # use wavetank_raft_core::RaftCore as MyRaft;
 //! let file = r#"
 //! Scenario(
 //!     story: "A server campaigns, and leads as soon as a majority has voted for it.",
@@ -30,14 +30,12 @@
 //!     ],
 //! )
 //! "#;
-//! let scenario = wavetank::scenario::parse("election.ron", file).map_err(|mistake| println!("{mistake}")).unwrap();
-//! let outcome = wavetank::scenario::play(&scenario, wavetank::sim::run::Subject::new(&programs));
-//! assert_eq!(outcome.verdict, Ok(wavetank::sim::run::Verdict::Pass));
+//! wavetank::Harness::adapter::<MyRaft>().play(file);
 //! ```
 //!
 //! # Scenarios that reproduce bugs
 //!
-//! When a run fails, its [shrunk scenario](find) can be saved to a file. Such a file contains no
+//! When a run fails, its shrunk scenario can be saved to a file. Such a file contains no
 //! expectations. Instead, `breaks` names the check that failed, and the scenario passes when all
 //! checks pass. `implementation` names the implementation that was tested, which `wavetank` uses
 //! unless `--implementation` selects a different one. `script` contains the steps that a correct
@@ -90,16 +88,7 @@ pub use wavetank_sim::{
     },
 };
 
-#[doc(hidden)]
-pub use crate::compat::scenario::*;
-#[doc(hidden)] // Internal.
-pub use crate::minimize::minimize_as_usual;
-pub use crate::{
-    files::{
-        mistake::Mistake,
-        scenario::{Given, Scenario, files_in, load, parse},
-    },
-    minimize::{Account, Found, Stage, find},
-    model_check::{Unsearched, continue_search, search},
-    play::{Outcome, examine, play, play_expecting, play_negated},
+pub use crate::files::{
+    mistake::Mistake,
+    scenario::{Given, Scenario, load, parse},
 };

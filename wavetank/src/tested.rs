@@ -73,7 +73,7 @@ impl Tested {
 
     /// Whether the implementation has declared that it lacks a feature, or refuses it in a trial.
     pub(crate) fn lacks(&self, feature: Feature) -> bool {
-        let is_declared = feature == Feature::MembershipChanges && !self.program.declared().members_change;
+        let is_declared = feature == Feature::MembershipChanges && !self.program.declaration().members_change;
         is_declared || self.has(feature) == Some(false)
     }
 

@@ -100,7 +100,7 @@ impl Warning {
     /// `None` for a rule that this version does not know, from the summary of a later one.
     fn of_rule(rule: &str, implementation: &dyn Implementation) -> Option<Self> {
         let text = invariants::find(rule).ok()?.text;
-        let declared = implementation.declared();
+        let declared = implementation.declaration();
         let syntax = declared.vocabulary.declarations;
         let to_fail = match syntax {
             _ if !declared.is_program => format!(r#"harness.enforce("{rule}")"#),

@@ -9,9 +9,13 @@ use std::{fs, path::PathBuf, sync::Arc};
 
 use wavetank::{
     harness::Harness,
-    implementation::{self, Implementation},
-    run::{Subject, Verdict},
+    implementation::Implementation,
+    internal,
     scenario::{self, Condition, RoleName, Scenario, Server, Step},
+};
+use wavetank_sim::{
+    implementation,
+    run::{Subject, Verdict},
 };
 
 fn scenario_folder() -> PathBuf {
@@ -46,7 +50,7 @@ fn the_contrary_of_every_expectation_fails() {
     for scenario in passing_scenarios() {
         for (position, step) in scenario.steps().enumerate() {
             if matches!(step, Step::Expect(_) | Step::RunUntil { .. }) {
-                let outcome = scenario::play_negated(&scenario, Subject::new(&core()), position);
+                let outcome = internal::play_negated(&scenario, Subject::new(&core()), position);
                 let failed = matches!(&outcome.verdict, Ok(Verdict::Fail(violation)) if violation.check == "Expectation");
                 assert!(failed, "{} does not depend on step {}: {step:?}", scenario.name(), position + 1);
                 claims += 1;
@@ -132,7 +136,7 @@ fn expectations_that_are_not_quite_right_fail() {
             let Step::Expect(expectation) = step else { continue };
             for miss in near_misses(expectation) {
                 let outcome =
-                    scenario::play_expecting(&scenario, Subject::new(&core()), position, miss.clone());
+                    internal::play_expecting(&scenario, Subject::new(&core()), position, miss.clone());
                 let failed = matches!(&outcome.verdict, Ok(Verdict::Fail(violation)) if violation.check == "Expectation");
                 assert!(failed, "{}: instead of {expectation:?} there might be {miss:?}", scenario.name());
                 claims += 1;
@@ -159,7 +163,7 @@ const OTHERWISE: [(&str, &str); 3] = [
 fn another_implementation_plays_them_as_well() {
     let programs = implementation::find(&["raft-rs".to_owned()]).expect("the feature brings it");
     let fails =
-        |scenario: &Scenario| scenario::play(scenario, Subject::new(&programs)).verdict != Ok(Verdict::Pass);
+        |scenario: &Scenario| internal::play(scenario, Subject::new(&programs)).verdict != Ok(Verdict::Pass);
     let scenarios = scenarios();
     let failed: Vec<_> =
         scenarios.iter().filter(|scenario| fails(scenario)).map(|scenario| scenario.name()).collect();
@@ -190,14 +194,14 @@ const NOT_REACHED: [&str; 8] = [
 #[test]
 fn the_core_reaches_every_question_that_its_design_allows() {
     let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("exam");
-    let paths = scenario::files_in(&folder).expect("the folder can be read");
+    let paths = internal::files_in(&folder).expect("the folder can be read");
     assert!(40 <= paths.len(), "{} questions", paths.len());
     let mut not_reached = Vec::new();
     for path in paths {
         let scenario = scenario::load(&path).unwrap_or_else(|mistake| panic!("{mistake}"));
         assert!(scenario.breaks().is_some(), "{}", scenario.name());
         for (number, case) in scenario.cases().iter().enumerate() {
-            match scenario::examine(case, Subject::new(&core())).verdict {
+            match internal::examine(case, Subject::new(&core())).verdict {
                 Ok(Verdict::Pass) => (),
                 Ok(verdict) => panic!("{}: {verdict}", scenario.name()),
                 Err(_) if number == 0 => not_reached.push(scenario.name().to_owned()),
@@ -211,7 +215,7 @@ fn the_core_reaches_every_question_that_its_design_allows() {
 /// Asks `raft-core` a question, and returns why it was not reached. Returns `None` if it passed.
 fn why_not_reached(question: &str) -> Option<String> {
     let question = scenario::parse("question.ron", question).unwrap_or_else(|mistake| panic!("{mistake}"));
-    match scenario::examine(&question, Subject::new(&core())).verdict {
+    match internal::examine(&question, Subject::new(&core())).verdict {
         Ok(verdict) => {
             assert!(verdict == Verdict::Pass, "{verdict}");
             None
@@ -265,7 +269,7 @@ fn a_precondition_is_met_only_by_its_own_event_in_its_own_part_of_the_question()
 #[test]
 fn playing_again_gives_the_same_run() {
     for scenario in scenarios() {
-        let hashes = [(); 2].map(|()| scenario::play(&scenario, Subject::new(&core())).hash);
+        let hashes = [(); 2].map(|()| internal::play(&scenario, Subject::new(&core())).hash);
         assert_eq!(hashes[0], hashes[1], "{}", scenario.name());
     }
 }
@@ -276,9 +280,9 @@ fn the_core_has_none_of_the_bugs_that_were_reported_for_other_rafts() {
     Harness::implementation(core).play_folder(scenario_folder().join("reports"));
 }
 
-fn play_text(text: &str) -> scenario::Outcome {
+fn play_text(text: &str) -> internal::Outcome {
     let scenario = scenario::parse("test.ron", text).unwrap_or_else(|mistake| panic!("{mistake}"));
-    scenario::play(&scenario, Subject::new(&core()))
+    internal::play(&scenario, Subject::new(&core()))
 }
 
 #[test]
@@ -320,7 +324,7 @@ const WITH_VARIANTS: &str = r#"Scenario(
 #[test]
 fn a_variant_inherits_the_parts_that_it_leaves_out() {
     let question = scenario::parse("question.ron", WITH_VARIANTS).unwrap();
-    let passes = |case| scenario::examine(case, Subject::new(&core())).verdict == Ok(Verdict::Pass);
+    let passes = |case| internal::examine(case, Subject::new(&core())).verdict == Ok(Verdict::Pass);
     assert_eq!(Vec::from_iter(question.cases().iter().map(passes)), [true, false, true]);
     assert_eq!(Vec::from_iter(question.cases().iter().map(|case| case.steps().count())), [2, 4, 2]);
 }

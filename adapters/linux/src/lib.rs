@@ -1,6 +1,8 @@
 //! A model of Linux on x86-64: the descriptors, files and sockets of one server with one process,
 //! and perhaps its client.
 //!
+//! This crate is internal to wavetank, and changes without notice.
+//!
 //! A [`Kernel`] answers system calls. It performs no I/O: its files are those of a simulated disk, and its
 //! caller carries its messages, fires its timers and completes its syncs. It reaches the process only
 //! through the trait [`Memory`], so it can be tested without one.
@@ -25,7 +27,6 @@ mod lines;
 mod kernel;
 
 pub use device::{ASSERTIONS, Channel, RAFT_FACTS};
-#[doc(hidden)] // Internal.
 pub use {
     call::{Errno, Memory, Outcome, Stop},
     disk::MapChange,

@@ -1,5 +1,7 @@
 //! Runs an unchanged Linux executable, the *guest*, so that a seed decides all that it does.
 //!
+//! This crate is internal to wavetank, and changes without notice.
+//!
 //! The simulator starts one real process for each guest. That process loads the executable itself, runs
 //! all its threads on one real thread, and traps its system calls. It answers those about memory, threads,
 //! signals, clocks and [mounts]. It forwards the others to the simulated Linux, in the [protocol].

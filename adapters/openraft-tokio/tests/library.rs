@@ -67,8 +67,10 @@ impl<const USES_LEASES: bool> Application for Store<USES_LEASES> {
 const KNOWN: &str = "tests/known.ron";
 
 #[test]
-fn random_runs_pass() {
-    Harness::server::<Openraft<Store>>().known_failures(KNOWN).run();
+fn random_runs_pass_and_change_the_members() {
+    // `run` also fails if a check or a fault stays idle.
+    let summary = Harness::server::<Openraft<Store>>().known_failures(KNOWN).run();
+    assert!(summary.passed < summary.changes, "only {} membership changes took effect", summary.changes);
 }
 
 #[test]

@@ -1,9 +1,13 @@
 //! Runs a Raft implementation written in any language in the simulator. The implementation is a
 //! subprocess (the *program*) that reads lines of JSON and writes one line in response to each.
 //!
+//! This crate is internal to wavetank, and changes without notice.
+//!
 //! The program only contains the Raft logic. The adapter keeps a copy of the program's log,
 //! persists it, and passes it back to the program when a server restarts. Entries that the program
 //! reports as committed only count as committed once they are durable on this server.
+
+#![allow(missing_docs, reason = "the crate is internal, and obvious names need none")]
 
 // The lines.
 mod text;
@@ -16,7 +20,6 @@ mod message;
 mod rendering;
 
 // The process of a program.
-#[doc(hidden)] // Internal.
 pub mod crash;
 mod program;
 mod wrong;
@@ -32,18 +35,11 @@ mod snapshots;
 mod mirror;
 mod piped;
 
-mod compat;
-
-#[doc(hidden)]
-pub use compat::ProgramCrash;
-pub use compat::{enforces, members_change, moments, untold_settings};
 pub use piped::Piped;
 // For the simulator and its command.
-#[doc(hidden)] // Internal.
 pub use program::{
     ANSWER_SECONDS, FirstItem, Subprocess, answers_with_open, command_line, earlier_hangs, end_programs,
     hangs, is_any_running, plain_words, set_debugged, set_first_items, start_as, stop_waiting_when,
 };
 pub use trial::cannot_start;
-#[doc(hidden)] // Internal.
 pub use {answer::FailedCheck, trial::is_service, wrong::CommittedRemoved};

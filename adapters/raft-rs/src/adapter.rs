@@ -52,9 +52,6 @@ impl Adapter for RaftRs {
     const NAME: &'static str = "raft-rs";
     const DRAWS: bool = true;
     const APPLIES_LATER: bool = true;
-    // `semantics` says this too. Adapters of earlier releases that wrap this one read it here.
-    const REMOVED_LEADER_STAYS: bool = true;
-    const GIVES_UP_AS_ETCD: bool = true;
 
     fn declare(_program: &str, declaration: &mut Declaration) {
         declaration.vocabulary.known_failures = Some("known.ron in the package wavetank-raft-rs".to_owned());

@@ -1,5 +1,7 @@
 //! Runs an unchanged service, such as etcd, in the simulator.
 //!
+//! This crate is internal to wavetank, and changes without notice.
+//!
 //! Each start of a server is a real process, and a crash kills it. The Go package `wavetank/service`
 //! catches the system calls of that process, or for any other executable, [`wavetank_loader`] does. They are
 //! forwarded to this crate, which answers them with [`wavetank_linux`], and makes the process one more
@@ -7,10 +9,11 @@
 //!
 //! Only the `wavetank` command uses this crate, and its interface may change in any version.
 
+#![allow(missing_docs, reason = "the crate is internal, and obvious names need none")]
+
 mod parts;
 mod cores;
 mod costs;
-#[doc(hidden)] // Internal.
 pub mod coverage;
 mod debugger;
 mod assertions;
@@ -26,7 +29,6 @@ mod process;
 mod go;
 mod binary;
 
-#[doc(hidden)] // Internal.
 pub use {
     binary::{BinaryService, FileHash, ServiceFile},
     costs::advice_on_cost,

@@ -8,11 +8,13 @@ use std::{env, panic, sync::RwLock};
 
 use raft::{Design, Server};
 use wavetank::{
+    Amount, FaultModel,
     harness::{Failure, Harness},
+    internal, scenario,
+};
+use wavetank_sim::{
     implementation,
     run::{Subject, Verdict},
-    scenario,
-    swarm::{Amount, FaultModel},
 };
 use wavetank_tokio::{
     Tokio,
@@ -145,7 +147,7 @@ fn a_request_that_hangs_on_a_candidate_breaks_a_rule() {
         let raft = implementation::server::<Tokio<Server<D>>>();
         let raft = implementation::enforcing(raft, "operator-answered").unwrap();
         let question = scenario::parse("question.ron", question).unwrap();
-        match scenario::examine(&question, Subject::new(&[raft])).verdict.unwrap() {
+        match internal::examine(&question, Subject::new(&[raft])).verdict.unwrap() {
             Verdict::Pass => None,
             Verdict::Fail(violation) => Some(violation.about.rule.expect("only a rule is broken")),
             inconclusive => panic!("{inconclusive}"),
@@ -168,7 +170,7 @@ fn a_lost_vote_request_is_not_taken_for_a_pre_vote() {
     let question = question.replace("script:", "cluster: (pre_vote: false), script:");
     let question = scenario::parse("question.ron", &question).unwrap();
     let raft = implementation::server::<Tokio<Server<Plain>>>();
-    let reason = scenario::examine(&question, Subject::new(&[raft])).verdict.unwrap_err().to_string();
+    let reason = internal::examine(&question, Subject::new(&[raft])).verdict.unwrap_err().to_string();
     assert!(reason.contains("no pre-vote request was lost"), "{reason}");
 }
 

@@ -27,10 +27,9 @@ use std::{
 
 use bytes::Bytes;
 use tokio::io::AsyncWriteExt;
-use wavetank::{
+use wavetank::{harness::Harness, implementation};
+use wavetank_sim::{
     explore::explore_implementation,
-    harness::Harness,
-    implementation,
     run::{Keep, run_seed_of},
 };
 use wavetank_tokio::{

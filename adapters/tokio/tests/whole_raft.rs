@@ -17,8 +17,8 @@ mod golden;
 use raft::{Design, Envelope, Envelopes, Restore, Server, Writer};
 use seeds::{correct, passes_and_repeats};
 use wavetank::{
+    Amount, FaultModel,
     harness::{Failure, Harness},
-    swarm::{Amount, FaultModel},
 };
 use wavetank_tokio::{Network, Tokio};
 

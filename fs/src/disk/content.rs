@@ -226,7 +226,6 @@ impl Pages {
     }
 
     /// Writes bytes at an offset. A gap before them stays a hole.
-    #[doc(hidden)] // Internal.
     pub fn write(&mut self, mut offset: u64, mut bytes: &[u8]) {
         while !bytes.is_empty() {
             let start = (offset % PAGE_BYTES) as usize;
@@ -241,13 +240,11 @@ impl Pages {
     }
 
     /// Returns the space that the pages take.
-    #[doc(hidden)] // Internal.
     pub fn used_bytes(&self) -> u64 {
         self.pages.len() as u64 * PAGE_BYTES
     }
 
     /// Returns the ranges of adjacent pages that have data, clipped to the file's length and to `within`.
-    #[doc(hidden)] // Internal.
     pub fn written_ranges(&self, within: Range<u64>) -> Vec<Range<u64>> {
         let mut ranges: Vec<Range<u64>> = Vec::new();
         let limit = within.end.min(self.size);

@@ -72,7 +72,6 @@ impl<I: Image> File<I> {
     }
 
     /// Returns a page-based copy of this file, for a power loss.
-    #[doc(hidden)] // Internal.
     pub fn converted(&self, in_pages: fn(&I) -> Pages) -> File<Pages> {
         File {
             now: in_pages(&self.now),
@@ -170,7 +169,6 @@ impl<I: Image> File<I> {
     }
 
     /// Like [`sync`](Self::sync), but the data outside the pages with these bytes stays unsynced.
-    #[doc(hidden)] // Internal.
     pub fn sync_range(&mut self, covered: u64, bytes: Range<u64>, guarantees: Option<Guarantees>) {
         let pages = bytes.start / PAGE_BYTES..bytes.end.div_ceil(PAGE_BYTES);
         let mut outside = Vec::<Unwritten>::new();

@@ -245,7 +245,6 @@ impl Tree {
     }
 
     /// Returns the folder that contains a folder. The top folder and a removed one have none.
-    #[doc(hidden)] // Internal.
     pub fn parent(&self, folder: u64) -> Option<u64> {
         self.index.of(folder).names.first().map(|(parent, _)| *parent)
     }
@@ -414,7 +413,6 @@ impl Tree {
 
     /// Notes that no process will use a file or folder again, unless it has a name. It is freed as soon as
     /// no power loss can bring it back.
-    #[doc(hidden)] // Internal.
     pub fn release(&mut self, node: u64) {
         if node != TOP && self.links(node) == 0 {
             self.released.insert(node);
@@ -433,7 +431,6 @@ impl Tree {
     }
 
     /// Returns the files and folders that were freed since the last call.
-    #[doc(hidden)] // Internal.
     pub fn take_freed(&mut self) -> Vec<u64> {
         mem::take(&mut self.freed)
     }
@@ -466,13 +463,11 @@ impl Tree {
     }
 
     /// Returns the number of changes so far.
-    #[doc(hidden)] // Internal.
     pub fn changes(&self) -> u64 {
         self.changes
     }
 
     /// Like [`sync`](Self::sync), for a sync that began after the first `covered` changes.
-    #[doc(hidden)] // Internal.
     pub fn sync_up_to(
         &mut self,
         covered: u64,

@@ -35,7 +35,6 @@ pub enum FileOperation {
     /// A background write-back that fails. The next sync reports the error.
     FailedWriteBack,
     /// Like `Sync`, but writes only the pages with these bytes. Only a service does this.
-    #[doc(hidden)] // Internal.
     SyncRange { start: u64, end: u64, is_data_only: bool },
 }
 
@@ -53,7 +52,6 @@ impl Operation {
     }
 
     /// Returns the file or folder that this syncs or fails to sync, if it is a sync.
-    #[doc(hidden)] // Internal.
     pub fn synced_node(&self) -> Option<u64> {
         use FileOperation::{FailedSync, LateError, Sync, SyncRange};
         match self {

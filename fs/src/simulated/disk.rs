@@ -9,11 +9,7 @@ use std::{
 };
 
 use super::metadata::Metadata;
-use crate::disk::{Edit, Entry, FileOperation, Image as _, Pages, TOP, Tree};
-
-// This also imports `Naming` and `Operation`. A private import of them would hide their old paths.
-#[doc(hidden)]
-pub use crate::compat::simulated_disk::*;
+use crate::disk::{Edit, Entry, FileOperation, Image as _, Naming, Operation, Pages, TOP, Tree};
 
 /// The files of a simulated server, as seen by its process. In this view, every operation takes
 /// effect immediately.
@@ -25,12 +21,10 @@ pub struct Files {
     used_bytes: u64,
     allows_large_files: bool,
     /// Whether the disk has no free space. It is up to the caller to refuse operations then.
-    #[doc(hidden)] // Internal.
     pub is_full: bool,
     /// The files and folders that were released, until the disk takes them.
     released: Vec<u64>,
     /// The attributes of files and folders. The next process inherits them for the nodes that still exist.
-    #[doc(hidden)] // Internal.
     pub attributes: BTreeMap<u64, Attributes>,
     /// The operations that were done and not taken yet, in order.
     operations: VecDeque<Operation>,
@@ -40,7 +34,6 @@ pub struct Files {
 }
 
 /// The metadata of a file or folder. Changes to it survive every crash.
-#[doc(hidden)] // Internal.
 #[derive(Clone, Debug, Default)]
 pub struct Attributes {
     pub mode: u32,
@@ -88,7 +81,6 @@ impl Files {
     }
 
     /// Like [`new`](Self::new), for sparse files.
-    #[doc(hidden)] // Internal.
     pub fn of_pages(names: Tree, contents: BTreeMap<u64, Pages>, old: Option<BTreeMap<u64, Pages>>) -> Self {
         let used_bytes = contents.values().map(Pages::used_bytes).sum();
         let failures = Failures { old, ..Failures::default() };
@@ -98,12 +90,10 @@ impl Files {
     /// Raises the size limit of a file from 256 MiB to 1 TiB. The caller has to limit
     /// [`used_bytes`](Self::used_bytes). The disk then leaves a hole when a file grows, where it would
     /// otherwise write zeros, so a power loss makes other choices.
-    #[doc(hidden)] // Internal.
     pub fn allow_large_files(&mut self) {
         self.allows_large_files = true;
     }
 
-    #[doc(hidden)] // Internal.
     pub fn allows_large_files(&self) -> bool {
         self.allows_large_files
     }
@@ -121,7 +111,6 @@ impl Files {
     }
 
     /// Records that the caller has reported a full disk to the process.
-    #[doc(hidden)] // Internal.
     pub fn note_failure(&mut self) {
         self.failures.told = true;
     }
@@ -132,7 +121,6 @@ impl Files {
     }
 
     /// Returns the number of operations so far.
-    #[doc(hidden)] // Internal.
     pub fn count_operations(&self) -> u64 {
         self.taken + self.operations.len() as u64
     }
@@ -148,38 +136,32 @@ impl Files {
         Some(operation)
     }
 
-    #[doc(hidden)] // Internal.
     pub fn names(&self) -> &Tree {
         &self.names
     }
 
     /// Returns the length of a file.
-    #[doc(hidden)] // Internal.
     pub fn size(&self, file: u64) -> u64 {
         self.contents.get(&file).map_or(0, |content| content.size)
     }
 
     /// Reads a range of bytes, stopping at the end of the file.
-    #[doc(hidden)] // Internal.
     pub fn read(&self, file: u64, offset: u64, length: usize) -> Vec<u8> {
         self.contents.get(&file).map_or_else(Vec::new, |content| content.read(offset, length))
     }
 
     /// Returns ranges of a file, in order, outside which everything reads as zeros.
-    #[doc(hidden)] // Internal.
     pub fn written_ranges(&self, file: u64) -> Vec<Range<u64>> {
         self.contents.get(&file).map_or_else(Vec::new, |content| content.written_ranges(0..u64::MAX))
     }
 
     /// Returns the memory that the contents of all files take. Holes take none.
-    #[doc(hidden)] // Internal.
     pub fn used_bytes(&self) -> u64 {
         self.used_bytes
     }
 
     /// Frees a file or folder that has no name, and that the process will never use again. Its
     /// attributes stay, because a power loss may bring its name back.
-    #[doc(hidden)] // Internal.
     pub fn release(&mut self, node: u64) {
         self.remove_content(node);
         self.released.push(node);
@@ -194,7 +176,6 @@ impl Files {
     }
 
     /// Returns the files and folders that were released since the last call.
-    #[doc(hidden)] // Internal.
     pub fn take_released(&mut self) -> Vec<u64> {
         std::mem::take(&mut self.released)
     }
@@ -225,7 +206,6 @@ impl Files {
     }
 
     /// Creates, removes or renames a file or folder. Returns the one that was created.
-    #[doc(hidden)] // Internal.
     pub fn name(&mut self, naming: Naming) -> io::Result<u64> {
         let node = self.names.apply(&naming)?;
         self.operations.push_back(Operation::Name(naming));
@@ -233,7 +213,6 @@ impl Files {
     }
 
     /// Changes the content or the length of a file.
-    #[doc(hidden)] // Internal.
     pub fn edit(&mut self, file: u64, edit: Edit) -> io::Result<()> {
         let end = if let Edit::Cut(_) = edit { 0 } else { edit.range().1 };
         let limit = if self.allows_large_files { MAX_LARGE_BYTES } else { MAX_BYTES };
@@ -274,13 +253,11 @@ impl Files {
 
     /// Syncs a file or folder. Syncing a folder never fails, because a real file system that cannot
     /// write its metadata stops accepting writes altogether.
-    #[doc(hidden)] // Internal.
     pub fn sync(&mut self, file: u64, is_data_only: bool) -> io::Result<()> {
         self.sync_by(file, FileOperation::Sync { is_data_only })
     }
 
     /// Like [`sync`](Self::sync), with the operation that is recorded if it succeeds.
-    #[doc(hidden)] // Internal.
     pub fn sync_by(&mut self, file: u64, sync: FileOperation) -> io::Result<()> {
         if self.names.is_folder(file) {
             self.operations.push_back(Operation::SyncFolder(file));

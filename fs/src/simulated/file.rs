@@ -164,7 +164,6 @@ impl File {
 
     /// Returns the number that identifies a simulated file on its disk. Renaming the file does not
     /// change it.
-    #[doc(hidden)] // Internal.
     pub fn node(&self) -> Option<u64> {
         self.0.as_ref().right().map(|handle| handle.node)
     }

@@ -3,5 +3,5 @@
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    wavetank::command::main()
+    wavetank::internal::main()
 }

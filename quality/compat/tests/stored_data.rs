@@ -68,7 +68,7 @@ fn files_of_the_command_are_read() {
         wavetank(folder, &["diff", "trace.jsonl", "scenarios/leadership_is_handed_over.ron"], &[0, 1]);
         wavetank(folder, &["merge", "explored"], &[0]);
         if folder.join("searched").exists() {
-            let search = ["exhaust", "scenarios/scopes/joint_configuration.ron", "--output", "searched"];
+            let search = ["model-check", "scenarios/scopes/joint_configuration.ron", "--output", "searched"];
             let said = wavetank(folder, &search, &[0, 2]);
             // If the code has changed since the search was saved, it has to begin again.
             let is_outdated =

@@ -78,9 +78,6 @@ struct CoreAdapter;
 #[doc = include_str!("../../../adapters/raft-rs/README.md")]
 struct RaftRsAdapter;
 
-#[doc = include_str!("../../../adapters/openraft/README.md")]
-struct OpenraftAdapter;
-
 #[doc = include_str!("../../../linearizability/README.md")]
 struct Linearizability;
 

@@ -175,7 +175,7 @@ fn read<T: DeserializeOwned>(explorer: &mut Command) -> Result<T, String> {
 pub(crate) fn search(scratch: &Scratch, bug: &str, scope: &str) -> Result<bool, String> {
     let mut wavetank = scratch.program("wavetank");
     wavetank.current_dir(&scratch.copy).env("MISTAKE", bug).stdout(Stdio::null()).stderr(Stdio::null());
-    let status = wavetank.args(["exhaust", "--json", &format!("scenarios/scopes/{scope}.ron")]).status();
+    let status = wavetank.args(["model-check", "--json", &format!("scenarios/scopes/{scope}.ron")]).status();
     let status = status.map_err(does_not_run)?;
     match status.code() {
         Some(0) => Ok(false),

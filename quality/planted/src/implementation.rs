@@ -15,21 +15,25 @@ use crate::{stores, twist};
 /// The reference Raft, with this twist in its adapter.
 pub fn adapter<T: twist::Twist + Default>() -> Arc<dyn Implementation> {
     let twist = T::default();
+    let replica = twisted_adapter();
+    let mut declaration = replica.declaration().clone();
+    declaration.moments = twist.moments();
     Arc::new(Planted {
-        replica: twisted_adapter(),
+        replica,
         plant: |boot| boot.program = twist::name::<T>(),
         describes: twist.describes(),
-        moments: twist.moments(),
+        declaration,
     })
 }
 
 /// The reference Raft, with this twist in its log store.
 pub fn store<T: stores::Twist + Default>() -> Arc<dyn Implementation> {
+    let replica = twisted_store(Audit::of_log);
     Arc::new(Planted {
-        replica: twisted_store(Audit::of_log),
+        declaration: replica.declaration().clone(),
+        replica,
         plant: |_| stores::plant::<T>(),
         describes: true,
-        moments: &[],
     })
 }
 
@@ -56,7 +60,7 @@ struct Planted {
     plant: fn(&mut Boot),
     /// Whether it can say what its messages are.
     describes: bool,
-    moments: &'static [&'static str],
+    declaration: Declaration,
 }
 
 impl Implementation for Planted {
@@ -94,10 +98,6 @@ impl Implementation for Planted {
     }
 
     fn declaration(&self) -> &Declaration {
-        self.replica.declaration()
-    }
-
-    fn moments(&self) -> &'static [&'static str] {
-        self.moments
+        &self.declaration
     }
 }

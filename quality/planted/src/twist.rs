@@ -158,7 +158,6 @@ pub(crate) struct Twisted {
 impl Adapter for Twisted {
     const NAME: &'static str = RaftCore::NAME;
     const APPLIES_LATER: bool = RaftCore::APPLIES_LATER;
-    const GIVES_UP_AS_ETCD: bool = RaftCore::GIVES_UP_AS_ETCD;
 
     fn semantics(program: &str) -> Semantics {
         RaftCore::semantics(program)

@@ -9,7 +9,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use adapter::Witness;
 pub use variant::{Bug, Design, Variant};
-use wavetank_process::{Adapter, Boot, Description, Process, Recovered, Semantics, disk::FileName};
+use wavetank_process::{Adapter, Boot, Declaration, Description, Process, Recovered, disk::FileName};
 use wavetank_sim::{
     implementation::{self, Audit, Implementation},
     time::Span,
@@ -18,11 +18,15 @@ use wavetank_sim::{
 struct VariantImplementation {
     name: String,
     witness: Arc<dyn Implementation>,
+    declaration: Declaration,
 }
 
 /// The program of a variant.
 pub fn program(variant: Variant) -> Arc<dyn Implementation> {
-    Arc::new(VariantImplementation { name: variant.name(), witness: implementation::replica::<Witness>() })
+    let name = variant.name();
+    let mut declaration = Declaration::default();
+    declaration.semantics = Witness::semantics(&name);
+    Arc::new(VariantImplementation { name, witness: implementation::replica::<Witness>(), declaration })
 }
 
 impl Implementation for VariantImplementation {
@@ -54,7 +58,7 @@ impl Implementation for VariantImplementation {
         self.witness.audit()
     }
 
-    fn semantics(&self) -> Semantics {
-        Witness::semantics(&self.name)
+    fn declaration(&self) -> &Declaration {
+        &self.declaration
     }
 }

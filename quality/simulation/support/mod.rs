@@ -10,7 +10,8 @@ use std::env;
 
 use operations::Proof::{self, Branch, Trace};
 pub(crate) use turn::Turn;
-use wavetank::{explore::Summary, fault_injector::FaultKind, implementation, process::branches};
+use wavetank::{implementation, process::branches};
+use wavetank_sim::{explore::Summary, fault_injector::FaultKind};
 
 /// The environment variables that replace the seeds of a test.
 const SELECTING_VARIABLES: [&str; 5] =

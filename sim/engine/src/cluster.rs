@@ -26,10 +26,8 @@
 
 pub mod implementation;
 pub mod action;
-#[doc(hidden)] // Internal.
 pub mod backdrop;
 pub mod event;
-#[doc(hidden)] // Internal.
 pub mod dump;
 mod causes;
 mod panics;
@@ -87,7 +85,6 @@ use crate::{
 use action::{Action, Applied, DiskRequestId, Effect};
 pub use copy::Uncopied;
 pub(crate) use demand::Demands;
-#[doc(hidden)] // Internal.
 pub use digests::with_digests;
 pub use entry::{Entry, FIRST_ADDED, MAX_EVENT};
 use event::{Event, What};
@@ -102,13 +99,10 @@ pub use statistics::Tally;
 pub(crate) use statistics::{REJOINED_EMPTY, UNREACHABLE_REPORTED};
 pub use subject::Subject;
 use world::World;
-#[doc(hidden)] // Internal.
 pub use {
     black_box::AsService, journal::Journal, per_server::position, server::SimulatedServer, timeline::Moment,
 };
 
-#[doc(hidden)]
-pub use crate::compat::cluster::*;
 #[doc(no_inline)]
 pub use crate::limits::{cutoff, debugger};
 

@@ -73,9 +73,6 @@ use tree::Tree;
 use worker::{Make, Part, Worker};
 use workers::Workers;
 
-#[doc(hidden)]
-pub use crate::compat::exhaustive::*;
-
 /// The kind of step that is a recovery.
 const RECOVER: &str = "recover";
 

@@ -2,9 +2,8 @@
 //! compiled with optimisations, without also optimising the code that runs only once per seed or
 //! failure.
 //!
-//! Depend on [`wavetank-sim`](https://docs.rs/wavetank-sim) instead, which re-exports this package
-//! under the same paths. Hidden items are either old names kept for compatibility, or internal to
-//! wavetank's own packages.
+//! This crate is internal to wavetank, and changes without notice. To write tests, use
+//! [`wavetank`](https://docs.rs/wavetank).
 //!
 //! # Reading order
 //!
@@ -21,6 +20,8 @@
 //! 8. [Model checking](exhaustive), which explores every possible run within a small scope.
 //! 9. `black_box`, which turns a service into an implementation, and brings its clients.
 
+#![allow(missing_docs, reason = "the crate is internal, and obvious names need none")]
+
 pub mod environment;
 pub mod checking;
 pub mod limits;
@@ -30,9 +31,7 @@ mod steering;
 pub mod script;
 pub mod random;
 pub mod exhaustive;
-#[doc(hidden)] // Internal.
 pub mod black_box;
-mod compat;
 
 // Short paths for the documentation. Code names the module's real place.
 pub use checking::{audit, checks, invariants, members};

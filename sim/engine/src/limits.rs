@@ -11,8 +11,6 @@ pub mod cutoff;
 pub mod stopwatch;
 pub mod memory;
 pub mod debugger;
-#[doc(hidden)] // Internal.
 pub mod watchdog;
 
-#[doc(hidden)] // Internal.
 pub use wavetank_pipe::hangs;

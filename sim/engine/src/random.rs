@@ -9,5 +9,4 @@ pub mod model;
 pub mod fault_injector;
 pub mod swarm;
 pub mod run;
-#[doc(hidden)] // Internal.
 pub mod totals;

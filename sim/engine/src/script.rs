@@ -29,13 +29,10 @@ mod repertoire;
 mod settings;
 mod player;
 
-#[doc(hidden)] // Internal.
 pub use player::LateRefusal;
 pub use player::{Failure, Played, Player};
-#[doc(hidden)] // Internal.
 pub use repertoire::Repertoire;
 pub use scene::Instead;
-#[doc(hidden)] // Internal.
 pub use scene::Scene;
 pub(crate) use settings::unusual_settings;
 pub use settings::{Environment, ScenarioCluster};
@@ -44,7 +41,6 @@ pub use crate::language::{
     Change, ClientName, ClientOperation, Condition, EndpointName, Kind, MAX_NAMED, Messages, RoleName,
     Server, Step, TransitionName,
 };
-#[doc(hidden)] // Internal.
 pub use crate::{
     language::{Shrinking, language},
     steering::Defeat,

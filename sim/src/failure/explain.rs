@@ -121,7 +121,6 @@ impl Explained {
     }
 
     /// Returns the events of the original run up to this point.
-    #[doc(hidden)] // Internal.
     pub fn events_until(&self, point: Point) -> &[Event] {
         // A program may log more in one play than in the one that the trace is of.
         &self.trace[..point.told.min(self.trace.len())]

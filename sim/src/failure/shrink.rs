@@ -44,7 +44,6 @@ use std::{ops::ControlFlow, time::Duration};
 pub(crate) use budget::{BATCH, Budget};
 pub use budget::{Progress, Work, first};
 pub(crate) use delta::without_needless_inputs;
-#[doc(hidden)] // Internal.
 pub use oracle::FailingRun;
 pub(crate) use oracle::Oracle;
 use oracle::{Attempt, Failing};
@@ -59,8 +58,6 @@ use wavetank_engine::{
     script::{ScenarioCluster, Script, Step},
 };
 
-#[doc(hidden)]
-pub use crate::compat::shrink::*;
 use crate::signature::Signature;
 
 /// The most sketches for a run whose own script does not fail, if its recording can be reduced instead.
@@ -85,7 +82,6 @@ pub struct Reduced {
 
 /// A different failure that was encountered while shrinking.
 #[derive(Clone, Debug)]
-#[doc(hidden)] // Internal.
 pub struct OtherFailure {
     pub violation: Violation,
     pub script: Script,
@@ -93,7 +89,6 @@ pub struct OtherFailure {
 
 /// The result of [`reduce_run`].
 #[derive(Clone, Debug)]
-#[doc(hidden)] // Internal.
 pub struct Searched {
     pub reduced: Reduced,
     /// Whether the script is a newly built run with the same signature, and not a reduction of the given
@@ -126,7 +121,6 @@ pub fn reduce<'a>(
 
 /// Like [`reduce`], but accepts any kind of budget, and also returns the other failures encountered
 /// during the search.
-#[doc(hidden)] // Internal.
 pub fn reduce_run(
     run: &FailingRun<'_, '_>,
     work: Work,
@@ -157,7 +151,6 @@ pub fn reduce_run(
 }
 
 /// Returns a script that fails in the same way as the run of this seed, if the implementation is a service.
-#[doc(hidden)] // Internal.
 pub fn script_of_seed(run: &FailingRun<'_, '_>, seed: u64) -> Option<Script> {
     (Method::of(run.subject).script_of_seed)(run, seed)
 }

@@ -36,9 +36,6 @@ use wavetank_engine::{
 };
 use wavetank_process::MessageKind;
 
-#[doc(hidden)]
-pub use crate::compat::story::*;
-
 /// A line of the explanation, together with the event that it describes. A single line may
 /// summarize several events.
 #[derive(Clone, Debug)]
@@ -87,7 +84,6 @@ const WHOLE_SCRIPT: usize = 60;
 const EFFECTS: usize = 24;
 
 /// Returns the steps that led to a violation, each followed by its most relevant effects.
-#[doc(hidden)] // Internal.
 pub fn for_report<'t>(violation: &Violation, trace: &'t [Event]) -> Vec<(Level, Line<'t>)> {
     let mut selected = select(violation, trace);
     opening::fold(violation, trace, &mut selected);
@@ -275,9 +271,7 @@ fn build_steps<'t>(violation: &Violation, trace: &'t [Event], selected: Selected
         }
         match &event.what {
             What::Step { words } => {
-                // A program of an earlier release adds only the heading to a trace.
-                let step = Event::step_at(trace, place).cloned().or_else(|| event.what.step());
-                recovers = step == Some(Step::Recover);
+                recovers = Event::step_at(trace, place) == Some(&Step::Recover);
                 show(words.clone(), event, ShownAs::Step);
             }
             // The step already says what was done. Only immediate consequences are added.

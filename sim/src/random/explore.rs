@@ -30,10 +30,7 @@ use wavetank_engine::{
 };
 use wavetank_process::{counter::Counter, service_branches};
 
-#[doc(hidden)]
-pub use crate::compat::explore::*;
 use crate::signature::Signature;
-#[doc(hidden)] // Internal.
 pub use figures::Figures;
 
 /// The information that a summary stores about a single run.
@@ -98,7 +95,6 @@ pub struct Summary {
     /// The failed runs, ordered by seed.
     pub failed: Vec<Outcome>,
     /// The seeds of the runs that have failed before their first successful operation.
-    #[doc(hidden)] // Internal.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub failed_unserved: BTreeSet<u64>,
     /// The number of runs that ended with a known failure. These are not in `failed`.
@@ -107,11 +103,9 @@ pub struct Summary {
     /// The inconclusive runs, ordered by seed.
     pub inconclusive: Vec<Outcome>,
     /// The seeds of the runs in which the linearizability checker has used up its budget.
-    #[doc(hidden)] // Internal.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub over_budget: BTreeSet<u64>,
     /// Whether the digest of a state machine has changed in any run. Only tests use this, so it is not saved.
-    #[doc(hidden)] // Internal.
     #[serde(skip)]
     pub has_state_changed: bool,
     /// The total number of events in all runs.
@@ -136,37 +130,29 @@ pub struct Summary {
     /// The number of times each coverage point was reached.
     pub branches: BTreeMap<String, u64>,
     /// How often each kind of input has reached a Raft in each state.
-    #[doc(hidden)] // Internal.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub inputs: BTreeMap<String, u64>,
     /// The lowest seed in which each fault took effect, each check was exercised, and each coverage point or
     /// input occurred.
-    #[doc(hidden)] // Internal.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub first_seeds: BTreeMap<String, u64>,
     /// The places at which a service has changed files, and whether it has crashed at each.
-    #[doc(hidden)] // Internal.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub crash_places: BTreeMap<String, bool>,
     /// The passing runs in which a service has logged each kind of warning or error.
-    #[doc(hidden)] // Internal.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub logged_problems: BTreeMap<String, Warned>,
     /// The passing runs in which an operation of a service has ended with each kind of error.
-    #[doc(hidden)] // Internal.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub client_errors: BTreeMap<String, Warned>,
     /// The parts of a service's `branches` and `checks` that come from passing runs.
-    #[doc(hidden)] // Internal.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub passed_branches: BTreeMap<String, u64>,
-    #[doc(hidden)] // Internal.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub passed_checks: BTreeMap<String, CheckCounters>,
     /// Activity counters for each run.
     pub richness: Vec<Richness>,
     /// The activity counters that [`condense`](Self::condense) has taken from `richness`. They are not saved.
-    #[doc(hidden)] // Internal.
     #[serde(skip)]
     pub condensed: Figures,
 }
@@ -231,7 +217,6 @@ impl Summary {
     }
 
     /// Returns the activity counters of all runs.
-    #[doc(hidden)] // Internal.
     pub fn figures(&self) -> Figures {
         let mut figures = self.condensed.clone();
         self.richness.iter().for_each(|run| figures.add(*run));
@@ -239,15 +224,13 @@ impl Summary {
     }
 
     /// Forgets which run had which activity counters, so that the summary does not grow with each run.
-    #[doc(hidden)] // Internal.
     pub fn condense(&mut self) {
         self.richness.drain(..).for_each(|run| self.condensed.add(run));
     }
 
     /// Returns what these runs have tested, if the implementation brings its own checks.
-    #[doc(hidden)] // Internal.
     pub fn evidence(&self, program: &dyn Implementation) -> Option<Evidence> {
-        let declared = &program.declared();
+        let declared = &program.declaration();
         let of = |checks, branches| {
             program.evidence(Counts { declared, runs: self.runs(), passed: self.passed, checks, branches })
         };
@@ -305,7 +288,6 @@ impl Summary {
     }
 
     /// Returns such a list for each signature, in the order of their first failures.
-    #[doc(hidden)] // Internal.
     pub fn failures_by_kind(&self) -> Vec<Vec<&Outcome>> {
         let mut by_signature = BTreeMap::<_, Vec<_>>::new();
         for outcome in self.failures_looked_at() {

@@ -266,7 +266,7 @@ impl Implementations {
                     false => Mistake::with_advice(words, programs::advice(program.name())),
                 });
             }
-            let Declaration { semantics, enforces, .. } = program.declared();
+            let Declaration { semantics, enforces, .. } = program.declaration();
             let allowed = semantics.deviations.keys().map(|rule| (rule, "declares a deviation"));
             let enforced = enforces.iter().map(|rule| (rule, "enforces a rule"));
             for (rule, declared) in allowed.chain(enforced) {

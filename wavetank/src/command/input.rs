@@ -74,7 +74,7 @@ fn are_neighbours(first: &Path, second: &Path) -> bool {
 }
 
 /// The implementations that a build has only with the feature of their name.
-const BEHIND_FEATURES: [&str; 2] = ["raft-rs", "openraft"];
+const BEHIND_FEATURES: [&str; 1] = ["raft-rs"];
 
 /// Whether this is the name of an implementation, in this build or another.
 fn is_name(word: &str) -> bool {

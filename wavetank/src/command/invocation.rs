@@ -56,9 +56,6 @@ fn built_in_with_cargo() -> Option<String> {
     if cfg!(feature = "raft-rs") {
         command += " --features wavetank/raft-rs";
     }
-    if cfg!(feature = "openraft") {
-        command += " --features wavetank/openraft";
-    }
     Some(command + " --")
 }
 

@@ -10,7 +10,7 @@ use wavetank_sim::{
     cluster::implementation::UnknownImplementation, limits::debugger::BreakError, random::swarm::Unrunnable,
 };
 
-use crate::files::{mistake::plainly, saved};
+use crate::files::mistake::{self, plainly};
 
 use super::{
     file_kind::FileKind,
@@ -26,16 +26,16 @@ pub(super) enum Mistake {
     NoScope { path: String },
     /// A scenario has a mistake, which includes its place.
     #[error("{0}")]
-    Scenario(crate::files::mistake::Mistake),
+    Scenario(mistake::Mistake),
     /// A file of known failures cannot be read or written. The error includes its place.
     #[error("{0}")]
-    Known(crate::files::mistake::Mistake),
+    Known(mistake::Mistake),
     /// A service file is invalid. The error includes its place.
     #[error("{0}")]
-    Service(crate::files::mistake::Mistake),
+    Service(mistake::Mistake),
     /// A file is not a saved run, or one that cannot run. The mistake includes its place.
     #[error("{0}")]
-    Saved(saved::Mistake),
+    Saved(mistake::Mistake),
     /// A saved run has a configuration that cannot run.
     #[error(transparent)]
     Unrunnable(#[from] Unrunnable),
@@ -56,7 +56,7 @@ fn how_to_save() -> String {
 }
 
 /// What to do with a file that was taken for something else.
-fn other_kind(mistake: &saved::Mistake, taken_for: FileKind) -> Option<String> {
+fn other_kind(mistake: &mistake::Mistake, taken_for: FileKind) -> Option<String> {
     let kind = FileKind::guess(mistake.source())?;
     (kind != taken_for).then(|| kind.advice())
 }
@@ -88,7 +88,7 @@ impl Mistake {
     }
 
     /// The mistake with its place, if it is in a file.
-    fn in_file(&self) -> Option<&saved::Mistake> {
+    fn in_file(&self) -> Option<&mistake::Mistake> {
         match self {
             Self::Scenario(mistake)
             | Self::Saved(mistake)

@@ -74,7 +74,7 @@ pub(super) struct Arguments {
     digests: bool,
     /// Time limit for shrinking, or 0 to skip shrinking [default: continue while shrinking makes
     /// progress]
-    #[arg(long, visible_aliases = ["until", "time"], value_name = "TIME", value_parser = parse_limit)]
+    #[arg(long, visible_alias = "until", value_name = "TIME", value_parser = parse_limit)]
     shrink: Option<Duration>,
     /// Write an HTML trace of the run, overwriting any existing HTML file
     #[arg(long, value_name = "FILE", value_parser = files::written_file(OutputKind::Page))]

@@ -56,7 +56,7 @@ impl RuleFlags {
             program = implementation::deviating(program, rule, REASON)?;
         }
         for rule in &self.enforce {
-            if program.declared().semantics.deviations.contains_key(rule) {
+            if program.declaration().semantics.deviations.contains_key(rule) {
                 return Err(format!(
                     "--enforce {rule} would have no effect, because that rule is also allowed: remove one of the two"
                 ));

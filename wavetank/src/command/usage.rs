@@ -15,14 +15,6 @@ const MANY_VALUES: usize = 12;
 /// The most words of a program's command line that are put together for a hint.
 const MAX_WORDS: usize = 12;
 
-/// Lets a subcommand with a time limit take it as `--until` and as `--time`.
-pub(super) fn with_both_spellings(subcommand: Command) -> Command {
-    subcommand.mut_args(|option: Arg| match option.get_long() {
-        Some("until") => option.visible_alias("time"),
-        _ => option,
-    })
-}
-
 /// Returns a layout for `--help` with the `everyday` subcommands first, and the others under a heading of
 /// their own. clap itself has only one heading for subcommands.
 pub(super) fn help_template<S: Subcommand>(everyday: &[&str]) -> String {

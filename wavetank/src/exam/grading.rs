@@ -369,7 +369,7 @@ impl UnderTest<'_> {
         if answers.iter().any(Answer::ends_exam) {
             let left = &questions[answers.len()..];
             // In the first week of a course, a Raft elects leaders and does nothing else.
-            let is_begun = self.tested.program.declared().setup.lacks_persistence;
+            let is_begun = self.tested.program.declaration().setup.lacks_persistence;
             let only_elects = is_begun && answers[0].grade == Grade::Passed;
             let why = if only_elects { NO_WRITE } else { NO_BASICS };
             answers.extend(left.iter().map(|question| match only_elects && !question.needs_log() {
@@ -536,7 +536,7 @@ impl UnderTest<'_> {
             !answer.has_hung && Cutoff::current().apply(hash) == Some(answer.hash)
         };
         let scenario = &answer.question.scenario;
-        let untold = self.tested.program.declared().untold_settings;
+        let untold = self.tested.program.declaration().untold_settings.clone();
         scenario.cluster().settings_without(&play::unread_settings(scenario, untold, is_same))
     }
 
@@ -563,7 +563,7 @@ fn left_out(question: &Question, model: &FaultModel, program: &dyn Implementatio
     let changes_members = asks(|step| matches!(step, Step::Change(_)));
     let takes_none =
         [snapshot_every_entries, snapshot_every_bytes].iter().all(|every| **every == Amount::NONE);
-    let declared = program.declared();
+    let declared = program.declaration();
     let why = if changes_members && !declared.members_change {
         "it does not support membership changes"
     } else if changes_members && *changes == Amount::NONE {

@@ -91,7 +91,7 @@ impl Place {
 }
 
 /// Describes an I/O error in plain language, without the OS error number.
-pub fn plainly(error: &io::Error) -> String {
+pub(crate) fn plainly(error: &io::Error) -> String {
     match error.kind() {
         io::ErrorKind::NotFound => "no such file or directory".to_owned(),
         io::ErrorKind::IsADirectory => "the path is a directory".to_owned(),

@@ -66,7 +66,7 @@ pub(crate) struct Row<'a> {
 
 /// One side of a comparison between two runs.
 #[derive(Debug)]
-pub struct Side<'a> {
+pub(crate) struct Side<'a> {
     /// The run's title.
     pub name: &'a str,
     /// The run's events, in the same format as `--json`.
@@ -229,7 +229,7 @@ pub(crate) fn with_report(title: &str, report: &impl Serialize, rows: &[Row<'_>]
 }
 
 /// Renders two runs side by side as an HTML trace, starting at their first difference.
-pub fn side_by_side(title: &str, sides: &[Side<'_>; 2]) -> String {
+pub(crate) fn side_by_side(title: &str, sides: &[Side<'_>; 2]) -> String {
     fill(title, &(), &sides.each_ref().map(DrawnRun::from))
 }
 

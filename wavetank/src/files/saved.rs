@@ -4,21 +4,7 @@
 //! A seed produces a different run whenever the code that makes random choices changes. A saved run
 //! does not depend on that code, because it stores the [actions](Entry) themselves, each with its
 //! cause. It can therefore be replayed on a modified implementation, as long as those causes still
-//! occur:
-//! ```
-//! use wavetank::{implementation, run::Keep, saved::SavedRun, swarm::RunOptions};
-//! # use wavetank::{choices::{Choices, Random}, run::{self, Subject}};
-//!
-//! let program = implementation::built_in().remove(0);
-//! # let options = RunOptions::draw(&*program, &mut Choices::new(Random::new(7)));
-//! # let keep = Keep { recording: true, ..Keep::default() };
-//! # let report = run::run_seed_of(&program, 7, keep);
-//! # let text = SavedRun::of(options, &report).to_text();
-//! let saved = SavedRun::parse("run.ron", &text)?;
-//! let report = saved.replay(Subject::new(&[program]), Keep::default())?;
-//! assert!(saved.is(&report), "this is another run");
-//! # Ok::<(), Box<dyn std::error::Error>>(())
-//! ```
+//! occur.
 //!
 //! New versions of wavetank only add settings, so every version can read files from earlier
 //! versions. A setting that is missing from a file takes its default, or the value that was in
@@ -35,7 +21,7 @@ use wavetank_sim::{
     script::Player,
 };
 
-pub use crate::files::mistake::Mistake;
+use crate::files::mistake::Mistake;
 
 use crate::files::mistake::Place;
 

@@ -285,7 +285,6 @@ impl KnownFile {
 ///
 /// # Errors
 /// Returns the error message if the text is invalid.
-#[doc(hidden)] // Internal.
 pub fn rewrite_known_failures(source: &str) -> Result<String, String> {
     let questions = Questions { names: vec!["no-write"], fingerprint: "0".to_owned() };
     let file = KnownFile::new(Path::new("known.ron"), questions.into()).filled_from("known.ron", source);

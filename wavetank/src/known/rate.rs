@@ -57,7 +57,7 @@ fn fingerprint_at(
     program: &dyn Implementation,
     options: &dyn Fn(u64) -> RunOptions,
 ) -> String {
-    let declared = program.declared();
+    let declared = program.declaration();
     let revisions: BTreeMap<Integration, Revision> = ron::from_str(revisions).expect("a test writes them");
     let sampled = (0..SAMPLED_SEEDS).map(options).map(|options| (options.tank, options.faults));
     let search = json!({

@@ -34,7 +34,7 @@ impl Search<'_> {
         if !is_whole || found.outcome() == SearchOutcome::Failed || found.asked.is_hopeless {
             return Vec::new();
         }
-        let declared = self.tested.program.declared();
+        let declared = self.tested.program.declaration();
         let claims = [
             (Feature::MembershipChanges, declared.claims_changes()),
             (Feature::Snapshots, declared.claims_snapshots),
@@ -70,7 +70,7 @@ impl Search<'_> {
     fn changes_without_effect(&self, summary: &Summary) -> Option<String> {
         let requested = summary.faults.get("change")?.fired;
         let is_untested = summary.changes == 0 && MANY_CHANGES <= requested;
-        (is_untested && self.tested.program.declared().claims_changes()).then(|| {
+        (is_untested && self.tested.program.declaration().claims_changes()).then(|| {
             format!(
                 "{} declares membership changes, but none of the {requested} requested ones took effect. Check \
                  that it appends them to its log, or remove the declaration",

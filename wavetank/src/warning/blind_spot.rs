@@ -81,7 +81,7 @@ impl Explained {
 impl BlindSpots {
     /// Tries the implementation. `like` are the options of one of its runs.
     pub(crate) fn of(tested: &Tested, like: &ClusterOptions) -> Self {
-        let is_program = tested.program.declared().is_program;
+        let is_program = tested.program.declaration().is_program;
         let found = BlindSpot::find(tested.subject(), like).unwrap_or_default();
         let mut spots = Vec::from_iter(found.into_iter().map(|spot| Explained::of(spot, is_program)));
         let mut with_pre_votes = like.clone();

@@ -1,21 +1,20 @@
 //! What goes on beside the process of a service: its syncs, and its connections after it has ended.
 
 use planted::group_commit::GroupCommit;
-use wavetank::{
-    Harness,
+use wavetank::{Harness, internal, scenario};
+use wavetank_sim::{
     choices::{Choices, Random},
     run::{self, Keep, Subject, Verdict},
-    scenario,
-    sim::shrink::{FailingRun, script_of_seed},
+    shrink::{FailingRun, script_of_seed},
     swarm::RunOptions,
 };
 
 /// Plays steps on two servers.
-fn outcome(variant: GroupCommit, steps: &str) -> scenario::Outcome {
+fn outcome(variant: GroupCommit, steps: &str) -> internal::Outcome {
     let script = format!(r#"run_for("10ms"), {steps}, expect(not(halted(n1)))"#);
     let source = format!(r#"Scenario(story: "s", cluster: (voters: 2, clients: 3), script: [{script}])"#);
     let scenario = scenario::parse("background.ron", &source).unwrap_or_else(|error| panic!("{error}"));
-    scenario::play(&scenario, Subject::new(&[variant.implementation()]))
+    internal::play(&scenario, Subject::new(&[variant.implementation()]))
 }
 
 /// Returns whether these steps have passed, and their trace.

@@ -17,16 +17,15 @@ use std::{
 };
 
 use wavetank::{
+    Amount, FaultModel,
     harness::{Failure, Harness, WrittenFile},
     implementation::{self, Audit, Implementation},
     process::{
         Boot, Context, Description, Input, LocalTime, Observation, Process, Promise,
         raft_core::{Configuration, LogSlice},
     },
-    run::Verdict,
-    swarm::{Amount, FaultModel},
-    time::Span,
 };
+use wavetank_sim::{run::Verdict, time::Span};
 
 use crate::child::{assert_says, run_test};
 
@@ -474,10 +473,10 @@ fn an_invalid_test_configuration_is_refused() {
 
 #[test]
 fn run_one_uses_and_reports_the_given_configuration() {
-    let options = wavetank::swarm::RunOptions::choose_from(
+    let options = wavetank_sim::swarm::RunOptions::choose_from(
         &FaultModel { voters: Amount::exactly(3), storm_events: few(), ..FaultModel::without_faults() },
         &*implementation::built_in()[0],
-        &mut wavetank::choices::Choices::quiet(),
+        &mut wavetank_sim::choices::Choices::quiet(),
     );
     let report = harness(Wrong::Nothing).run_one(&options, 5).expect("it passes");
     assert_eq!(report.verdict, Verdict::Pass);

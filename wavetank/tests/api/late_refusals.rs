@@ -6,10 +6,10 @@ use bytes::Bytes;
 use planted::twist::Twist;
 use wavetank::{
     Harness,
-    explore::explore_implementation,
     process::{Adapter, Refusal, fs, raft_core::NodeId},
 };
 use wavetank_raft_core::RaftCore;
+use wavetank_sim::explore::explore_implementation;
 
 /// Blocks for each command and each transfer, and refuses all transfers.
 #[derive(Clone, Debug, Default)]

@@ -3,15 +3,18 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use wavetank::{
-    event::{Event, What},
     implementation::{self, Audit, Implementation},
-    logging::{Level, SlogDrain},
+    internal,
     process::{
         Boot, Context, Description, Input, LocalTime, Observation, Process,
+        logging::{Level, SlogDrain},
         raft_core::{Configuration, LogSlice},
     },
-    run::{self, Keep, Subject},
     scenario,
+};
+use wavetank_sim::{
+    event::{Event, What},
+    run::{self, Keep, Subject},
     time::Span,
 };
 
@@ -41,8 +44,8 @@ impl Implementation for Talkative {
         self.0.takes_requests()
     }
 
-    fn semantics(&self) -> wavetank_process::Semantics {
-        self.0.semantics()
+    fn declaration(&self) -> &wavetank_process::Declaration {
+        self.0.declaration()
     }
 
     fn audit(&self) -> Audit {
@@ -99,7 +102,7 @@ fn log_lines_of_three_crates_follow_their_event() {
     let file = "Scenario(story: \"n2 votes.\", cluster: (voters: 3, pre_vote: false), \
                 script: [campaign(n1), deliver(kind: RequestVote, to: n2), expect(vote(n2, n1))])";
     let scenario = scenario::parse("vote.ron", file).expect("it can be read");
-    let trace = scenario::play(&scenario, Subject::new(&[talkative()])).trace;
+    let trace = internal::play(&scenario, Subject::new(&[talkative()])).trace;
     let lines = trace.iter().skip_while(|event| !matches!(event.what, What::Message(_)));
     let told = lines.clone().map(|event| event.what.to_string()).collect::<Vec<_>>();
     let expected = [

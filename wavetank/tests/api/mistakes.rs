@@ -4,9 +4,10 @@ use std::sync::Arc;
 
 use wavetank::{
     implementation::{self, Implementation},
-    run::{Subject, Verdict},
+    internal,
     scenario::{self, Mistake},
 };
+use wavetank_sim::run::{Subject, Verdict};
 
 fn core() -> [Arc<dyn Implementation>; 1] {
     [implementation::built_in().remove(0)]
@@ -289,7 +290,7 @@ fn a_step_that_cannot_be_taken_fails_at_its_place() {
     ] {
         let scenario =
             scenario::parse("the.ron", &file("", script)).unwrap_or_else(|mistake| panic!("{mistake}"));
-        let Err(mistake) = scenario::play(&scenario, Subject::new(&core())).verdict else {
+        let Err(mistake) = internal::play(&scenario, Subject::new(&core())).verdict else {
             panic!("{script} was played");
         };
         let report = mistake.to_string();
@@ -327,7 +328,7 @@ fn an_expectation_that_does_not_hold_fails_with_what_is_the_case_instead() {
     ] {
         let source = file("", &format!("expect({expect})"));
         let scenario = scenario::parse("the.ron", &source).unwrap_or_else(|mistake| panic!("{mistake}"));
-        let Ok(Verdict::Fail(violation)) = scenario::play(&scenario, Subject::new(&core())).verdict else {
+        let Ok(Verdict::Fail(violation)) = internal::play(&scenario, Subject::new(&core())).verdict else {
             panic!("{expect} holds");
         };
         assert_eq!(violation.check, "Expectation", "{violation}");
@@ -349,7 +350,7 @@ fn a_character_that_cannot_be_seen_is_named() {
     }
     let harmless = mistake(&file("", "// a\u{a0}remark\nget(key: \"\u{a0}\"),\u{200e} campain(n1)"));
     assert!(harmless.expected().contains("did you mean `campaign`?"), "{harmless}");
-    let saved = wavetank::saved::SavedRun::parse("run.ron", "(\u{a0}hash: None)").expect_err("it is none");
+    let saved = internal::SavedRun::parse("run.ron", "(\u{a0}hash: None)").expect_err("it is none");
     assert!(saved.expected().contains("a no-break space"), "{saved}");
 }
 

@@ -2,10 +2,10 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use wavetank::{
-    implementation::{self, Implementation},
+use wavetank::{implementation::Implementation, internal, scenario};
+use wavetank_sim::{
+    implementation,
     run::{Subject, Verdict},
-    scenario,
 };
 
 fn core() -> [Arc<dyn Implementation>; 1] {
@@ -348,9 +348,9 @@ fn play(cluster: &str, script: &str) {
 }
 
 /// Plays a scenario exactly as it is written. If it fails, a harness reports why.
-fn play_on(raft: &[Arc<dyn Implementation>], source: &str) -> scenario::Outcome {
+fn play_on(raft: &[Arc<dyn Implementation>], source: &str) -> internal::Outcome {
     let scenario = scenario::parse("steps.ron", source).unwrap_or_else(|mistake| panic!("{mistake}"));
-    let outcome = scenario::play(&scenario, Subject::new(raft));
+    let outcome = internal::play(&scenario, Subject::new(raft));
     let verdict = outcome.verdict.as_ref().unwrap_or_else(|mistake| panic!("{mistake}"));
     if *verdict != Verdict::Pass {
         wavetank::Harness::implementation(Arc::clone(&raft[0])).play(source);
@@ -382,7 +382,7 @@ fn a_mistake_of_an_operator_may_lose_a_write() {
     let source = format!("Scenario(story: \"s\", cluster: ({PLAIN}), script: [{script}])");
     let scenario = scenario::parse("mistake.ron", &source).unwrap_or_else(|mistake| panic!("{mistake}"));
     let verdict =
-        scenario::play(&scenario, Subject::new(&core())).verdict.unwrap_or_else(|error| panic!("{error}"));
+        internal::play(&scenario, Subject::new(&core())).verdict.unwrap_or_else(|error| panic!("{error}"));
     assert!(
         verdict.violation().is_some_and(|violation| violation.check == "StateMachineSafety"),
         "{verdict}"
@@ -460,7 +460,7 @@ fn a_step_upgrades_a_server() {
         format!("Scenario(story: \"s\", cluster: ({PLAIN}), script: [{UPGRADE}, expect(no_leader)])");
     let scenario = scenario::parse("upgrade.ron", &source).unwrap_or_else(|mistake| panic!("{mistake}"));
     let failure =
-        scenario::play(&scenario, Subject::new(&upgrade)).verdict.expect_err("the way back is none");
+        internal::play(&scenario, Subject::new(&upgrade)).verdict.expect_err("the way back is none");
     let told = failure.to_string();
     assert!(told.contains("version 1 of the implementation is not available for this server"), "{told}");
 }
@@ -472,7 +472,7 @@ const PREEMPTION: &str = r#"preempt(n1, "Start#2"), resume(n1), expect(no_leader
 fn a_raft_without_threads_cannot_be_preempted() {
     let source = format!("Scenario(story: \"s\", script: [{PREEMPTION}])");
     let scenario = scenario::parse("held.ron", &source).unwrap_or_else(|mistake| panic!("{mistake}"));
-    let mistake = scenario::play(&scenario, Subject::new(&core())).verdict.expect_err("it is impossible");
+    let mistake = internal::play(&scenario, Subject::new(&core())).verdict.expect_err("it is impossible");
     assert!(mistake.to_string().contains("has no preemptible threads"), "{mistake}");
 }
 
@@ -494,7 +494,7 @@ const FILE_OPERATION: &str =
 fn only_a_service_has_file_operations_to_wait_for() {
     let source = format!("Scenario(story: \"s\", script: [{FILE_OPERATION}])");
     let scenario = scenario::parse("sync.ron", &source).unwrap_or_else(|mistake| panic!("{mistake}"));
-    let mistake = scenario::play(&scenario, Subject::new(&core())).verdict.expect_err("it is impossible");
+    let mistake = internal::play(&scenario, Subject::new(&core())).verdict.expect_err("it is impossible");
     assert!(mistake.to_string().contains("this step needs a service"), "{mistake}");
 }
 
@@ -507,7 +507,7 @@ fn only_a_service_gets_signals_and_damaged_files() {
     for steps in [SIGNAL, DAMAGE] {
         let source = format!("Scenario(story: \"s\", script: [{steps}])");
         let scenario = scenario::parse("x.ron", &source).unwrap_or_else(|mistake| panic!("{mistake}"));
-        let mistake = scenario::play(&scenario, Subject::new(&core())).verdict.expect_err("it is impossible");
+        let mistake = internal::play(&scenario, Subject::new(&core())).verdict.expect_err("it is impossible");
         assert!(mistake.to_string().contains("a service"), "{mistake}");
     }
 }

@@ -5,14 +5,15 @@ use proptest::{
     test_runner::{RngAlgorithm, TestError, TestRng, TestRunner},
 };
 use wavetank::{
+    FaultModel,
     checks::{Check, Fact, Finding, ObservedServer},
     harness::Harness,
     implementation,
     process::Role,
     scenario::Step,
     strategies::{run_options, scripts},
-    swarm::{FaultModel, RunOptions},
 };
+use wavetank_sim::swarm::RunOptions;
 
 /// The same cases every time: nothing here is left to chance.
 fn runner(cases: u32) -> TestRunner {

@@ -53,7 +53,7 @@ fn shrink_is_an_option_wherever_a_run_is_shrunk() {
     for subcommand in ["explore", "merge", "exam", "replay", "shrink", "model-check"] {
         wavetank(&[subcommand, "--help"]).says("--shrink");
     }
-    for option in ["--shrink=0", "--until=0", "--time=0"] {
+    for option in ["--shrink=0", "--until=0"] {
         let told = wavetank(&["replay", "../scenarios/violations/stale_read.ron", option]).exited(1);
         assert!(told.stdout.starts_with("FAILED") && !told.stdout.contains("shrunk"), "{told:?}");
     }

@@ -16,12 +16,13 @@ use std::{
 };
 
 use wavetank::{
+    harness::{Failure, Harness},
+    implementation, internal, scenario,
+};
+use wavetank_sim::{
     cluster::cutoff::Cutoff,
     exhaustive::{Begun, Ending, Searched},
-    harness::{Failure, Harness},
-    implementation,
     run::Subject,
-    scenario,
     stopwatch::Stopwatch,
 };
 
@@ -242,7 +243,7 @@ fn a_search_that_is_cut_off_anywhere_goes_on_to_the_same_result() {
             lines.push(serde_json::to_string(searched).unwrap());
             ControlFlow::Continue(())
         };
-        cutoff.enter(|| scenario::continue_search(begun, &scope, || Subject::new(&programs), keep)).unwrap()
+        cutoff.enter(|| internal::continue_search(begun, &scope, || Subject::new(&programs), keep)).unwrap()
     };
     let whole = search(Begun::default(), &Cutoff::NEVER, &mut Vec::new());
     for looks in [0, 7, whole.steps / 2, whole.steps] {

@@ -35,7 +35,7 @@ fn runs_are_compared_in_steps_logs_and_values() {
 #[test]
 fn a_scenario_is_written_for_a_bug_report_and_as_tests() {
     let written = scenario("written.ron", "put(key: \"x\", value: \"1\"), crash(n3)");
-    let schedule = |form| wavetank(&["schedule", &written, "--as", form]).exited(0);
+    let schedule = |form| wavetank(&["export", &written, "--as", form]).exited(0);
     schedule("sentences")
         .says(
             "1. n1 is told to campaign.\n2. All messages and their replies are delivered. \
@@ -48,7 +48,7 @@ fn a_scenario_is_written_for_a_bug_report_and_as_tests() {
     wavetank(&["export", &paused, "--as", "etcd-raft"]).exited(3).complains("cannot express this: n3 pauses");
     let saved = path("written-saved.ron");
     wavetank(&["replay", "3", "--save", &saved]).exited(0);
-    wavetank(&["schedule", &saved]).exited(2).complains("is a saved run");
+    wavetank(&["export", &saved]).exited(2).complains("is a saved run");
 }
 
 #[test]

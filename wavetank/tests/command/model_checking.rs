@@ -12,13 +12,14 @@ fn scope(name: &str, script: &str, may: &str) -> String {
 #[test]
 fn the_result_says_how_many_states_there_are() {
     let scope = scope("two-elections.ron", "campaign(n1)", "campaign: 1");
-    let results = ["1", "2"]
-        .map(|threads| wavetank(&["exhaust", &scope, "--threads", threads, "--json"]).exited(0).last_json());
+    let results = ["1", "2"].map(|threads| {
+        wavetank(&["model-check", &scope, "--threads", threads, "--json"]).exited(0).last_json()
+    });
     assert!(results[0]["verdict"] == "pass" && results[0]["kinds"]["campaign"].as_u64() > Some(0));
     assert!(10 < results[0]["states"].as_u64().expect("a number"));
     assert_eq!(results[0]["states"], results[1]["states"]);
     let states = format!("every run in this scope passed: {} states", results[0]["states"]);
-    wavetank(&["exhaust", &scope]).exited(0).says(&states);
+    wavetank(&["model-check", &scope]).exited(0).says(&states);
 }
 
 #[test]
@@ -28,7 +29,7 @@ fn a_killed_search_goes_on_where_it_was() {
     _ = fs::remove_dir_all(&folder);
     let may = "campaign: 1, put: 1";
     let scope_file = scope("kept.ron", "campaign(n1)", may);
-    let search = |scope: &str| wavetank(&["exhaust", scope, "--output", &folder, "--json"]);
+    let search = |scope: &str| wavetank(&["model-check", scope, "--output", &folder, "--json"]);
     let result = || {
         let mut result = search(&scope_file).exited(0).last_json();
         result.as_object_mut().expect("an object").remove("wall_seconds");
@@ -61,13 +62,13 @@ fn a_scope_whose_program_is_gone_is_still_a_scope() {
     let named = fs::read_to_string(&scope)
         .expect("it is there")
         .replace("cluster:", "implementation: \"./gone\", cluster:");
-    wavetank(&["exhaust", &file("gone.ron", &named)]).exited(2).complains("cannot start ./gone");
+    wavetank(&["model-check", &file("gone.ron", &named)]).exited(2).complains("cannot start ./gone");
 }
 
 #[test]
 fn an_action_that_was_never_enabled_makes_the_search_inconclusive() {
     let scope = scope("no-leader.ron", "settle", "put: 1");
-    let told = wavetank(&["exhaust", &scope, "--json"]).exited(3).last_json();
+    let told = wavetank(&["model-check", &scope, "--json"]).exited(3).last_json();
     assert_eq!(told["verdict"], "inconclusive", "{told}");
 }
 
@@ -76,15 +77,15 @@ fn a_failing_script_is_reported_as_by_run() {
     let scope = scope("wrong-leader.ron", "campaign(n1), settle, expect(leader(n2))", "campaign: 1");
     let shown = "^^^^^^^^^^^^^^^^^^ the leader is n1\n";
     wavetank(&["run", &scope]).exited(1).says(shown);
-    wavetank(&["exhaust", &scope]).exited(1).says(shown).says("before the search could start");
-    let told = wavetank(&["exhaust", &scope, "--json"]).exited(1).last_json();
+    wavetank(&["model-check", &scope]).exited(1).says(shown).says("before the search could start");
+    let told = wavetank(&["model-check", &scope, "--json"]).exited(1).last_json();
     assert_eq!((&told["verdict"], &told["violation"]["check"]), (&"fail".into(), &"Expectation".into()));
 }
 
 #[test]
 fn a_file_of_another_kind_gets_an_explanation_of_scopes() {
     let page = file("no-scope.md", "# A page\n");
-    wavetank(&["exhaust", &page])
+    wavetank(&["model-check", &page])
         .exited(2)
         .complains("has no `may` section")
         .complains("a section such as `may:");
@@ -95,11 +96,11 @@ fn all_scopes_of_a_folder_are_searched() {
     let folder = path("scopes-and-others");
     fs::create_dir_all(&folder).expect("it can be made");
     file("scopes-and-others/a-scenario.ron", PASSES);
-    wavetank(&["exhaust", &folder]).exited(2).complains("has no `may` section");
+    wavetank(&["model-check", &folder]).exited(2).complains("has no `may` section");
     for (name, may) in [("one", "campaign: 1"), ("two", "campaign: 2")] {
         scope(&format!("scopes-and-others/{name}.ron"), "", may);
     }
-    let told = wavetank(&["exhaust", &folder, "--json"]).exited(0).json();
+    let told = wavetank(&["model-check", &folder, "--json"]).exited(0).json();
     let files = told.iter().map(|line| line["file"].as_str().expect("a text")).collect::<Vec<_>>();
     assert!(files.len() == 2 && files[0].ends_with("one.ron") && files[1].ends_with("two.ron"), "{files:?}");
     fs::remove_dir_all(&folder).expect("it is there");

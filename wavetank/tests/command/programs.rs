@@ -81,7 +81,8 @@ fn no_subcommand_or_kind_of_file_starts_a_forbidden_program() {
     for name in ["run.ron", "night/explored.jsonl"] {
         sandbox.write(name, &sandbox.read(name).replace("raft-core", "touch ./marked"));
     }
-    let subcommands = ["run", "replay", "shrink", "explain", "schedule", "exhaust", "diff --with raft-core"];
+    let subcommands =
+        ["run", "replay", "shrink", "explain", "export", "model-check", "diff --with raft-core"];
     let lines = subcommands.map(|subcommand| format!("{subcommand} bug.ron"));
     for line in lines.iter().map(String::as_str).chain(["replay run.ron", "run run.ron", "merge night"]) {
         let told = sandbox.wavetank(&line.split(' ').collect::<Vec<_>>()).exited(2);
@@ -153,14 +154,14 @@ fn every_subcommand_takes_each_spelling() {
     let timed =
         [exam, explore, "replay leads.ron", "shrink leads.ron", "explain leads.ron", "exhaust scope.ron"];
     for line in timed {
-        passes(format!("{line} raft-core --time 1h --threads 1"));
+        passes(format!("{line} raft-core --until 1h --threads 1"));
         passes(format!("{line} --implementation raft-core --until 1h"));
     }
     for line in ["run leads.ron", "schedule leads.ron"] {
         passes(format!("{line} raft-core --threads 1"));
     }
     for line in ["check history.txt", "merge night"] {
-        passes(format!("{line} --time 1h --threads 1"));
+        passes(format!("{line} --until 1h --threads 1"));
         passes(format!("{line} --until 1h"));
     }
     // The last argument is not ignored.

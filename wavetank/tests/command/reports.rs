@@ -164,6 +164,6 @@ fn a_service_gets_no_hint_about_the_lab() {
     let sandbox = Sandbox::new("service-folder");
     sandbox.write("service.ron", "Service(");
     sandbox.wavetank(&["explore", "."]).exited(2).complains("./service.ron");
-    let upgrade = ["./old", "./new"].join(wavetank::sim::implementation::UPGRADED_TO);
+    let upgrade = ["./old", "./new"].join(wavetank_sim::implementation::UPGRADED_TO);
     sandbox.wavetank(&["explore", &upgrade]).exited(2).complains("hint: an upgrade needs");
 }

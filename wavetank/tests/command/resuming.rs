@@ -3,11 +3,10 @@
 use std::{fs, path::Path, process::Stdio};
 
 use serde_json::Value;
-use wavetank::{
+use wavetank::{implementation, internal::SavedRun};
+use wavetank_sim::{
     choices::{Choices, Random},
     explore::Summary,
-    implementation,
-    saved::SavedRun,
     swarm::RunOptions,
 };
 

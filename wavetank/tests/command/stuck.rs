@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use wavetank::{
-    implementation::{self, Implementation},
-    run::{Subject, Verdict},
-    scenario,
-};
+use wavetank::{implementation::Implementation, internal, scenario};
 use wavetank_sim::failure::story::Stall;
+use wavetank_sim::{
+    implementation,
+    run::{Subject, Verdict},
+};
 
 use super::{
     examples::{self, Edit},
@@ -139,7 +139,7 @@ fn a_random_run_that_does_not_recover_names_the_rule() {
 fn stall(program: &Arc<dyn Implementation>, steps: &str) -> Option<Stall> {
     let text = format!(r#"Scenario(story: "A test.", script: [{steps}])"#);
     let scenario = scenario::parse("test.ron", &text).unwrap_or_else(|mistake| panic!("{mistake}"));
-    let outcome = scenario::play(&scenario, Subject::new(&[Arc::clone(program)]));
+    let outcome = internal::play(&scenario, Subject::new(&[Arc::clone(program)]));
     let Ok(Verdict::Fail(violation)) = outcome.verdict else { panic!("{steps}: {:?}", outcome.verdict) };
     Stall::of(&violation, &outcome.trace)
 }

@@ -130,8 +130,8 @@ fn sound_file(subcommand: &str) -> String {
             assert_eq!(wavetank(&["explore", "--seeds", "2", "--output", &folder]).code, Some(0));
             folder
         }
-        "run" | "schedule" => file("surrounded.ron", PASSES),
-        "exhaust" => file(
+        "run" | "export" => file("surrounded.ron", PASSES),
+        "model-check" => file(
             "surrounded-scope.ron",
             "Scenario(story: \"One election\", cluster: (voters: 2, pre_vote: false), may: (campaign: 1))",
         ),

@@ -57,8 +57,7 @@ pub(crate) fn assert_sight(harness: &Harness, shows: Shows) {
         }
     }
     // The error for an unknown condition lists them all.
-    let unknown =
-        wavetank::sim::script::language().from_str::<wavetank::sim::script::Condition>("unheard_of");
+    let unknown = wavetank_sim::script::language().from_str::<wavetank_sim::script::Condition>("unheard_of");
     let ron::Error::NoSuchEnumVariant { expected, .. } = unknown.unwrap_err().code else { panic!() };
     assert_eq!(names, BTreeSet::from_iter(expected.iter().copied()));
 }

@@ -6,10 +6,8 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use wavetank::{
-    implementation::Implementation,
-    run::{Keep, Verdict, run_seed_of},
-};
+use wavetank::implementation::Implementation;
+use wavetank_sim::run::{Keep, Verdict, run_seed_of};
 
 const MAX_SEEDS: u64 = 20;
 

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use wavetank::{
+use wavetank::implementation::Implementation;
+use wavetank_sim::{
     explore::Summary,
-    implementation::Implementation,
     run::{Keep, run_seed_of},
 };
 

@@ -5,12 +5,11 @@
 
 use std::collections::BTreeSet;
 
-use wavetank::{
+use wavetank::{implementation, process::branches};
+use wavetank_sim::{
     checks,
     explore::{Richness, Summary},
     fault_injector::FaultKind,
-    implementation,
-    process::branches,
 };
 
 /// These are too rare for so few seeds. See `aims.rs`.

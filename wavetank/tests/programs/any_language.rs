@@ -10,10 +10,9 @@ use std::{
 
 use rayon::prelude::*;
 
-use wavetank::{
-    harness::Harness,
+use wavetank::{harness::Harness, process::branches};
+use wavetank_sim::{
     implementation,
-    process::branches,
     run::{Keep, Verdict, run_seed, run_seed_of},
 };
 

@@ -10,11 +10,11 @@
 use std::{fs, ops::Range, path::Path, process::Command};
 
 use serde_json::Value;
-use wavetank::{
+use wavetank::{Amount, FaultModel, implementation};
+use wavetank_sim::{
     choices::{Choices, Random},
-    implementation,
     run::{self, Keep, Subject, Verdict},
-    swarm::{Amount, FaultModel, RunOptions},
+    swarm::RunOptions,
 };
 
 use crate::{any_language::workspace, examples::edited, needs};

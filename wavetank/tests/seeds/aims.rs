@@ -3,14 +3,17 @@
 use std::sync::Arc;
 
 use wavetank::{
-    choices::{Choices, Random},
+    Amount, FaultModel,
     implementation::{self, Audit, Implementation},
-    run::{self, Keep, Report, Verdict},
-    swarm::{Amount, FaultModel, RunOptions},
-    time::Span,
 };
 use wavetank_process::{Boot, Declaration, Description, Process};
 use wavetank_sim::failure::story::Stall;
+use wavetank_sim::{
+    choices::{Choices, Random},
+    run::{self, Keep, Report, Verdict},
+    swarm::RunOptions,
+    time::Span,
+};
 
 fn takes_effect(fault: &str, program: &Arc<dyn Implementation>, seed: u64) -> bool {
     let report = crate::passing::seed(program, seed);
@@ -49,7 +52,7 @@ impl Implementation for Redeclared {
 #[test]
 fn only_a_raft_with_threads_gets_a_stalled_transfer() {
     let core = &implementation::built_in()[0];
-    let mut declaration = core.declared();
+    let mut declaration = core.declaration().clone();
     declaration.is_preemptible = true;
     let threaded: Arc<dyn Implementation> = Arc::new(Redeclared(Arc::clone(core), declaration));
     let seed = (0..40).find(|seed| takes_effect("stalled_transfer", &threaded, *seed));
@@ -81,7 +84,7 @@ fn ordinary_moments_of_a_deployment_occur_in_a_few_seeds() {
 #[test]
 fn a_server_only_rejoins_with_an_empty_disk_if_that_is_declared() {
     let core = &implementation::built_in()[0];
-    let mut declaration = core.declared();
+    let mut declaration = core.declaration().clone();
     declaration.setup.allows_empty_rejoin = true;
     let declaring: Arc<dyn Implementation> = Arc::new(Redeclared(Arc::clone(core), declaration));
     let report = |seed| run::run_seed_of(&declaring, seed, Keep::default());
@@ -102,7 +105,7 @@ fn a_server_only_rejoins_with_an_empty_disk_if_that_is_declared() {
 #[test]
 fn a_model_without_crashes_restarts_no_server_in_its_recovery_phase() {
     let core = &implementation::built_in()[0];
-    let mut declaration = core.declared();
+    let mut declaration = core.declaration().clone();
     declaration.setup.allows_empty_rejoin = true;
     let declaring = Redeclared(Arc::clone(core), declaration);
     let draw = |model: &FaultModel| {

@@ -17,13 +17,16 @@ use std::{collections::BTreeSet, env, ops::ControlFlow, process::Command, sync::
 use planted::{adapter, adapters, messages, state_machines, store, stores};
 use rayon::prelude::*;
 use wavetank::{
-    Harness, checks,
-    explore::explore_implementation,
-    implementation::{Implementation, enforcing},
+    Amount, FaultModel, Harness,
+    implementation::Implementation,
     kv::{self, KeyValue, Reply},
     linearizability::{self, Budget, Ending, History, Precision, check, formats::json_lines},
+};
+use wavetank_sim::{
+    checks,
+    explore::explore_implementation,
+    implementation::enforcing,
     run::{Keep, Verdict, run_seed},
-    swarm::{Amount, FaultModel},
 };
 
 /// Most variants fail within ten seeds, and a search ends there. This many make the tests independent of luck.
@@ -175,20 +178,6 @@ fn ends_with_a_stale_read(program: &Arc<dyn Implementation>, seed: u64) -> bool 
     is_read
 }
 
-/// `shrink::shrink` is a retired function, which users may still call.
-#[test]
-fn a_failing_run_shrinks_to_the_actions_that_it_needs() {
-    hunt::shrinks(&adapter::<messages::CountsRefusals>(), "ElectionQuorum", 40, false);
-}
-
-#[test]
-#[ignore = "needs many runs"]
-fn failures_of_other_parts_shrink_to_their_actions_also_on_one_thread() {
-    hunt::shrinks(&adapter::<adapters::ForgetsVoteAtRestart>(), "Recovery", 20, true);
-    hunt::shrinks(&adapter::<adapters::ReadsLocally>(), "FreshAnswers", 40, false);
-    hunt::shrinks(&adapter::<adapters::NeverCampaigns>(), "Liveness", 4, false);
-}
-
 /// Whether two servers keep missing each other is decided by chance after the faults. The repeated run makes other choices.
 #[test]
 #[ignore = "needs many runs"]
@@ -290,7 +279,7 @@ fn a_promise_is_sent_once_its_write_is_durable() {
 #[test]
 fn an_unreached_coverage_point_is_reported() {
     let program = adapter::<adapters::NamesMoments>();
-    let mut summary = wavetank::explore::Summary::default();
+    let mut summary = wavetank_sim::explore::Summary::default();
     (0..4).for_each(|seed| summary.add(seed, crate::passing::seed(&program, seed)));
     assert!(0 < summary.branches["a server leads"]);
     assert!(summary.idle_checks().contains(&"pigs fly"));

@@ -11,19 +11,23 @@ use noticing::Noticing;
 use planted::witness::{self, Bug, Design, Variant};
 use rayon::prelude::*;
 use wavetank::{
-    choices::{Choices, Random},
+    Amount, FaultModel,
     harness::Harness,
-    run::{self, Keep, Subject, Verdict},
+    internal,
     scenario::{self, Scenario},
-    swarm::{Amount, FaultModel, RunOptions},
 };
 use wavetank_process::OperatorMistake;
+use wavetank_sim::{
+    choices::{Choices, Random},
+    run::{self, Keep, Subject, Verdict},
+    swarm::RunOptions,
+};
 
 /// Every fault but what a witness does not have: PreVote, transfers and snapshots.
 fn faults(design: Design) -> FaultModel {
     FaultModel {
-        pre_vote: Amount::OFF,
-        check_quorum: if design == Design::Unprotected { Amount::OFF } else { Amount::ON },
+        pre_vote: Amount::NONE,
+        check_quorum: if design == Design::Unprotected { Amount::NONE } else { Amount::ON },
         transfers: Amount::NONE,
         snapshot_every_entries: Amount::NONE,
         snapshot_every_bytes: Amount::NONE,
@@ -135,7 +139,7 @@ designs! {
 
 /// The questions of the exam, but for those with snapshots, which no witness has.
 fn questions() -> Vec<Scenario> {
-    let paths = scenario::files_in(&Path::new(env!("CARGO_MANIFEST_DIR")).join("exam"));
+    let paths = internal::files_in(&Path::new(env!("CARGO_MANIFEST_DIR")).join("exam"));
     let paths = paths.expect("the folder can be read");
     let questions =
         paths.iter().map(|path| scenario::load(path).unwrap_or_else(|mistake| panic!("{mistake}")));
@@ -145,7 +149,7 @@ fn questions() -> Vec<Scenario> {
 
 /// Asks a question. `None` if the witness takes another course, or cannot do what the question needs.
 fn ask(question: &Scenario, variant: Variant) -> Option<Verdict> {
-    scenario::examine(question, Subject::new(&[witness::program(variant)])).verdict.ok()
+    internal::examine(question, Subject::new(&[witness::program(variant)])).verdict.ok()
 }
 
 /// Each design passes at least this many questions. One that it does not reach accuses nobody, but

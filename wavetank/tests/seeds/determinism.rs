@@ -5,14 +5,16 @@ use std::{env, process::Command};
 
 use rayon::{ThreadPoolBuilder, prelude::*};
 use wavetank::{
-    action::Action,
     checks::{Check, Fact, Finding, ObservedServer},
+    internal::SavedRun,
+};
+use wavetank_sim::{
+    action::Action,
     choices::{Choices, Random},
     cluster::Cluster,
     explore::explore,
     implementation,
     run::{self, Entry, Keep, Report, Subject, run_seed},
-    saved::SavedRun,
     swarm::RunOptions,
 };
 

@@ -11,19 +11,22 @@ use std::{
 
 use rayon::ThreadPoolBuilder;
 use wavetank::{
-    action::Action,
-    choices::{Choices, Random},
-    cluster::cutoff::Cutoff,
-    event::What,
-    explain::{Explained, Origin, explain},
+    Amount, FaultModel,
     implementation::{self, Audit, Implementation},
     process::{
         Boot, Context, Description, Input, LocalTime, Observation, Process,
         raft_core::{Configuration, LogSlice, NodeId},
     },
+};
+use wavetank_sim::{
+    action::Action,
+    choices::{Choices, Random},
+    cluster::cutoff::Cutoff,
+    event::What,
+    explain::{Explained, Origin, explain},
     run::{self, Keep, Subject, Verdict},
     shrink::{self, Reduced},
-    swarm::{Amount, FaultModel, RunOptions},
+    swarm::RunOptions,
     time::Span,
 };
 

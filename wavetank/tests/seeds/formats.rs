@@ -5,16 +5,20 @@ use std::{slice, sync::Arc};
 use bytes::Bytes;
 use planted::formats::{FirstVersion, SecondVersion, announcing, silent};
 use wavetank::{
-    choices::{Choices, Random},
+    Amount, FaultModel,
     client::KvWorkload,
     harness::Harness,
-    implementation::{self, Audit, Implementation, Upgrade},
+    implementation::{Audit, Implementation, Upgrade},
     kv::Kv,
     process::{RequestId, RestoreError, StateMachine, WalStore, branches},
-    run::{self, Keep, Subject, Verdict},
-    swarm::{Amount, FaultModel, RunOptions},
 };
 use wavetank_raft_core::RaftCore;
+use wavetank_sim::{
+    choices::{Choices, Random},
+    implementation,
+    run::{self, Keep, Subject, Verdict},
+    swarm::RunOptions,
+};
 
 /// What a version says that reads format 1 only.
 const UNREADABLE: &str = "has format 2, but this version reads at most 1: start a newer version";

@@ -2,11 +2,8 @@
 
 use std::sync::Arc;
 
-use wavetank::{
-    Harness,
-    implementation::Implementation,
-    run::{Keep, Report, Verdict, run_seed_of},
-};
+use wavetank::{Harness, implementation::Implementation};
+use wavetank_sim::run::{Keep, Report, Verdict, run_seed_of};
 
 /// Returns the report of a seed with the default faults.
 #[track_caller]

@@ -3,8 +3,9 @@
 
 use std::{collections::BTreeSet, fs, path::Path};
 
-use wavetank::{
-    Harness,
+use wavetank::{Harness, internal, scenario};
+use wavetank_process::LastingFault;
+use wavetank_sim::{
     choices::{Choices, Random},
     client::ClientOptions,
     cluster::ClusterOptions,
@@ -12,11 +13,9 @@ use wavetank::{
     fault_injector::Budget,
     implementation,
     run::{Subject, Verdict},
-    scenario,
     swarm::RunOptions,
     time::Span,
 };
-use wavetank_process::LastingFault;
 
 /// How many histories of each implementation.
 const SEEDS: u64 = 56;
@@ -85,7 +84,7 @@ fn a_leader_that_has_removed_itself_need_not_commit_later_entries() {
     ])"#;
     let scenario = scenario::parse("test.ron", text).unwrap();
     let core = implementation::built_in();
-    let outcome = scenario::play(&scenario, Subject::new(&core[..1]));
+    let outcome = internal::play(&scenario, Subject::new(&core[..1]));
     assert_eq!(outcome.verdict.unwrap(), Verdict::Pass);
 }
 
@@ -123,31 +122,12 @@ fn histories_of_raft_rs_have_only_known_failures_and_are_rich() {
     crate::richness::assert_ensemble(&summary, &lacks);
 }
 
-/// It does not show which servers grant pre-votes. All other checks were exercised.
-#[cfg(feature = "openraft")]
-#[test]
-fn histories_of_openraft_pass_and_are_rich() {
-    let summary = wavetank::explore::explore("openraft", 0..SEEDS, |_| ()).expect("it is built in");
-    if let Some(outcome) = summary.failed.iter().chain(&summary.inconclusive).next() {
-        harness("openraft").replay(outcome.seed);
-    }
-    assert_eq!(summary.passed, SEEDS);
-    // It waits for the reply to each request, so it fills a link too rarely for so few seeds.
-    let idle = summary.idle_faults();
-    assert!(idle.iter().all(|fault| *fault == "full_queue"), "{idle:?}");
-    assert_eq!(summary.idle_checks(), ["PreVoteQuorum"]);
-    assert!(SEEDS < summary.changes, "only {} changes of members took effect", summary.changes);
-}
-
 /// Whoever adds an implementation adds its test above.
 #[test]
 fn every_implementation_is_tested() {
     let names =
         implementation::built_in().iter().map(|program| program.name().to_owned()).collect::<Vec<_>>();
-    assert!(
-        names.iter().all(|name| ["raft-core", "raft-rs", "openraft"].contains(&name.as_str())),
-        "{names:?}"
-    );
+    assert!(names.iter().all(|name| ["raft-core", "raft-rs"].contains(&name.as_str())), "{names:?}");
 }
 
 /// The log keeps everything on disks that leave whatever real file systems may leave.

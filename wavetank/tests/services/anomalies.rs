@@ -1,16 +1,14 @@
 //! Violations of linearizability are told apart by what the client saw.
 
 use planted::black_box::{self, Bug};
-use wavetank::{
-    run::{self, Keep},
-    sim::{
-        client::{KvWorkload, recorder},
-        kv::{self, Command, Reply},
-        signature::StableSignature,
-        time::Time,
-    },
-};
 use wavetank_process::ClientId;
+use wavetank_sim::{
+    client::{KvWorkload, recorder},
+    kv::{self, Command, Reply},
+    run::{self, Keep},
+    signature::StableSignature,
+    time::Time,
+};
 
 #[test]
 fn libraries_and_services_name_the_anomaly() {

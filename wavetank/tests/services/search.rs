@@ -1,13 +1,15 @@
 //! The runs of a service are deep, their faults are aimed, and their reports name causes.
 
 use planted::black_box::{self, Bug};
-use wavetank::{
-    Amount, FaultModel,
+use wavetank::{Amount, FaultModel, implementation::Upgrade};
+use wavetank_sim::{
+    action::Action,
     choices::{Choices, Random},
     event::{Event, Message, UNDONE, What},
-    implementation::{self, Upgrade},
+    implementation,
+    network::Endpoint,
     run::{self, Keep, Report, Subject, Verdict},
-    sim::{action::Action, network::Endpoint, story},
+    story,
     swarm::RunOptions,
 };
 

@@ -6,10 +6,12 @@ use planted::black_box::{self, Bug};
 use wavetank::{
     Amount, Check, Failure, FaultModel, Harness,
     checks::{Fact, Finding, ObservedServer, Violation},
+};
+use wavetank_sim::{
     explore::{Summary, explore_implementation},
     implementation::Evidence,
     run::{Keep, Verdict, run_seed_of},
-    sim::signature::StableSignature,
+    signature::StableSignature,
 };
 
 use crate::{

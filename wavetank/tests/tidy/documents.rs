@@ -2,7 +2,7 @@
 
 use std::{env, fs, path::Path};
 
-use wavetank::invariants::{self, Level, RULES};
+use wavetank_sim::invariants::{self, Level, RULES};
 
 use crate::tree::File;
 

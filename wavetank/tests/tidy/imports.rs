@@ -5,9 +5,6 @@ use crate::tree::File;
 /// In these crates, an import names the module's real place, and no short path that `lib.rs` offers to users.
 const WITH_REAL_PATHS: [&str; 3] = ["sim/engine/src/", "sim/src/", "wavetank/src/"];
 
-/// Any module may export its old names from this one.
-const OLD_NAMES: &str = "compat";
-
 pub(crate) fn out_of_order(files: &[File]) -> Vec<String> {
     let mut complaints = Vec::new();
     for root in files {
@@ -19,7 +16,7 @@ pub(crate) fn out_of_order(files: &[File]) -> Vec<String> {
             let Some(own_place) = module.and_then(place) else { continue };
             for used in used_modules(file) {
                 match place(&used) {
-                    Some(place) if own_place < place && used != OLD_NAMES => {
+                    Some(place) if own_place < place => {
                         complaints.push(format!("{} uses `{used}`, which comes later in lib.rs", file.path));
                     }
                     None if WITH_REAL_PATHS.contains(&folder) => {
@@ -87,8 +84,7 @@ mod tests {
     use super::*;
 
     fn complaints(folder: &str, second: &str) -> Vec<String> {
-        let root =
-            File::new(&format!("{folder}/lib.rs"), "mod first;\npub mod second;\nmod third;\nmod compat;\n");
+        let root = File::new(&format!("{folder}/lib.rs"), "mod first;\npub mod second;\nmod third;\n");
         out_of_order(&[root, File::new(&format!("{folder}/second/part.rs"), second)])
     }
 
@@ -102,7 +98,8 @@ mod tests {
                 ["a/src/second/part.rs uses `third`, which comes later in lib.rs"]
             );
         }
-        let allowed = "/// [crate::third]\nuse crate::{Exported, compat, first::{third}};\nmod tests { use crate::third; }";
+        let allowed =
+            "/// [crate::third]\nuse crate::{Exported, first::{third}};\nmod tests { use crate::third; }";
         assert_eq!(complaints("a/src", allowed), [""; 0]);
     }
 

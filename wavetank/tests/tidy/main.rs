@@ -33,11 +33,6 @@ fn every_source_file_begins_with_a_module_comment() {
 }
 
 #[test]
-fn hidden_items_say_why_they_are_hidden() {
-    assert_tidy(sources::unmarked_hidden_items);
-}
-
-#[test]
 fn services_are_told_apart_only_in_the_listed_places() {
     assert_tidy(services::unlisted_decisions);
 }

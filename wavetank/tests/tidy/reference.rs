@@ -237,7 +237,6 @@ fn members<'s>(lines: &[&'s str]) -> Vec<Member<'s>> {
             next = Member::default();
         }
     }
-    found.retain(|member| !member.attributes.iter().any(|it| it.starts_with("#[doc(hidden)]")));
     found
 }
 
@@ -375,9 +374,6 @@ pub enum Step {
 pub struct Semantics {
     /// What links guarantee.
     pub links: Links,
-    // An old field.
-    #[doc(hidden)]
-    pub old: bool,
     /// Whether it stays.
     pub stays: bool,
 }

@@ -38,22 +38,6 @@ pub(crate) fn leftovers(files: &[File]) -> Vec<String> {
         .collect()
 }
 
-/// A hidden item is either an old name, which must stay, or internal to wavetank's packages. Old names
-/// are in a `compat` module. What cannot move there, such as a field, is marked `Released`.
-pub(crate) fn unmarked_hidden_items(files: &[File]) -> Vec<String> {
-    let is_source = |file: &&File| file.has_extension("rs") && file.path.contains("/src/");
-    let mut complaints = Vec::new();
-    for file in files.iter().filter(is_source).filter(|file| !file.path.ends_with("/compat.rs")) {
-        for ((number, line), (_, next)) in file.lines().zip(file.lines().skip(1)) {
-            let Some(mark) = line.trim().strip_prefix("#[doc(hidden)]") else { continue };
-            if ![" // Internal.", " // Released."].contains(&mark) && !next.contains("compat::") {
-                complaints.push(format!("{}:{number}: add `// Internal.` or `// Released.`", file.path));
-            }
-        }
-    }
-    complaints
-}
-
 pub(crate) fn missing_pages(files: &[File]) -> Vec<String> {
     let without = files.iter().filter(|file| file.has_extension("rs") && !file.text.starts_with("//! "));
     without.map(|file| format!("{} does not begin with a page on what it is for", file.path)).collect()
@@ -214,14 +198,6 @@ mod tests {
                 File::new("Cargo.toml", &format!("\n[[test]]\nname = \"{name}\"\ntest = {is_default}"));
             assert_eq!(tests_that_never_run(&[config, manifest]).len(), complaints, "{name}");
         }
-    }
-
-    #[test]
-    fn an_unmarked_hidden_item_is_found() {
-        let found = |text| unmarked_hidden_items(&[File::new("a/src/b.rs", text)]).len();
-        assert_eq!(found("#[doc(hidden)]\npub fn f() {}\n"), 1);
-        assert_eq!(found("#[doc(hidden)] // Internal.\npub fn f() {}\n"), 0);
-        assert_eq!(found("#[doc(hidden)]\npub use crate::compat::b::*;\n"), 0);
     }
 
     #[test]

@@ -38,7 +38,7 @@ impl Application for Sum {
 
 fn harness(generate: fn(&mut Client<'_, '_>) -> u64) -> Harness {
     // If the file system drops the data of a failed sync, redb's repair relies on pages that are only cached.
-    let faults = FaultModel { failed_syncs: Amount::OFF, ..FaultModel::default() };
+    let faults = FaultModel { failed_syncs: Amount::NONE, ..FaultModel::default() };
     Harness::application::<Openraft<Sum>>(Commands::new(generate)).faults(faults)
 }
 

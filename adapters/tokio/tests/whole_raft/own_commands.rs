@@ -6,7 +6,8 @@ use std::{
 };
 
 use serde::{Deserialize, Serialize};
-use wavetank::{Amount, Commands, Failure, FaultModel, Harness, sim::script::Step};
+use wavetank::{Amount, Commands, Failure, FaultModel, Harness};
+use wavetank_sim::script::Step;
 use wavetank_tokio::{
     Content, Machine, State, Store, Tokio,
     process::{Boot, message},

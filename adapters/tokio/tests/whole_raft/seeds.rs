@@ -5,8 +5,8 @@ use std::env;
 use wavetank::{
     harness::{Failure, Harness},
     implementation,
-    run::{Keep, run_seed_of},
 };
+use wavetank_sim::run::{Keep, run_seed_of};
 use wavetank_tokio::Tokio;
 
 use crate::raft::{Design, Server};

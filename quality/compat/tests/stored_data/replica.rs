@@ -6,7 +6,7 @@ use std::{fs, ops::Range, path::Path};
 use bytes::Bytes;
 use raft_wal::{FileDisk, disk::Disk as _};
 use wavetank_process::{
-    Boot, Chance, ClientId, Context, Control, Input, Label, LocalTime, Output, Process as _, RaftOptions,
+    Boot, Choose, ClientId, Context, Control, Input, Label, LocalTime, Output, Process as _, RaftOptions,
     Replica, RequestId, SnapshotOptions, WalStore,
     raft_core::{ConfChange, MemberChange, NodeId, Transition},
 };
@@ -18,7 +18,7 @@ const KEYS: u64 = 40;
 
 struct Mildest;
 
-impl Chance for Mildest {
+impl Choose for Mildest {
     fn choose(&mut self, _label: Label, _bound: u64) -> u64 {
         0
     }

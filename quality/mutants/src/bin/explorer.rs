@@ -26,13 +26,17 @@ use database::SavedKv;
 use serde_json::{Value, json};
 use wavetank::{
     checks::Violation,
+    implementation::Implementation,
+    internal::{Found, minimize_as_usual},
+};
+use wavetank_sim::{
     choices::{Choices, Random},
+    cluster::Entry,
     explore::{Outcome, Summary, explore_implementation},
-    implementation::{self, Implementation},
+    implementation,
     run::{Keep, Subject, Verdict, run_seed_of},
-    scenario::{Found, minimize_as_usual},
     shrink::{self, FailingRun},
-    sim::{cluster::Entry, signature::Signature},
+    signature::Signature,
     stopwatch::Stopwatch,
     swarm::RunOptions,
 };

@@ -102,7 +102,6 @@ pub trait Auditor: Send {
     fn state(&self) -> &DurableState;
 
     /// Returns the state, if it is not read from files but set by the simulator.
-    #[doc(hidden)] // Internal.
     fn given_state(&mut self) -> Option<&mut DurableState> {
         None
     }

@@ -72,7 +72,6 @@ use wavetank_process::{
 
 use crate::checking::{members::Members, names, rules::RULES};
 
-#[doc(hidden)] // Internal.
 pub use about::Overdue;
 pub use about::{About, Panicked};
 pub use catch_up::CatchUp;
@@ -101,9 +100,6 @@ pub use term_origin::TermOrigin;
 pub(crate) use unwritten::with_unwritten_changes;
 pub use votes::Votes;
 pub use warnings::{RuleWarning, Warnings};
-
-#[doc(hidden)]
-pub use crate::compat::checks::*;
 
 /// A value that does not distinguish the states of a [search](crate::exhaustive), such as one on which only
 /// warnings or the wording of a violation depend.
@@ -460,7 +456,6 @@ pub fn built_in() -> Vec<Box<dyn Check>> {
 }
 
 /// A built-in check. All built-in checks can be copied. See [`Check`] for the meaning of each item.
-#[doc(hidden)] // Internal.
 pub trait BuiltIn: Clone + Hash + Send + 'static {
     const NAME: &'static str;
     const INVARIANT: &'static str;
@@ -567,7 +562,6 @@ impl Violation {
     }
 
     /// Attaches the peer message that violated the invariant.
-    #[doc(hidden)] // Internal.
     pub fn add_sent(&mut self, sent: String) {
         self.message += &sent_line(&sent);
         self.about.sent = Some(sent);

@@ -49,7 +49,6 @@ pub const EXPECTATION: &str = "Expectation";
 // A process uses something that wavetank cannot simulate.
 pub const UNSUPPORTED: &str = "Unsupported";
 /// The kind of a panic in the client of a binary.
-#[doc(hidden)] // Internal.
 pub const CLIENT: &str = "client";
 /// This stops a run as a violation does, but its report is inconclusive.
 pub(crate) const OVER_BUDGET: &str = "OverBudget";
@@ -57,7 +56,6 @@ pub(crate) const OVER_BUDGET: &str = "OverBudget";
 pub const DETERMINISM: &str = "Determinism";
 
 /// Kinds of `Liveness` that a cluster shows while it keeps working.
-#[doc(hidden)] // Internal.
 pub mod stuck {
     pub const LEADERS_DEPOSED: &str = "leaders-deposed";
     pub const TRANSFER_FAILS: &str = "transfer-fails";
@@ -67,13 +65,11 @@ pub mod stuck {
 
 /// Returns `true` if this check verifies the responses sent to clients. With a faulty clock, even a
 /// correct lease implementation can fail such a check.
-#[doc(hidden)] // Internal.
 pub fn is_about_answers(check: &str) -> bool {
     matches!(check, FRESH_ANSWERS | LINEARIZABILITY)
 }
 
 /// If this check detects a missing quorum, returns the kind of reply that counts toward the quorum.
-#[doc(hidden)] // Internal.
 pub fn counted_reply(check: &str) -> Option<MessageKind> {
     match check {
         ELECTION_QUORUM => Some(MessageKind::RequestVoteReply),
@@ -84,7 +80,6 @@ pub fn counted_reply(check: &str) -> Option<MessageKind> {
 }
 
 /// Returns `true` unless a violation of this check only costs availability.
-#[doc(hidden)] // Internal.
 pub fn is_about_safety(check: &str) -> bool {
     let disruptions = [STEP_DOWN, PRE_VOTE_QUORUM, TERM_ORIGIN];
     let stops = [PANIC, HALT, IMPOSSIBLE_MESSAGE, LIVELOCK, FLOOD];
@@ -93,7 +88,6 @@ pub fn is_about_safety(check: &str) -> bool {
 
 /// Returns `true` if this check detects a lack of progress, which cannot be attributed to a single
 /// event.
-#[doc(hidden)] // Internal.
 pub fn is_about_inaction(check: &str) -> bool {
     matches!(check, LIVENESS | PROGRESS | CATCH_UP | EXPECTATION)
 }
@@ -105,7 +99,6 @@ pub(crate) fn is_about_time(check: &str) -> bool {
 
 /// Returns `true` if this check compares a server with its own earlier state or its own disk. For
 /// these checks, the index at which the mismatch occurs is often incidental.
-#[doc(hidden)] // Internal.
 pub fn is_about_one_server(check: &str) -> bool {
     [MONOTONIC, RECOVERY, SNAPSHOT_DURABILITY].contains(&check)
 }

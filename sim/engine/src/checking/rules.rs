@@ -61,7 +61,6 @@ pub struct Rule {
 
 impl Rule {
     /// Says in a sentence what the checks no longer notice if this rule may be broken.
-    #[doc(hidden)] // Internal.
     pub fn cost_of_allowing(&self) -> &'static str {
         match self.check {
             names::MONOTONIC | names::VOTES | names::PROMISES => {
@@ -392,7 +391,6 @@ pub fn find(name: &str) -> Result<&'static Rule, String> {
 }
 
 /// Whether only scenarios check this rule.
-#[doc(hidden)] // Internal.
 pub fn is_for_scenarios(name: &str) -> bool {
     let is_in_runs = matches!(name, "request-answered" | "operator-answered");
     !is_in_runs && find(name).is_ok_and(|rule| rule.check == names::LIVENESS)

@@ -28,9 +28,6 @@ use crate::environment::{
 
 pub use crate::language::WrongStart;
 
-#[doc(hidden)]
-pub use crate::compat::action::*;
-
 /// An external operation on a cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]

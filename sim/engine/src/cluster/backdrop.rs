@@ -29,7 +29,6 @@ pub struct Backdrop {
     /// The minimum election timeout.
     pub election_timeout: Span,
     /// The settings of the run.
-    #[doc(hidden)] // Internal.
     pub options: Arc<ClusterOptions>,
     /// Whether the servers show nothing but their answers, files and log lines.
     pub is_black_box: bool,
@@ -44,13 +43,10 @@ pub struct Backdrop {
     /// What the user has to know about a service, although it fails no check.
     pub warnings: BTreeSet<String>,
     /// What each server of a service has shown of its configuration.
-    #[doc(hidden)] // Internal.
     pub clues: BTreeMap<NodeId, Clues>,
     /// Where the servers of a service wait, if it has stalled.
-    #[doc(hidden)] // Internal.
     pub stacks: BTreeMap<NodeId, Stacks>,
     /// In the order of their events.
-    #[doc(hidden)] // Internal.
     pub annotations: Vec<Annotation>,
     /// Names the time limit that the cluster has missed, and how to raise it. It is not part of the violation,
     /// because a recording has the same violation without waiting.
@@ -62,7 +58,6 @@ pub struct Backdrop {
 
 /// What the HTML trace needs to know about an event, but other traces show only as text or not at all.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[doc(hidden)] // Internal.
 pub struct Annotation {
     /// The trace may have no entry with this number.
     pub(super) event: u64,
@@ -88,16 +83,13 @@ pub(super) enum Detail {
 }
 
 /// Follows the finding in a service's violation of liveness. The report of a run without faults leaves it out.
-#[doc(hidden)] // Internal.
 pub const DESPITE_HEALING: &str = ", although all faults were healed long ago";
 
 /// The threads of one server, each with the time for which it has waited.
-#[doc(hidden)] // Internal.
 pub type Stacks = Vec<(Thread, Span)>;
 
 /// What may explain why one server of a service does not serve.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[doc(hidden)] // Internal.
 pub struct Clues {
     /// Includes those that have been closed since.
     pub listeners: BTreeSet<SocketAddrV4>,

@@ -21,7 +21,6 @@ impl Violation {
     }
 
     /// Returns the positions in `trace` of the events that led to this violation.
-    #[doc(hidden)] // Internal.
     pub fn causes(&self, trace: &[Event]) -> Vec<usize> {
         // The position in the trace up to which each server matters.
         let mut until = self.for_each_server(trace.len());

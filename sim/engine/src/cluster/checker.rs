@@ -110,7 +110,7 @@ impl Checker {
         let may_step_down = || {
             let leader = &observed[position(server)];
             let steps_down = matches!(fact, Fact::Observed { before, now } if before.term == now.term);
-            steps_down && !leader.gives_up_as_etcd && self.progress.may_step_down(position(server), leader)
+            steps_down && !leader.steps_down_as_etcd && self.progress.may_step_down(position(server), leader)
         };
         let is_excused = |check: &str| {
             excuses(&self.mistakes, check)

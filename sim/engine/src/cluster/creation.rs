@@ -92,7 +92,7 @@ impl Cluster {
             !programs.is_empty() && 0 < options.voters,
             "a cluster needs at least one implementation and one voter"
         );
-        if let Some(ticks) = programs.iter().find_map(|program| program.declared().setup.election_ticks) {
+        if let Some(ticks) = programs.iter().find_map(|program| program.declaration().setup.election_ticks) {
             options = options.with_election_ticks(ticks);
         }
         let declaration = programs[0].declaration();

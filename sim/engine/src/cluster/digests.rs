@@ -19,7 +19,6 @@ impl Drop for Restore {
 
 /// Calls `run`. In the traces of its runs, each message between servers has a digest of all its bytes. This
 /// finds the message in which two runs differ, even if its description leaves out that part.
-#[doc(hidden)] // Internal.
 pub fn with_digests<T>(run: impl FnOnce() -> T) -> T {
     let _restore = Restore(SHOWS_DIGESTS.replace(true));
     run()

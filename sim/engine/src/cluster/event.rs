@@ -45,11 +45,9 @@ const FAILED_WRITE_BACK: &str = "failed_write_back";
 pub(crate) const BEGIN_SYNC: &str = "begin_sync";
 
 /// The [operation](What::File) for something that a power loss has destroyed.
-#[doc(hidden)] // Internal.
 pub const UNDONE: &str = "undone";
 
 /// The same for the effect of an [`Action::Damage`].
-#[doc(hidden)] // Internal.
 pub const DAMAGED: &str = "damaged";
 
 /// The operations that end a background sync, as `wavetank_fs` names them.
@@ -74,7 +72,6 @@ pub struct Event {
 #[serde(tag = "kind", rename_all = "snake_case")]
 pub enum What {
     /// The run started. This is only used by reports, and is omitted from text and JSON traces.
-    #[doc(hidden)] // Internal.
     Opened {
         #[serde(skip)]
         backdrop: Arc<Backdrop>,
@@ -353,7 +350,6 @@ impl Event {
 
     /// Returns the cluster information that reports need, or `None` if the trace was not produced
     /// by a run.
-    #[doc(hidden)] // Internal.
     pub fn backdrop(trace: &[Self]) -> Option<&Backdrop> {
         match &trace.first()?.what {
             What::Opened { backdrop } => Some(backdrop),
@@ -451,7 +447,6 @@ impl What {
     }
 
     /// Returns `true` if this is a failed file operation.
-    #[doc(hidden)] // Internal.
     pub fn is_disk_failure(&self) -> bool {
         matches!(
             self,
@@ -460,7 +455,6 @@ impl What {
     }
 
     /// Returns the message that arrived or was lost.
-    #[doc(hidden)] // Internal.
     pub fn message(&self) -> Option<&Message> {
         match self {
             Self::Message(message) | Self::Lost { message, .. } => Some(message),

@@ -7,16 +7,16 @@ mod past;
 mod derived;
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeMap,
     marker::PhantomData,
     ops::RangeInclusive,
     sync::{Arc, LazyLock, OnceLock},
 };
 
 use wavetank_process::{
-    Adapter, Blocking, Boot, Database, Declaration, Description, Integration, LastingFault, Links, LogStore,
-    NoStorage, OnDisk, Process, Recovered, Replica, Semantics, Server, Setup, StateMachine, Storage,
-    WalStore, Writes, disk::FileName, service, unframe_command,
+    Adapter, Blocking, Boot, Database, Declaration, Description, Integration, Links, LogStore, NoStorage,
+    OnDisk, Process, Recovered, Replica, Server, StateMachine, Storage, WalStore, Writes, disk::FileName,
+    service, unframe_command,
 };
 use wavetank_raft_core::RaftCore;
 
@@ -27,14 +27,10 @@ use crate::{
 
 pub use derived::{UPGRADED_TO, Upgrade, deviating, enforcing, upgrade, with_recovery_factor};
 pub(super) use past::with_founding_entry;
-#[doc(hidden)] // Internal.
 pub use {
     capability::Capability,
     evidence::{Counts, Evidence},
 };
-
-#[doc(hidden)]
-pub use crate::compat::implementation::*;
 
 /// An implementation that servers can run. A cluster may mix several implementations.
 pub trait Implementation: Send + Sync {
@@ -90,59 +86,10 @@ pub trait Implementation: Send + Sync {
         false
     }
 
-    /// Returns the properties that the implementation declares about itself. The methods below read
-    /// from this declaration by default, and can be overridden instead. Callers should use
-    /// [`declared`](#method.declared), which takes both into account.
+    /// Returns the properties that the implementation declares about itself.
     fn declaration(&self) -> &Declaration {
         static NOTHING: LazyLock<Declaration> = LazyLock::new(Declaration::default);
         &NOTHING
-    }
-
-    /// See [`Declaration::members_change`].
-    fn members_change(&self) -> bool {
-        self.declaration().members_change
-    }
-
-    /// See [`Declaration::semantics`].
-    fn semantics(&self) -> Semantics {
-        let mut semantics = self.declaration().semantics.clone();
-        semantics.removed_leader_stays = self.removed_leader_stays();
-        if self.gives_up_as_etcd() && !semantics.steps_down_as_etcd {
-            semantics.steps_down_as_etcd = true;
-            semantics.deviations.extend(Semantics::of_constants(true));
-        }
-        semantics
-    }
-
-    /// See [`Declaration::endures`].
-    fn endures(&self) -> BTreeSet<LastingFault> {
-        self.declaration().endures.clone()
-    }
-
-    /// See [`Declaration::setup`].
-    fn setup(&self) -> Setup {
-        self.declaration().setup.clone()
-    }
-
-    /// See [`Declaration::enforces`].
-    fn enforces(&self) -> BTreeSet<String> {
-        self.declaration().enforces.clone()
-    }
-
-    /// See [`Declaration::moments`].
-    fn moments(&self) -> &'static [&'static str] {
-        self.declaration().moments
-    }
-
-    /// See [`Semantics::removed_leader_stays`]. If this returns `false`, the Raft option with the
-    /// same name applies, and random runs choose its value.
-    fn removed_leader_stays(&self) -> bool {
-        self.declaration().semantics.removed_leader_stays
-    }
-
-    /// See [`Semantics::steps_down_as_etcd`].
-    fn gives_up_as_etcd(&self) -> bool {
-        self.declaration().semantics.steps_down_as_etcd
     }
 
     /// Returns the versions that a server can start with after running `version`. There is only one
@@ -158,8 +105,8 @@ pub trait Implementation: Send + Sync {
     }
 
     /// Returns `true` if random runs may inject the faults that need this capability.
-    #[doc(hidden)] // Internal.
     fn offers(&self, capability: Capability) -> bool {
+        let Declaration { setup, semantics, members_change, is_preemptible, .. } = self.declaration();
         match capability {
             Capability::VisibleState
             | Capability::VisibleMessages
@@ -171,53 +118,36 @@ pub trait Implementation: Send + Sync {
             Capability::LateMessages => {
                 self.offers(Capability::VisibleMessages) && self.offers(Capability::UnorderedLinks)
             }
-            Capability::Restarts => !self.setup().lacks_persistence,
-            Capability::EmptyRejoins => self.setup().allows_empty_rejoin && !self.setup().never_reuses_ids,
+            Capability::Restarts => !setup.lacks_persistence,
+            Capability::EmptyRejoins => setup.allows_empty_rejoin && !setup.never_reuses_ids,
             Capability::StateOnDisk => self.keeps_state(),
-            Capability::UnorderedLinks => self.semantics().links != Links::Ordered,
-            Capability::MembershipChanges => self.members_change(),
+            Capability::UnorderedLinks => semantics.links != Links::Ordered,
+            Capability::MembershipChanges => *members_change,
             Capability::AllRequests => self.takes_requests(),
-            Capability::OperatorErrors => !self.semantics().notices.is_empty(),
+            Capability::OperatorErrors => !semantics.notices.is_empty(),
             Capability::DiskErrors => self.handles_disk_errors(),
             Capability::FailedSyncs => self.hears_of_failed_syncs(),
-            Capability::ConcurrentWrites => self.semantics().writes != Writes::BeforeNextInput,
+            Capability::ConcurrentWrites => semantics.writes != Writes::BeforeNextInput,
             Capability::PlaceClasses | Capability::Signals => false,
             Capability::Shutdowns => self.offers(Capability::StateOnDisk),
             Capability::FullDisks | Capability::Corruption => self.offers(Capability::DiskErrors),
-            Capability::Preemption => self.declaration().is_preemptible,
+            Capability::Preemption => *is_preemptible,
         }
     }
 
     /// Returns a recorder for one run, if the implementation brings its own workload.
-    #[doc(hidden)] // Internal.
     fn recorder(&self) -> Option<Box<dyn Recorder>> {
         None
     }
 
     /// Runs a service's own check.
-    #[doc(hidden)] // Internal.
     fn check_history(&self, _history: &[service::Call], _: &service::Settings) -> Option<service::Objection> {
         None
     }
 
     /// Returns what these runs have tested, if the implementation brings its own checks.
-    #[doc(hidden)] // Internal.
     fn evidence(&self, _counts: Counts<'_>) -> Option<Evidence> {
         None
-    }
-}
-
-impl dyn Implementation + '_ {
-    /// Returns the complete declaration, including values from overridden trait methods.
-    pub fn declared(&self) -> Declaration {
-        let mut declared = self.declaration().clone();
-        declared.members_change = self.members_change();
-        declared.semantics = self.semantics();
-        declared.endures = self.endures();
-        declared.setup = self.setup();
-        declared.enforces = self.enforces();
-        declared.moments = self.moments();
-        declared
     }
 }
 
@@ -460,8 +390,6 @@ pub fn built_in() -> Vec<Arc<dyn Implementation>> {
         replica::<RaftCore>(),
         #[cfg(feature = "raft-rs")]
         replica::<wavetank_raft_rs::RaftRs>(),
-        #[cfg(feature = "openraft")]
-        server::<wavetank_openraft::Openraft<wavetank_openraft::kv::Store>>(),
     ]
 }
 

@@ -19,7 +19,6 @@ use crate::{
 
 impl Cluster {
     /// Returns the membership as seen by the server with the highest applied index.
-    #[doc(hidden)] // Internal.
     pub fn latest_members(&self) -> &Members {
         self.world.latest_members()
     }

@@ -118,7 +118,6 @@ impl ClusterOptions {
     }
 
     /// Returns `true` if the fault with this name is turned off.
-    #[doc(hidden)] // Internal.
     pub fn is_without(&self, fault: &str) -> bool {
         self.without.iter().any(|name| name == fault)
     }

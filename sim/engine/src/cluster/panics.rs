@@ -9,7 +9,7 @@ use std::{
     sync::Once,
 };
 
-use wavetank_pipe::{CommittedRemoved, FailedCheck, ProgramCrash};
+use wavetank_pipe::{CommittedRemoved, FailedCheck};
 use wavetank_process::{CrashCause, CrashInfo, ProgramMistake, StaleSnapshot, Unsupported};
 
 use crate::checking::{
@@ -194,10 +194,6 @@ impl Panic {
                 }
             };
         }
-        if let Some(ProgramCrash { report, place }) = payload.downcast_ref() {
-            let (report, place) = (report.clone(), Some(place.clone()));
-            return Self::Crashed(Box::new(CrashInfo { report, place, ..CrashInfo::default() }));
-        }
         let words = payload.downcast_ref::<&str>().copied();
         let words = words.or_else(|| payload.downcast_ref::<String>().map(String::as_str));
         Self::InRust {
@@ -217,7 +213,6 @@ pub(crate) fn exceeded_limit(crash: &CrashInfo) -> Option<&'static str> {
 
 impl Violation {
     /// Returns `true` if the cause is a problem of this computer, such as a process that was killed from outside.
-    #[doc(hidden)] // Internal.
     #[must_use]
     pub fn is_of_host(&self) -> bool {
         self.about.kind.as_deref() == Some(HOST)
@@ -225,7 +220,6 @@ impl Violation {
 
     /// Returns `true` if this violation terminated a process. In that case, the recorded state of
     /// the process is the one from before its last input.
-    #[doc(hidden)] // Internal.
     #[must_use]
     pub fn ends_process(&self) -> bool {
         [names::PANIC, names::UNSUPPORTED].contains(&&*self.check)

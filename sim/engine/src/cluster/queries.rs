@@ -24,17 +24,14 @@ use crate::{
 
 impl Cluster {
     /// Returns the IDs of all servers.
-    #[doc(hidden)] // Internal.
     pub fn ids(&self) -> impl DoubleEndedIterator<Item = NodeId> + use<> {
         (1..=self.simulated.len() as u64).filter_map(NodeId::new)
     }
 
-    #[doc(hidden)] // Internal.
     pub fn server(&self, id: NodeId) -> &SimulatedServer {
         &self.simulated[id]
     }
 
-    #[doc(hidden)] // Internal.
     pub fn journal(&self) -> &Journal {
         &self.world.journal
     }
@@ -53,7 +50,6 @@ impl Cluster {
     }
 
     /// Returns what the implementation has declared, if it is a service.
-    #[doc(hidden)] // Internal.
     pub fn service(&self) -> Option<&'static Service> {
         self.world.view.service()
     }
@@ -289,13 +285,11 @@ impl Cluster {
     }
 
     /// Returns the state of a server, if it is running.
-    #[doc(hidden)] // Internal.
     pub fn shown(&self, server: NodeId) -> Option<Observation> {
         self.servers()[position(server)].observation
     }
 
     /// Returns `true` if a server considers itself the leader.
-    #[doc(hidden)] // Internal.
     pub fn believes_to_lead(&self, server: NodeId) -> bool {
         self.shown(server).is_some_and(|shown| shown.role == Role::Leader)
     }

@@ -103,7 +103,6 @@ impl Cluster {
     }
 
     /// Returns a server's local time at the last action that affected it.
-    #[doc(hidden)] // Internal.
     pub fn last_clock(&self, server: NodeId) -> Span {
         Span::from_nanos(self.simulated[server].clock.recorded().0)
     }

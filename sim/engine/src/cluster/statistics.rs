@@ -37,15 +37,12 @@ pub struct Tally {
     #[serde(skip)]
     pub warnings: Warnings,
     /// Whether the run is inconclusive because the linearizability checker has used up its budget.
-    #[doc(hidden)] // Internal.
     #[serde(skip)]
     pub is_over_budget: bool,
     /// Whether the digest of a running server's state machine has changed.
-    #[doc(hidden)] // Internal.
     #[serde(skip)]
     pub has_state_changed: bool,
     /// Whether clients have had a successful operation. Only the report of a run has this.
-    #[doc(hidden)] // Internal.
     #[serde(skip)]
     pub has_served: bool,
 }

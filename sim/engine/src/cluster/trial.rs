@@ -127,7 +127,6 @@ impl BlindSpot {
 }
 
 /// How an implementation reports its pre-votes.
-#[doc(hidden)] // Internal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PreVotes {
     /// Whether its requests are named `RequestPreVote`.

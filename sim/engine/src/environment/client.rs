@@ -52,14 +52,12 @@ use crate::environment::{
 };
 
 pub use options::ClientOptions;
-#[doc(hidden)] // Internal.
 pub use recorder::Unsettled;
 pub use recorder::{MakeRecorder, Recorder, recorder};
 pub use workload::{KvWorkload, Retries, Turn, Workload};
 
 /// Returns `true` if the recorder's clients use the key-value workload, and can therefore be
 /// restricted to reads.
-#[doc(hidden)] // Internal.
 pub fn has_reads(recorder: &dyn Recorder) -> bool {
     let read = KvWorkload::encode(&crate::environment::kv::Command::Get { key: String::new() });
     recorder.command(&read).is_some()

@@ -142,7 +142,6 @@ pub struct CrashReport {
     pub bytes_lost: u64,
     /// The number of directory changes, such as renames, that were undone. Each also counts as one of
     /// `bytes_lost`.
-    #[doc(hidden)] // Internal.
     #[serde(skip)]
     pub names_lost: u64,
     /// The number of unsynced sectors that reverted to their old contents.

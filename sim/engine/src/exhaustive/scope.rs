@@ -33,8 +33,6 @@ pub struct Scope {
     /// Whether the cluster must recover once no further events are possible, as at the end of a
     /// random run.
     pub recovers: bool,
-    #[doc(hidden)] // Released.
-    pub interchangeable: Vec<Vec<NodeId>>,
     /// Whether to try independent steps in every order. This is slower and is intended for tests.
     pub every_order: bool,
 }

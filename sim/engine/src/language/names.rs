@@ -120,7 +120,6 @@ pub enum EndpointName {
 }
 
 impl EndpointName {
-    #[doc(hidden)] // Internal.
     pub fn of(endpoint: Endpoint) -> Self {
         match endpoint {
             Endpoint::Server(server) => Self::Server(server.into()),

@@ -10,7 +10,6 @@ use ron::{error::SpannedError, extensions::Extensions, ser::PrettyConfig};
 use super::Step;
 
 /// Returns the RON options for reading and writing scenarios.
-#[doc(hidden)] // Internal.
 pub fn language() -> ron::Options {
     ron::Options::default()
         .with_default_extension(Extensions::IMPLICIT_SOME | Extensions::UNWRAP_VARIANT_NEWTYPES)

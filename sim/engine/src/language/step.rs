@@ -497,7 +497,6 @@ impl Step {
     }
 
     /// What the step expects, or waits for.
-    #[doc(hidden)] // Internal.
     pub fn condition(&self) -> Option<&Condition> {
         match self {
             Self::RunUntil { condition, .. } | Self::Expect(condition) | Self::ExpectRule(_, condition) => {
@@ -509,13 +508,11 @@ impl Step {
     }
 
     /// Calls `visit` for every server name, which it may modify. Names in conditions are skipped.
-    #[doc(hidden)] // Internal.
     pub fn for_each_server(&mut self, visit: &mut dyn FnMut(&mut Server)) {
         self.for_each_name(visit, &mut |_| ());
     }
 
     /// Like [`for_each_server`](Self::for_each_server), but for client names.
-    #[doc(hidden)] // Internal.
     pub fn for_each_client(&mut self, visit: &mut dyn FnMut(&mut ClientName)) {
         self.for_each_name(&mut |_| (), visit);
     }

@@ -176,14 +176,12 @@ impl Step {
     }
 
     /// Returns how the shrinker may change this step.
-    #[doc(hidden)] // Internal.
     pub fn shrinking(&self) -> Shrinking {
         self.row().shrinking
     }
 
     /// Returns `true` if this step is a single, instantaneous action, which model checking can
     /// take.
-    #[doc(hidden)] // Internal.
     pub fn is_single_action(&self) -> bool {
         self.row().length == Length::Action
     }

@@ -82,7 +82,6 @@ impl fmt::Debug for Cutoff {
 }
 
 /// Returns `true` if the current thread's cutoff is due.
-#[doc(hidden)] // Internal.
 pub fn has_come() -> bool {
     CURRENT.with_borrow(Cutoff::is_due)
 }

@@ -72,7 +72,6 @@ impl Breakpoint {
     }
 
     /// Clears the simulator's own breakpoint, and returns its event.
-    #[doc(hidden)] // Internal.
     pub fn take_event(&self) -> Option<u64> {
         NEXT.take()
     }
@@ -88,7 +87,6 @@ impl Breakpoint {
 }
 
 /// Calls `play`, in which the process of a service waits for a debugger at the input of an event.
-#[doc(hidden)] // Internal.
 pub fn with_stop_of<T>(input: Option<(NodeId, u64)>, play: impl FnOnce() -> T) -> T {
     let set = |input: Option<_>| {
         OF_SERVER.set(input);

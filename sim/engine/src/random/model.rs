@@ -74,10 +74,8 @@ pub(crate) fn choose_share(
 }
 
 impl Amount {
-    /// Zero in every run.
+    /// Zero, or off, in every run.
     pub const NONE: Self = Self::exactly(0);
-    /// Off in every run.
-    pub const OFF: Self = Self::exactly(0);
     /// On in every run.
     pub const ON: Self = Self::exactly(1);
 
@@ -143,11 +141,11 @@ macro_rules! table {
         ///
         /// ```
         /// # use wavetank_engine as wavetank;
-        /// use wavetank::swarm::{Amount, FaultModel};
+        /// use wavetank::{Amount, FaultModel};
         ///
         /// let model = FaultModel {
         ///     voters: Amount::OneOf(vec![3, 5]),
-        ///     pre_vote: Amount::OFF,
+        ///     pre_vote: Amount::NONE,
         ///     loss_permille: Amount::Sometimes(1..=50),
         ///     transfers: Amount::NONE,
         ///     ..FaultModel::default()
@@ -160,7 +158,6 @@ macro_rules! table {
             $($(#[doc = $rate_about])+ pub $rate: Amount,)+
             $(#[doc = "Occurrences of this fault per run:"] $(#[doc = $fault_about])+ pub $fault: Amount,)+
             /// The names that were passed to [`without`](Self::without).
-            #[doc(hidden)] // Internal.
             pub turned_off: Vec<String>,
         }
 
@@ -184,13 +181,12 @@ macro_rules! table {
                 Self {
                     $($rate: Amount::NONE,)+
                     $($fault: Amount::NONE,)+
-                    busy_state_machines: Amount::OFF,
+                    busy_state_machines: Amount::NONE,
                     ..Self::default()
                 }
             }
 
             /// The name of each fault in reports, and the name of its field.
-            #[doc(hidden)] // Internal.
             pub const FAULT_NAMES: &[(&str, &str)] =
                 &[$(($name, stringify!($fault)),)+ $(($rate_name, stringify!($rate)),)+];
 
@@ -199,7 +195,6 @@ macro_rules! table {
                 &[$(($name, concat!($($fault_about),+)),)+ $(($rate_name, concat!($($rate_about),+)),)+];
 
             /// Returns this model without the faults that have these names in reports.
-            #[doc(hidden)] // Internal.
             #[must_use]
             pub fn without(mut self, names: &[String]) -> Self {
                 for name in names {
@@ -216,7 +211,6 @@ macro_rules! table {
             }
 
             /// Returns the names in reports of the faults that this model never chooses, although the default does.
-            #[doc(hidden)] // Internal.
             pub fn absent_faults(&self) -> Vec<&'static str> {
                 let usual = Self::default();
                 let faults = [$(($name, &self.$fault, &usual.$fault),)+ $(($rate_name, &self.$rate, &usual.$rate),)+];
@@ -226,7 +220,6 @@ macro_rules! table {
 
             /// Returns whether the implementation offers all that the fault with this name in reports needs. `None` if
             /// the name is not that of a fault which runs draw by itself, but of a variant or a class.
-            #[doc(hidden)] // Internal.
             pub fn is_offered(fault: &str, program: &dyn Implementation) -> Option<bool> {
                 match fault {
                     // Each lasting fault is counted under its own name.
@@ -235,13 +228,12 @@ macro_rules! table {
                     $($rate_name => Some(offers_all(program, &[$(Capability::$rate_need),*])),)+
                     _ => {
                         let lasting = LastingFault::DRAWN.iter().find(|lasting| lasting.name() == fault)?;
-                        Some(program.endures().contains(lasting))
+                        Some(program.declaration().endures.contains(lasting))
                     }
                 }
             }
 
             /// Returns every amount along with its name.
-            #[doc(hidden)] // Internal.
             pub fn amounts(&self) -> Vec<(&'static str, &Amount)> {
                 vec![
                     $((stringify!($setting), &self.$setting),)+
@@ -252,7 +244,6 @@ macro_rules! table {
 
             /// Calls `choose` with each amount and its address, in the same order as
             /// [`amounts`](Self::amounts).
-            #[doc(hidden)] // Internal.
             pub fn choose(&self, choose: &mut dyn FnMut(u64, &Amount) -> u64) -> ChosenAmounts {
                 ChosenAmounts {
                     $($setting: choose($address, &self.$setting),)+
@@ -264,7 +255,6 @@ macro_rules! table {
 
         /// The amounts that were chosen for one run from a [`FaultModel`].
         #[derive(Clone, Debug)]
-        #[doc(hidden)] // Internal.
         pub struct ChosenAmounts {
             $(pub $setting: u64,)+
             $(pub $rate: u64,)+
@@ -299,7 +289,6 @@ macro_rules! table {
             pub const ALL: &[Self] = &[$(Self::$kind),+];
 
             /// Returns `true` if the implementation offers everything that this fault needs.
-            #[doc(hidden)] // Internal.
             pub fn applies_to(self, program: &dyn Implementation) -> bool {
                 match self {
                     $(Self::$kind => offers_all(program, &[$(Capability::$fault_need),*]),)+
@@ -365,7 +354,6 @@ pub(crate) mod unlisted {
 
 impl FaultModel {
     /// Returns every name that reports use for a fault.
-    #[doc(hidden)] // Internal.
     pub fn reported_names() -> Vec<&'static str> {
         let listed = Self::FAULT_NAMES.iter().map(|(name, _)| *name);
         let lasting = LastingFault::DRAWN.iter().map(|fault| fault.name());
@@ -373,7 +361,6 @@ impl FaultModel {
     }
 
     /// Describes the fault with this name in reports, by the first sentence of its documentation.
-    #[doc(hidden)] // Internal.
     pub fn describe(fault: &str) -> Option<&'static str> {
         let is_lasting = LastingFault::DRAWN.iter().any(|lasting| lasting.name() == fault);
         let fault = if is_lasting { "lasting_fault" } else { fault };

@@ -72,7 +72,6 @@ const TIMEOUTS_AMONG: u64 = 5;
 
 /// See [`Player::late_refusals`].
 #[derive(Debug)]
-#[doc(hidden)] // Internal.
 pub struct LateRefusal {
     pub words: String,
     pub is_of_leader: bool,
@@ -104,10 +103,8 @@ pub struct Player {
     /// Whether the script has [manual scheduling](ScenarioCluster::by_hand).
     is_manual: bool,
     /// Whether a step that finds no message fails without listing the mailboxes.
-    #[doc(hidden)] // Internal.
     pub is_brief: bool,
     /// Whether an `elect` that may lose still tries everything. A saved failure may depend on its defeat.
-    #[doc(hidden)] // Internal.
     pub insists: bool,
     /// With more events, the servers send messages without end.
     most_events: u64,
@@ -119,7 +116,6 @@ pub struct Player {
     /// The last step with a transfer or a change that was not refused immediately.
     awaited_request: Option<AwaitedRequest>,
     /// Those steps whose request a busy server has refused later, each with the refusal.
-    #[doc(hidden)] // Internal.
     pub late_refusals: Vec<(usize, LateRefusal)>,
     /// Why the candidate did not win, if the last step was such an `elect`.
     defeat: Option<Defeat>,
@@ -151,7 +147,6 @@ impl Player {
         Self::with_journal(cluster, files, subject, keep.into())
     }
 
-    #[doc(hidden)] // Internal.
     pub fn with_journal(
         cluster: &ScenarioCluster,
         files: &[BTreeMap<FileName, Vec<u8>>],
@@ -179,7 +174,6 @@ impl Player {
     }
 
     /// Creates a player for a [recording](Self::repeat). Its servers are not started.
-    #[doc(hidden)] // Internal.
     pub fn for_recording(
         options: &ClusterOptions,
         subject: Subject<'_>,
@@ -226,13 +220,11 @@ impl Player {
     }
 
     /// Returns the seed of the recovery phase, if that phase comes next.
-    #[doc(hidden)] // Internal.
     pub fn recovery(&self) -> Option<u64> {
         self.recovery
     }
 
     /// Gives the next event the number that it had in a recording.
-    #[doc(hidden)] // Internal.
     pub fn renumber(&mut self, event: u64) {
         self.cluster.journal_mut().renumber(event);
     }
@@ -297,7 +289,6 @@ impl Player {
     ///
     /// # Errors
     /// Returns an error that describes the actual state if the condition does not hold.
-    #[doc(hidden)] // Internal.
     pub fn evaluate(&self, condition: &Condition) -> Result<(), Instead> {
         let scene = self.scene();
         condition
@@ -335,7 +326,6 @@ impl Player {
     }
 
     /// Returns why the candidate did not win, if the last step was such an `elect`.
-    #[doc(hidden)] // Internal.
     pub fn defeat(&self) -> Option<&Defeat> {
         self.defeat.as_ref()
     }
@@ -377,7 +367,6 @@ impl Player {
     }
 
     /// Returns `true` if a message that matched the rule of this step was lost before the rule could apply.
-    #[doc(hidden)] // Internal.
     pub fn has_rule_missed_lost_message(&self, step: usize) -> bool {
         self.cluster.network().interceptor.as_ref().is_some_and(|interceptor| interceptor.has_missed(step))
     }
@@ -393,7 +382,6 @@ impl Player {
     }
 
     /// Returns `true` if the step advances the clock of only one server.
-    #[doc(hidden)] // Internal.
     pub fn moves_one_clock(&self, step: &Step) -> bool {
         match step {
             Step::Wake(server) => !matches!(self.scene().clock_to_timer(*server), Ok(None)),
@@ -584,7 +572,6 @@ impl Player {
     }
 
     /// Completes the pre-vote, if a server has begun one since this event.
-    #[doc(hidden)] // Internal.
     pub fn complete_pre_vote(&mut self, server: Server, began: u64) {
         if let Ok(server) = self.scene().id(server)
             && !self.is_manual

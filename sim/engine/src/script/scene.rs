@@ -84,7 +84,6 @@ fn equal<T: PartialEq>(actual: T, expected: T, instead: impl FnOnce(T) -> String
 
 impl<'a> Scene<'a> {
     /// Creates the scene for a cluster on which no step has been taken.
-    #[doc(hidden)] // Internal.
     pub fn of(cluster: &'a Cluster) -> Self {
         static NO_STEPS: PastSteps = PastSteps {
             last_crashed: None,

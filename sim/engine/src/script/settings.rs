@@ -234,7 +234,6 @@ impl ScenarioCluster {
     }
 
     /// Returns all settings as JSON.
-    #[doc(hidden)] // Internal.
     pub fn as_value(&self) -> Value {
         serde_json::to_value(self).expect("settings are names and plain values")
     }

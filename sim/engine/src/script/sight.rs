@@ -128,7 +128,6 @@ impl Condition {
 
 impl Player {
     /// Whether no run of this implementation can decide the step's condition, or end its wait.
-    #[doc(hidden)] // Internal.
     pub fn cannot_decide(&self, step: &Step) -> bool {
         let Some(condition) = step.condition() else { return false };
         let waits = matches!(step, Step::RunUntil { .. } | Step::RunAmong { .. });

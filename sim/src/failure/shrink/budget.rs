@@ -76,7 +76,6 @@ impl<'p> Progress<'p> {
 
 /// The budget for a search. Unlike a time limit, it gives the same result on every machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)] // Internal.
 pub enum Work {
     /// Approximately this many runs.
     Runs(u64),

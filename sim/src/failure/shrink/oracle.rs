@@ -53,7 +53,6 @@ impl Shrunk {
 
 /// A failing run, with all the information needed to shrink it.
 #[derive(Clone, Copy)]
-#[doc(hidden)] // Internal.
 #[expect(missing_debug_implementations, reason = "it has a closure")]
 pub struct FailingRun<'r, 'a> {
     pub options: &'r RunOptions,
@@ -72,7 +71,6 @@ pub fn violates(script: &Script, subject: Subject<'_>, check: &str) -> bool {
 }
 
 /// Runs a script, and returns the signature of its violation. Impossible steps are skipped.
-#[doc(hidden)] // Internal.
 pub fn signature_of(script: &Script, subject: Subject<'_>) -> Option<Signature> {
     let report = conclude(played(script, subject, Keep::default()), run::RECOVERY_LIMIT);
     report.verdict.violation().map(Signature::of)
@@ -224,7 +222,7 @@ impl<'s, 'a> Oracle<'s, 'a> {
     }
 
     fn has_program(&self) -> bool {
-        (self.subject)().programs.iter().any(|program| program.declared().is_program)
+        (self.subject)().programs.iter().any(|program| program.declaration().is_program)
     }
 
     /// Whether the servers run on this thread, and can be copied. Their events take little time.
@@ -403,7 +401,7 @@ impl Oracle<'_, '_> {
         (self.subject)()
             .programs
             .iter()
-            .any(|program| !program.declared().setup.allows(script.cluster.voters))
+            .any(|program| !program.declaration().setup.allows(script.cluster.voters))
     }
 }
 

@@ -62,7 +62,6 @@ const FOR_LEADER: [Finding; 3] =
 /// A diagnosis of where progress stopped.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-#[doc(hidden)] // Internal.
 pub struct Stall {
     /// The observed behavior of the servers.
     pub seen: String,

@@ -98,7 +98,7 @@ fn service_operations(summary: &Summary, service: &Service) -> Vec<Counted> {
 /// The rare situations that the runs of a Raft have reached, and those that it has declared in vain.
 pub(super) fn coverage_points(summary: &Summary, program: Option<&dyn Implementation>) -> Section {
     let mut points = summary.branches.clone();
-    for declared in program.iter().flat_map(|program| program.declared().moments) {
+    for declared in program.iter().flat_map(|program| program.declaration().moments) {
         points.entry((*declared).to_owned()).or_default();
     }
     table("coverage points reached", &["coverage point", "times"], occurrences(summary, &points), Vec::new())

@@ -30,7 +30,7 @@ pub(super) fn account_for_settings(target: &Target, outcome: &mut Outcome) -> Ve
         return Vec::new();
     };
     let program = target.implementation();
-    let untold = target.programs[0].declared().untold_settings;
+    let untold = target.programs[0].declaration().untold_settings.clone();
     let core = [implementation::built_in().remove(0)];
     let on_core = |scenario: &Scenario| play(scenario, Subject { programs: &core, ..target.subject() });
     let stop = failed_step(outcome);

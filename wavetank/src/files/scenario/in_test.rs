@@ -116,7 +116,7 @@ mod tests {
     #[test]
     fn a_default_that_the_model_excludes_becomes_the_nearest_amount() {
         let model = FaultModel {
-            pre_vote: Amount::OFF,
+            pre_vote: Amount::NONE,
             election_timeout_ticks: Amount::OneOf(vec![50, 30]),
             heartbeat_ticks: Amount::Within(5..=9),
             ..FaultModel::default()

@@ -102,7 +102,6 @@ impl Scenario {
             slow_disks: may.slow_disk,
             in_order: may.in_order,
             recovers: may.recover,
-            interchangeable: Vec::new(),
             every_order: false,
         })
     }

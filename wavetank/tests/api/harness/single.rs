@@ -8,12 +8,12 @@ use std::{
 };
 
 use wavetank::{
+    Amount, FaultModel,
     checks::{Check, Fact, Finding, ObservedServer},
     harness::{Failure, Harness},
     implementation,
     process::Role,
     scenario::{ScenarioCluster, Script, Server, Step},
-    swarm::{Amount, FaultModel},
 };
 
 use super::{assert_says, this_test_again};
@@ -100,7 +100,7 @@ fn a_script_has_the_checks_and_the_settings_of_its_test() {
         &["RequestPreVote", "TimeoutNow", "members according to its log"],
     );
     let model = FaultModel {
-        pre_vote: Amount::OFF,
+        pre_vote: Amount::NONE,
         transfers: Amount::NONE,
         changes: Amount::NONE,
         ..FaultModel::default()

@@ -2,8 +2,9 @@
 
 use std::{env, process::Command, slice};
 
-use wavetank::{Harness, cluster::ClusterOptions, implementation, run::Subject};
+use wavetank::{Harness, implementation};
 use wavetank_sim::random::trial::BlindSpot;
+use wavetank_sim::{cluster::ClusterOptions, run::Subject};
 
 use super::{Wrong, assert_says, harness, this_test_with};
 

@@ -3,16 +3,22 @@
 use std::{path::Path, sync::LazyLock};
 
 use wavetank::{
-    choices::{Choices, Random},
     implementation::{self, Implementation},
+    internal::{self, SavedRun},
     linearizability::{
         Budget, check,
-        formats::{ReadError, jepsen, jepsen::Recorded, json_lines},
+        formats::{
+            ReadError,
+            jepsen::{self, Recorded},
+            json_lines,
+        },
         specifications::key_value::{Command, KeyValue},
     },
-    run::{self, Keep, Subject},
-    saved::SavedRun,
     scenario,
+};
+use wavetank_sim::{
+    choices::{Choices, Random},
+    run::{self, Keep, Subject},
     swarm::RunOptions,
 };
 
@@ -37,10 +43,10 @@ pub fn scenario() -> Kind {
     let mut above = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors();
     let workspace = above.find(|folder| folder.join("raft-core").is_dir()).expect("a workspace");
     let folders = ["scenarios", "wavetank/exam"].map(|folder| workspace.join(folder));
-    let files = folders.iter().flat_map(|folder| scenario::files_in(folder).expect("a folder"));
+    let files = folders.iter().flat_map(|folder| internal::files_in(folder).expect("a folder"));
     let read = |text: &str| match scenario::parse("the.ron", text) {
         Ok(scenario) => Some(Box::new(move || {
-            if let Err(mistake) = scenario::play(&scenario, Subject::new(&*CORE)).verdict {
+            if let Err(mistake) = internal::play(&scenario, Subject::new(&*CORE)).verdict {
                 assert!(!mistake.to_string().is_empty());
             }
         }) as Play),
@@ -169,13 +175,13 @@ fn judge(recorded: Result<Recorded, ReadError>) -> Option<Play> {
 /// What `--known` reads. An update must write a file that reads back as the same one.
 pub fn known_failures() -> Kind {
     let read = |text: &str| {
-        match wavetank::rewrite_known_failures(text) {
-            Ok(written) => assert_eq!(wavetank::rewrite_known_failures(&written), Ok(written.clone())),
+        match internal::rewrite_known_failures(text) {
+            Ok(written) => assert_eq!(internal::rewrite_known_failures(&written), Ok(written.clone())),
             Err(error) => assert!(!error.is_empty()),
         }
         None
     };
-    assert!(wavetank::rewrite_known_failures(KNOWN_FAILURES).is_ok());
+    assert!(internal::rewrite_known_failures(KNOWN_FAILURES).is_ok());
     Kind { sound: vec![KNOWN_FAILURES.to_owned()], read }
 }
 

@@ -7,9 +7,8 @@ use planted::{
     black_box,
 };
 use wavetank::{
-    implementation::{self, Implementation},
-    page::{self, Drawing},
-    run::{Subject, Verdict},
+    implementation::Implementation,
+    internal::{self, Drawing},
     scenario,
 };
 use wavetank_process::{
@@ -20,6 +19,10 @@ use wavetank_process::{
 use wavetank_sim::{
     checking::checks::Violation,
     cluster::event::{EntryWords, Event, What},
+};
+use wavetank_sim::{
+    implementation,
+    run::{Subject, Verdict},
 };
 
 use super::{
@@ -257,7 +260,7 @@ const FACTS: &str = r#"1 {"group":"<i>a","fact":"started","id":"x","term":1,"sna
 /// The HTML trace of a service that reports `FACTS`, the last of which is a violation.
 fn page_of_facts() -> String {
     let scenario = scenario::parse("facts.ron", ELECTION).unwrap();
-    let mut trace = scenario::play(&scenario, Subject::new(&[black_box::with(&[])])).trace;
+    let mut trace = internal::play(&scenario, Subject::new(&[black_box::with(&[])])).trace;
     for (server, line) in FACTS.lines().map(|line| line.split_once(' ').unwrap()) {
         let (server, words) = (node(server.parse().unwrap()), line.to_owned());
         let what = if line.starts_with('{') {
@@ -281,7 +284,7 @@ fn page_of_facts() -> String {
         scenario: None,
         command: String::new(),
     };
-    page::page("A service with facts", &[drawing])
+    internal::page("A service with facts", &[drawing])
 }
 
 const READ_FACTS: &str = r##"

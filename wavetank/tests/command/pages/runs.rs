@@ -4,14 +4,16 @@ use std::{fs, process::Command, sync::Arc};
 
 use planted::messages::VotesForEverybody;
 use wavetank::{
-    choices::{Choices, Random},
     implementation::{self, Implementation},
-    page::{self, Drawing},
-    run::{self, Keep, Subject},
+    internal::{self, Drawing},
     scenario,
-    swarm::RunOptions,
 };
 use wavetank_sim::cluster::event::Event;
+use wavetank_sim::{
+    choices::{Choices, Random},
+    run::{self, Keep, Subject},
+    swarm::RunOptions,
+};
 
 use super::browser::{SIGHTS, browser, path, probe};
 
@@ -43,7 +45,7 @@ pub(super) fn drawn_with(
     change: fn(&mut Vec<Event>),
 ) -> String {
     let scenario = scenario::parse("drawn.ron", source).unwrap_or_else(|mistake| panic!("{mistake}"));
-    let mut outcome = scenario::play(&scenario, Subject::new(&[program]));
+    let mut outcome = internal::play(&scenario, Subject::new(&[program]));
     change(&mut outcome.trace);
     let drawing = Drawing {
         name: "drawn".to_owned(),
@@ -53,7 +55,7 @@ pub(super) fn drawn_with(
         scenario: Some(&scenario),
         command: "wavetank run drawn.ron".to_owned(),
     };
-    page::page("A <drawn> run", &[drawing])
+    internal::page("A <drawn> run", &[drawing])
 }
 
 #[test]
@@ -174,7 +176,7 @@ fn a_long_run_is_a_small_page_on_which_only_what_is_in_sight_is_drawn() {
         scenario: None,
         command: "wavetank replay 32".to_owned(),
     };
-    let page = page::page("A long run", &[drawing]);
+    let page = internal::page("A long run", &[drawing]);
     assert!(page.len() < 5 << 20, "{} bytes", page.len());
     let found = probe(browser, "long-run", &page, "", LONG_RUN, SIGHTS[0]);
     assert_eq!(found, ["few rows, folded: true", "shows it", "few rows", "few shapes"]);

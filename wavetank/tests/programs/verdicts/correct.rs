@@ -1,14 +1,13 @@
 //! Correct designs, each with the steps that could be mistaken for a bug.
 
-use wavetank::{
+use wavetank::{harness::Harness, internal, scenario};
+use wavetank_sim::{
     action::Action,
     checks,
     choices::{Choices, Random},
     cluster::{Cluster, ClusterOptions, Keep},
-    harness::Harness,
     network::NetworkOptions,
     run::Subject,
-    scenario,
     time::Span,
 };
 
@@ -143,7 +142,7 @@ fn a_question_does_not_fail_a_leader_that_waits_for_a_command() {
             run_among(servers: [n1, n2], until: holds_log_of(n2, n1)), drop(), elect(server: n2, by: [n3])],
         then: [run_until(condition: converged, within: "1s")])"#;
     let question = scenario::parse("test.ron", question).unwrap_or_else(|mistake| panic!("{mistake}"));
-    let mistake = scenario::examine(&question, Subject::new(&[raft])).verdict.expect_err("it is not reached");
+    let mistake = internal::examine(&question, Subject::new(&[raft])).verdict.expect_err("it is not reached");
     assert!(mistake.expected().ends_with("until it receives a command"), "{mistake}");
 }
 

@@ -2,11 +2,11 @@
 
 use std::{slice, sync::Arc};
 
-use wavetank::{
+use wavetank::{Amount, FaultModel, implementation::Implementation};
+use wavetank_sim::{
     choices::{Choices, Random},
-    implementation::Implementation,
     run::{Keep, Subject, Verdict, run, run_seed_of},
-    swarm::{Amount, FaultModel, RunOptions},
+    swarm::RunOptions,
 };
 
 use super::program::{Edit, assert_passes, raft, violation};

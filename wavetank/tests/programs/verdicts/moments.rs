@@ -3,11 +3,14 @@
 use std::{fs, path::Path, sync::Arc};
 
 use wavetank::{
-    choices::{Choices, Random},
+    Amount, FaultModel,
     implementation::{self, Implementation},
     process::LastingFault,
+};
+use wavetank_sim::{
+    choices::{Choices, Random},
     run::{self, Keep, Subject, Verdict},
-    swarm::{Amount, FaultModel, RunOptions},
+    swarm::RunOptions,
 };
 
 use super::program::{Edit, raft};

@@ -5,9 +5,9 @@ use std::{fs, path::Path, sync::Arc};
 use wavetank::{
     checks::Violation,
     implementation::{self, Implementation},
-    run::{Subject, Verdict},
-    scenario,
+    internal, scenario,
 };
+use wavetank_sim::run::{Subject, Verdict};
 
 use crate::{examples::edited, needs};
 
@@ -45,7 +45,7 @@ pub(crate) fn violation(program: &Arc<dyn Implementation>, cluster: &str, steps:
     let text =
         format!(r#"Scenario(story: "A test.", cluster: ({cluster}), breaks: Panic, script: [{steps}])"#);
     let scenario = scenario::parse("test.ron", &text).unwrap_or_else(|mistake| panic!("{mistake}"));
-    let outcome = scenario::play(&scenario, Subject::new(&[Arc::clone(program)]));
+    let outcome = internal::play(&scenario, Subject::new(&[Arc::clone(program)]));
     match outcome.verdict.unwrap_or_else(|mistake| panic!("{mistake}")) {
         Verdict::Pass => None,
         Verdict::Fail(violation) => Some(violation),

@@ -2,10 +2,10 @@
 
 use std::{fs, path::Path, process::Command};
 
-use wavetank::{
+use wavetank::{internal, scenario};
+use wavetank_sim::{
     implementation,
     run::{Subject, Verdict},
-    scenario,
 };
 
 use super::{
@@ -150,7 +150,7 @@ fn a_change_that_is_in_effect_and_needs_a_lost_server_is_no_stall() {
     let text = r#"Scenario(story: "A voter is demoted while another is down for good.",
         script: [elect(n1), settle, crash(n3), change(learn: [n2]), abandon(n3), run_for("150ms"), recover])"#;
     let scenario = scenario::parse("test.ron", text).unwrap();
-    let verdict = scenario::play(&scenario, Subject::new(&[raft("no-quorum", &[], "")])).verdict.unwrap();
+    let verdict = internal::play(&scenario, Subject::new(&[raft("no-quorum", &[], "")])).verdict.unwrap();
     assert!(
         matches!(&verdict, Verdict::Inconclusive(why) if why.contains("no quorum without n3")),
         "{verdict}"

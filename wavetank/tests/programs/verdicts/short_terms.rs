@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use wavetank::{
+use wavetank::{Amount, FaultModel, implementation::Implementation};
+use wavetank_sim::{
     choices::{Choices, Random},
-    implementation::Implementation,
     run::{self, Keep, Report, Subject, Verdict},
-    swarm::{Amount, FaultModel, RunOptions},
+    swarm::RunOptions,
 };
 
 use super::program::{NO_CAMPAIGN, raft};

@@ -3,13 +3,12 @@
 use std::{process::Command, sync::Arc};
 
 use serde_json::Value;
-use wavetank::{
+use wavetank::{Amount, FaultModel, harness::Harness, implementation::Implementation};
+use wavetank_sim::{
     explore::Summary,
-    harness::Harness,
-    implementation::{self, Implementation},
+    implementation,
     invariants::{self, Level, RULES},
     run::{self, Keep},
-    swarm::{Amount, FaultModel},
 };
 
 use super::program::{Edit, NO_CAMPAIGN, assert_passes, command, raft, violation};

@@ -10,18 +10,16 @@ use std::{
 
 use rayon::{ThreadPoolBuilder, prelude::*};
 
-use wavetank::{
-    action::Action,
-    checks::{self, Check},
+use wavetank::{FaultModel, checks::Check, client::Workload, implementation::Implementation, internal};
+use wavetank_sim::{
+    checks,
     choices::{Choices, Random},
-    client::{Workload, recorder},
+    client::recorder,
     cluster::Cluster,
     fault_injector::FaultInjector,
-    implementation::{self, Implementation},
-    run::{self, Entry, Keep, Report, Subject, Verdict},
-    scenario,
-    shrink::{Shrunk, shrink},
-    swarm::{FaultModel, RunOptions},
+    implementation,
+    run::{self, Keep, Report, Subject, Verdict},
+    swarm::RunOptions,
 };
 
 /// The whole history of a program that a seed stands for, judged by all checks.
@@ -104,35 +102,6 @@ fn assert_same_alone<T: PartialEq + Debug + Send>(found: &T, find: impl Fn() -> 
     assert_eq!(alone.install(find), *found);
 }
 
-/// Asserts that the first run which this check finds shrinks to at most so many things that are done, each of them needed.
-pub(crate) fn shrinks(program: &Arc<dyn Implementation>, check: &str, most: usize, compare_threads: bool) {
-    let seed = hunt(check, 0..20, |seed| match run(program, seed).verdict {
-        Verdict::Fail(violation) => violation.check,
-        Verdict::Pass | Verdict::Inconclusive(_) => "(none)".to_owned(),
-    });
-    let whole = run::run_seed_of(program, seed, Keep { recording: true, ..Keep::default() }).recording;
-    let subject = || Subject::new(slice::from_ref(program));
-    let go_on = |_: &Shrunk| ControlFlow::Continue(());
-    let find = || shrink(&options(program, seed), subject, check, &whole, 20_000, go_on).expect("it fails");
-    let shrunk = find();
-    if compare_threads {
-        assert_same_alone(&shrunk, find);
-    }
-    assert!(shrunk.is_minimal && shrunk.done.len() <= most, "seed {seed}: {} are left", shrunk.done.len());
-    let fails = |done: &[Entry]| match run::play(&shrunk.options, subject(), done, Keep::default()).verdict {
-        Verdict::Fail(violation) => violation.check == check,
-        Verdict::Pass | Verdict::Inconclusive(_) => false,
-    };
-    assert!(fails(&shrunk.done), "seed {seed}");
-    // It would fail by itself.
-    assert!(!shrunk.done.iter().any(|entry| matches!(entry.action, Action::Claim(_))), "seed {seed}");
-    for place in 0..shrunk.done.len() {
-        let mut less = shrunk.done.clone();
-        let spared = less.remove(place);
-        assert!(!fails(&less), "seed {seed}: {spared:?} is not needed");
-    }
-}
-
 /// Asserts that the runs of this model that do not recover can be repeated, to be shrunk, even if that depends on chance.
 pub(crate) fn shrinks_by_chance(model: &FaultModel, program: &Arc<dyn Implementation>, seeds: Range<u64>) {
     let options = |seed| RunOptions::choose_from(model, &**program, &mut Choices::new(Random::new(seed)));
@@ -140,9 +109,9 @@ pub(crate) fn shrinks_by_chance(model: &FaultModel, program: &Arc<dyn Implementa
     let attempts = seeds.into_par_iter().filter_map(|seed| {
         let report = run::run(&options(seed), subject(), seed, Keep { recording: true, ..Keep::default() });
         let Verdict::Fail(violation) = report.verdict else { return None };
-        let stop = |_: &Shrunk| ControlFlow::Break(());
-        let shrunk = shrink(&options(seed), subject, &violation.check, &report.recording, 1, stop);
-        Some(shrunk.unwrap_or_else(|| panic!("seed {seed} fails only once")).runs)
+        let stop = |_| ControlFlow::Break(());
+        let found = internal::find(&options(seed), subject, &violation.check, &report.recording, 1, stop);
+        Some(found.unwrap_or_else(|| panic!("seed {seed} fails only once")).shrunk.runs)
     });
     let most = attempts.max();
     assert!(Some(32) < most, "{most:?} attempts at most: try other seeds, among them one that seldom fails");
@@ -185,7 +154,7 @@ pub(crate) fn comes_down_in(
     let find = |seed| {
         let whole = run::run_seed_of(program, seed, Keep { recording: true, ..Keep::default() }).recording;
         let go_on = |_| ControlFlow::Continue(());
-        scenario::find(&options(program, seed), subject, check, &whole, 10_000, go_on)
+        internal::find(&options(program, seed), subject, check, &whole, 10_000, go_on)
             .expect("it fails")
             .scenario
     };
@@ -197,7 +166,7 @@ pub(crate) fn comes_down_in(
     }
     let core = implementation::find(&["raft-core".to_owned()]).expect("it is built in");
     let bounded = found.possible_for(Subject::new(&core));
-    let verdict = scenario::play(&bounded, subject()).verdict.unwrap_or_else(|error| panic!("{error}"));
+    let verdict = internal::play(&bounded, subject()).verdict.unwrap_or_else(|error| panic!("{error}"));
     assert!(verdict.violation().is_some_and(|violation| violation.check == check), "{verdict}");
     wavetank::Harness::implementation(Arc::clone(&core[0])).play(bounded.source());
 }

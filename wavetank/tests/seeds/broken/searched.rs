@@ -5,12 +5,16 @@ use std::{ops::ControlFlow, sync::Arc};
 use planted::{adapter, adapters};
 use rayon::ThreadPoolBuilder;
 use wavetank::{
-    checks,
-    client::{KvWorkload, recorder},
-    exhaustive::{Begun, Ending, Searched},
+    client::KvWorkload,
     implementation::Implementation,
-    run::{Subject, Verdict},
+    internal,
     scenario::{self, Scenario},
+};
+use wavetank_sim::{
+    checks,
+    client::recorder,
+    exhaustive::{Begun, Ending, Searched},
+    run::{Subject, Verdict},
 };
 
 fn scope(cluster: &str, script: &str, may: &str) -> Scenario {
@@ -28,7 +32,7 @@ fn search_without(left_out: &[&str], program: &Arc<dyn Implementation>, scope: &
             checks::built_in().into_iter().filter(|check| !left_out.contains(&check.name())).collect();
         Subject { programs: &programs, recorder: recorder(KvWorkload::default()), checks }
     };
-    let searched = scenario::search(scope, subject, |_| ControlFlow::Continue(()));
+    let searched = internal::search(scope, subject, |_| ControlFlow::Continue(()));
     searched.unwrap_or_else(|reason| panic!("{reason}"))
 }
 
@@ -79,7 +83,7 @@ fn a_search_that_is_ended_again_and_again_has_the_same_result() {
             saved.push(serde_json::to_string(searched).expect("it can be written"));
             ControlFlow::Break("enough for now".to_owned())
         };
-        let searched = scenario::continue_search(begun, &scope, || Subject::new(&programs), go_on);
+        let searched = internal::continue_search(begun, &scope, || Subject::new(&programs), go_on);
         let searched = searched.unwrap_or_else(|reason| panic!("{reason}"));
         if !matches!(searched.ending, Ending::Unfinished(_)) {
             break results(searched);

@@ -6,20 +6,19 @@ use std::{
 };
 
 use bytes::Bytes;
-use wavetank::{
-    implementation::{self, Audit, Implementation},
-    time::Span,
-};
+use wavetank::implementation::{self, Audit, Implementation};
 use wavetank_process::{
-    Boot, Context, Description, Input, LocalTime, Observation, OperatorMistake, Output, Process, Semantics,
+    Boot, Context, Declaration, Description, Input, LocalTime, Observation, OperatorMistake, Output, Process,
+    Semantics,
     disk::{FileName, Request, RequestId, Response},
     raft_core::LogSlice,
 };
+use wavetank_sim::time::Span;
 
 /// The core, with this declaration.
 pub(crate) struct Noticing {
     core: Arc<dyn Implementation>,
-    notices: BTreeSet<OperatorMistake>,
+    declaration: Declaration,
     /// Whether the declaration is true.
     is_honest: bool,
 }
@@ -27,17 +26,19 @@ pub(crate) struct Noticing {
 impl Noticing {
     /// A server keeps its id and the founding members on its disk, and compares them when it starts.
     pub(crate) fn honest() -> Arc<dyn Implementation> {
-        let notices = [OperatorMistake::OtherDisk, OperatorMistake::OtherFounders].into();
-        Arc::new(Self { core: implementation::built_in().remove(0), notices, is_honest: true })
+        Self::of([OperatorMistake::OtherDisk, OperatorMistake::OtherFounders].into(), true)
     }
 
     /// A server that declares that it notices a mistake, and does not.
     pub(crate) fn boasting(mistake: OperatorMistake) -> Arc<dyn Implementation> {
-        Arc::new(Self {
-            core: implementation::built_in().remove(0),
-            notices: [mistake].into(),
-            is_honest: false,
-        })
+        Self::of([mistake].into(), false)
+    }
+
+    fn of(notices: BTreeSet<OperatorMistake>, is_honest: bool) -> Arc<dyn Implementation> {
+        let core = implementation::built_in().remove(0);
+        let mut declaration = Declaration::default();
+        declaration.semantics = Semantics { notices, ..core.declaration().semantics.clone() };
+        Arc::new(Self { core, declaration, is_honest })
     }
 }
 
@@ -68,8 +69,8 @@ impl Implementation for Noticing {
         self.core.audit()
     }
 
-    fn semantics(&self) -> Semantics {
-        Semantics { notices: self.notices.clone(), ..self.core.semantics() }
+    fn declaration(&self) -> &Declaration {
+        &self.declaration
     }
 }
 

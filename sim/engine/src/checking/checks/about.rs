@@ -23,23 +23,18 @@ pub struct About {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub client: Option<ClientId>,
     /// How earlier releases described this violation, so that their files of known failures still match it.
-    #[doc(hidden)] // Internal.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub former: Option<Box<Self>>,
     /// The same for the entries of version 3, if their texts differ.
-    #[doc(hidden)] // Internal.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub of_version_3: Option<Box<Self>>,
     /// What else tells this violation from similar ones, such as the templates of the lines before a crash.
-    #[doc(hidden)] // Internal.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub context: Option<Box<[String]>>,
     /// The interval in which a server has not done what it had to.
-    #[doc(hidden)] // Internal.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub overdue: Option<Box<Overdue>>,
     /// The calls that the check of a service has named.
-    #[doc(hidden)] // Internal.
     #[serde(skip)]
     pub calls: Box<[RequestId]>,
     /// A description of each server's state at the time of the violation. Servers in the same state
@@ -88,7 +83,6 @@ pub struct About {
 
 /// See [`About::overdue`]. The interval ends with the violation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)] // Internal.
 pub struct Overdue {
     pub(crate) server: NodeId,
     pub(crate) since_event: u64,

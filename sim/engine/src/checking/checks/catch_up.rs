@@ -168,7 +168,7 @@ impl CatchUp {
 
     /// A server sends entries, or asks for a reply to them.
     fn check_append(&self, server: &ObservedServer, to: NodeId) -> Finding {
-        let reply = self.present_reply(server).filter(|reply| reply.from == to && server.gives_up_as_etcd);
+        let reply = self.present_reply(server).filter(|reply| reply.from == to && server.steps_down_as_etcd);
         let Some(reply) = reply else { return Finding::Unconcerned };
         Finding::violated(format!(
             "{} sent entries to {to} in response to a stale reply from its earlier term {}: {to} may have \
@@ -273,7 +273,7 @@ impl BuiltIn for CatchUp {
                     _ => Finding::Unconcerned,
                 }
             }
-            Fact::Observed { before, now } if !server.gives_up_as_etcd => {
+            Fact::Observed { before, now } if !server.steps_down_as_etcd => {
                 self.check_commit(server, before, now)
             }
             _ => Finding::Unconcerned,

@@ -36,7 +36,7 @@ pub struct ObservedServer {
     /// The server's base election timeout, measured by its local clock.
     pub election_timeout: Span,
     /// See [`Semantics::steps_down_as_etcd`].
-    pub gives_up_as_etcd: bool,
+    pub steps_down_as_etcd: bool,
     /// The ways in which the implementation's design differs from etcd's.
     pub semantics: Semantics,
     /// What the running version of the implementation declares.
@@ -110,7 +110,7 @@ impl ObservedServer {
     /// Takes the declaration: at first, and after each change of the version.
     pub(crate) fn declare(&mut self, declared: &Declaration) {
         self.semantics = declared.semantics.clone();
-        self.gives_up_as_etcd = declared.semantics.steps_down_as_etcd;
+        self.steps_down_as_etcd = declared.semantics.steps_down_as_etcd;
         self.declared = Arc::new(declared.clone());
     }
 
@@ -158,7 +158,7 @@ impl ObservedServer {
             observation,
             clock,
             election_timeout: _,
-            gives_up_as_etcd: _,
+            steps_down_as_etcd: _,
             semantics: _,
             declared: _,
             // The process reports this anew when it applies entries.
@@ -221,7 +221,7 @@ impl ObservedServer {
             observation: None,
             clock: LocalTime(0),
             election_timeout: Span::ZERO,
-            gives_up_as_etcd: false,
+            steps_down_as_etcd: false,
             semantics: Semantics::default(),
             declared: Arc::default(),
             claimed: None,

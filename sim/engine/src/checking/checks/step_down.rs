@@ -135,7 +135,7 @@ impl Follower {
         if hears_late(server) || is_told || !has_had_leader {
             return Finding::Unconcerned;
         }
-        let since = if server.gives_up_as_etcd {
+        let since = if server.steps_down_as_etcd {
             lately
         } else {
             // Any other message may be the order to take over. A server may also take over by
@@ -220,7 +220,7 @@ impl StepDown {
             return Finding::Unconcerned;
         }
         let timeout = server.election_timeout;
-        let since = if server.gives_up_as_etcd {
+        let since = if server.steps_down_as_etcd {
             ago(server, Span(timeout.0 - timeout.0 / MARGIN))
         } else {
             // Some leaders step down as soon as they transfer, or because of new members.
@@ -264,7 +264,7 @@ impl StepDown {
         follower.request.0 = VoteRequest::arriving(server, from, message);
         let may_be_order = match kind {
             MessageKind::TimeoutNow => true,
-            MessageKind::TransferLeader | MessageKind::Other => !server.gives_up_as_etcd,
+            MessageKind::TransferLeader | MessageKind::Other => !server.steps_down_as_etcd,
             _ => false,
         };
         if may_be_order {
@@ -273,7 +273,7 @@ impl StepDown {
             let told_in = self.told_in.entry(server.id).or_default();
             *told_in = own.max(message.term).max(*told_in);
         }
-        if !server.gives_up_as_etcd {
+        if !server.steps_down_as_etcd {
             if !kind.is_of_leader() {
                 follower.other_message.0 = server.clock;
             }
@@ -301,7 +301,7 @@ impl StepDown {
             |server: &ObservedServer| server.id == candidate && server.campaign_requested_at.is_some();
         // Its order may be a part of any message.
         let transfers = |server: &ObservedServer| {
-            !server.gives_up_as_etcd && server.transfer_requested_in.is_some_and(|told_in| term <= told_in)
+            !server.steps_down_as_etcd && server.transfer_requested_in.is_some_and(|told_in| term <= told_in)
         };
         is_told || cluster.iter().any(|server| is_ordered(server) || transfers(server))
     }
@@ -324,7 +324,7 @@ impl StepDown {
         if !server.checks_quorum || hears_late(server) || is_leaving {
             return None;
         }
-        let lately = if server.gives_up_as_etcd { server.election_timeout / 2 } else { just_now(server) };
+        let lately = if server.steps_down_as_etcd { server.election_timeout / 2 } else { just_now(server) };
         let is_recent = |at: LocalTime| server.clock < at.after(lately.0);
         let is_heard = match shown.role {
             Role::Follower => {

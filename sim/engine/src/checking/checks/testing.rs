@@ -52,7 +52,7 @@ pub(crate) fn cluster(size: u64) -> Vec<ObservedServer> {
     let founding = Arc::new(Members::founding((1..=size).map(node), []));
     let server = |number| ObservedServer {
         election_timeout: Span::from_millis(100),
-        gives_up_as_etcd: true,
+        steps_down_as_etcd: true,
         written: scripted(DurableState::default()),
         durable: scripted(DurableState::default()),
         ..ObservedServer::new(node(number), &founding)

@@ -87,7 +87,7 @@ impl Office {
     pub(super) fn note_sent(&mut self, message: &Description, leader: &ObservedServer) {
         // Most Rafts send `AppendEntries` without entries instead.
         let is_heartbeat = message.is_named(MessageKind::Heartbeat)
-            || !leader.gives_up_as_etcd && message.is_named(MessageKind::AppendEntries);
+            || !leader.steps_down_as_etcd && message.is_named(MessageKind::AppendEntries);
         self.has_sent_heartbeat |= is_heartbeat || message.is_named(MessageKind::AppendEntries);
         if is_heartbeat {
             if self.last_heartbeat.after(leader.election_timeout.0 / 2) <= leader.clock {
@@ -117,7 +117,7 @@ impl Office {
         follower.has_replied |= is_reply;
         self.is_superseded |= is_later_reply(message, step.now.term);
         // Other designs may count any message.
-        if is_reply || !step.server.gives_up_as_etcd {
+        if is_reply || !step.server.steps_down_as_etcd {
             let since = follower.heard.clock.max(self.began);
             if since.after(step.server.election_timeout.0 / 2) < now.clock {
                 follower.silence_end = Some(now.clock);
@@ -335,7 +335,7 @@ impl Progress {
             && step.clock < office.beats_until(step);
         let enforces = |rule| server.declared.enforces.contains(rule);
         let is_narrow =
-            enforces(NARROW_RULE) || has_beaten && (server.gives_up_as_etcd || !enforces(WIDE_RULE));
+            enforces(NARROW_RULE) || has_beaten && (server.steps_down_as_etcd || !enforces(WIDE_RULE));
         Some(Broken {
             rule: if is_narrow { NARROW_RULE } else { WIDE_RULE },
             message: format!(

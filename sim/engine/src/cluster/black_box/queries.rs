@@ -27,7 +27,6 @@ pub struct AsService<'a> {
 }
 
 impl Cluster {
-    #[doc(hidden)] // Internal.
     pub fn as_service(&self) -> AsService<'_> {
         AsService { cluster: self, state: &self.world.service }
     }

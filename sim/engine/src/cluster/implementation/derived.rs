@@ -16,7 +16,6 @@ use crate::{
 };
 
 /// The separator between the two versions in the name of an [`upgrade`].
-#[doc(hidden)] // Internal.
 pub const UPGRADED_TO: &str = " upgraded to ";
 
 /// The directions in which servers may change versions.
@@ -186,9 +185,9 @@ impl Implementation for Derived {
 
     fn declaration(&self) -> &Declaration {
         self.declaration.get_or_init(|| {
-            let mut declaration = self.versions[0].declared();
+            let mut declaration = self.versions[0].declaration().clone();
             (self.amend)(&mut declaration);
-            if let Some(new) = self.versions.get(1).map(|new| new.declared()) {
+            if let Some(new) = self.versions.get(1).map(|new| new.declaration()) {
                 declaration.members_change &= new.members_change;
                 declaration.endures.retain(|fault| new.endures.contains(fault));
             }

@@ -39,7 +39,7 @@ pub(crate) struct Software {
 impl Software {
     pub(super) fn new(id: NodeId, versions: Arc<dyn Implementation>, options: &ClusterOptions) -> Self {
         let current = versions.version(1).unwrap_or_else(|| Arc::clone(&versions));
-        let declared = Rc::new(current.declared());
+        let declared = Rc::new(current.declaration().clone());
         for rule in declared.semantics.deviations.keys() {
             if let Err(unknown) = invariants::find(rule) {
                 panic!("{} declares an invalid deviation: {unknown}", current.name());
@@ -74,7 +74,7 @@ impl Software {
         possible(self.versions().1.contains(&version), Impossible::NoSuchVersion(version))?;
         self.version = version;
         self.current = self.versions.version(version).unwrap_or_else(|| Arc::clone(&self.versions));
-        self.declared = self.current.declared().into();
+        self.declared = self.current.declaration().clone().into();
         self.boot.program = self.current.name().to_owned();
         Ok(())
     }

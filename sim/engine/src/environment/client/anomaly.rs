@@ -59,7 +59,6 @@ pub(super) fn of_key_value(history: &History<Command, Reply>, wrong: &KvOperatio
 }
 
 /// A read that has not returned the latest write.
-#[doc(hidden)] // Internal.
 #[derive(Debug)]
 pub struct MissedWrite {
     pub(crate) client: ClientId,

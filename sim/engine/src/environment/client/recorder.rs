@@ -133,72 +133,60 @@ pub trait Recorder {
     fn parse(&self, text: &str) -> Result<Bytes, String>;
 
     /// Returns `true` if clients have had a successful operation, so that the run has tested something.
-    #[doc(hidden)] // Internal.
     fn has_served(&self) -> bool {
         0 < self.outcomes().completed
     }
 
     /// Returns how long a client waits for an answer to this operation, if that is longer than usual.
-    #[doc(hidden)] // Internal.
     fn patience(&self, _operation: OperationId) -> Option<Span> {
         None
     }
 
     /// Returns the back-off that a client adds to its usual pause after its latest answer.
-    #[doc(hidden)] // Internal.
     fn back_off(&self, _client: ClientId) -> Span {
         Span::ZERO
     }
 
     /// Is called when the probers of a service are stopped. New ones may replace them.
-    #[doc(hidden)] // Internal.
     fn retire_probers(&mut self) {}
 
     /// Returns `true` if this run leaves out the service's operation with this name.
-    #[doc(hidden)] // Internal.
     fn omits(&self, _operation: &str) -> bool {
         false
     }
 
     /// Returns the [symptom](crate::checks::About::symptom) of the violation that was just found.
-    #[doc(hidden)] // Internal.
     fn symptom(&self) -> Option<&'static str> {
         None
     }
 
     /// Describes the violation that was just found, if it is a read of one key.
-    #[doc(hidden)] // Internal.
     fn missed_write(&self) -> Option<anomaly::MissedWrite> {
         None
     }
 
     /// Returns the kind of anomaly, for a violation that has no [other symptom](Self::symptom).
-    #[doc(hidden)] // Internal.
     fn anomaly(&self) -> Option<&'static str> {
         None
     }
 
     /// Returns counters of the workload, which are reported with the coverage points.
-    #[doc(hidden)] // Internal.
     fn counters(&self) -> Vec<(&'static str, u64)> {
         Vec::new()
     }
 
     /// Returns the number of writes that a service has acknowledged.
-    #[doc(hidden)] // Internal.
     fn acknowledged_writes(&self) -> u64 {
         0
     }
 
     /// Returns what the clients that probe a recovered service have not seen yet. Each of them is
     /// given with its server.
-    #[doc(hidden)] // Internal.
     fn unsettled(&self, _probers: &[(ClientId, NodeId)]) -> Option<Unsettled> {
         None
     }
 
     /// Returns about how many keys each of this many probers has to read.
-    #[doc(hidden)] // Internal.
     fn keys_per_prober(&self, _probers: u64) -> u64 {
         0
     }
@@ -206,7 +194,6 @@ pub trait Recorder {
 
 /// The reason why a service has not recovered.
 #[derive(Debug)]
-#[doc(hidden)] // Internal.
 pub struct Unsettled {
     /// See [`About::kind`](crate::checks::About::kind).
     pub kind: &'static str,

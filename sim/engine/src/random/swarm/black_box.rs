@@ -95,7 +95,7 @@ fn model(given: &FaultModel, service: &'static Service, program: &dyn Implementa
     let unless_set = |amount: fn(&FaultModel) -> &Amount, suitable| {
         if amount(given) == amount(&default) { suitable } else { amount(given).clone() }
     };
-    let mut sizes = Vec::from_iter(program.setup().cluster_sizes.iter().copied());
+    let mut sizes = Vec::from_iter(program.declaration().setup.cluster_sizes.iter().copied());
     if sizes.is_empty() {
         sizes = vec![3, 5, 1];
     }

@@ -27,7 +27,6 @@ impl Scene<'_> {
     }
 
     /// Returns the action for a step that consists of a single action.
-    #[doc(hidden)] // Internal.
     pub fn action(&self, step: &Step) -> Result<Action, Failure> {
         let id = |server: &Server| self.id(*server);
         let order = |server, control| Ok::<_, Failure>(Action::Order { server: id(server)?, control });

@@ -6,13 +6,11 @@ use super::{Cluster, Played, Player, Server, Span, Step, possible};
 
 impl Player {
     /// Tells the processes that the script has no `preempt`, which makes a service a fifth faster.
-    #[doc(hidden)] // Internal.
     pub fn stop_preempting(&mut self) {
         self.cluster.stop_preempting();
     }
 
     /// Adds the step `recover` if the service has a check, which relies on the final reads of that phase.
-    #[doc(hidden)] // Internal.
     pub fn recover_for_check(&mut self) {
         let has_check = self.cluster.service().is_some_and(|service| service.has(Function::Check));
         if has_check && self.recovery.is_none() {

@@ -83,7 +83,7 @@ fn an_election_that_is_shown_late_gets_no_warning() {
         let (mut check, mut cluster) = (StepDown::default(), cluster(3));
         let follows =
             |id: Option<u64>| Observation { leader: id.map(node), ..observation(Role::Follower, 3) };
-        (cluster[1].gives_up_as_etcd, cluster[1].clock) = (false, LocalTime(195_000_000));
+        (cluster[1].steps_down_as_etcd, cluster[1].clock) = (false, LocalTime(195_000_000));
         check.check(&Fact::Observed { before: &follows(None), now: &follows(earlier) }, 1, &cluster);
         let message = Description { kind: "Heartbeat", ..acknowledgement(3, 1) };
         check.check(&Fact::Received { from: node(1), message: &message }, 1, &cluster);
@@ -189,5 +189,5 @@ fn leader_stickiness_is_not_required_in_doubtful_cases() {
     assert_ne!(helps(|voter| voter.receives(2, 1, "TimeoutNow", 1)), FREE, "an old transfer");
     assert_eq!(helps(|voter| voter.cluster[2].campaign_requested_at = Some(LocalTime(0))), FREE, "an order");
     assert_eq!(helps(|voter| voter.cluster[1].checks_quorum = false), FREE, "as in etcd");
-    assert_eq!(helps(|voter| voter.cluster[1].gives_up_as_etcd = false), FREE, "a shorter timeout");
+    assert_eq!(helps(|voter| voter.cluster[1].steps_down_as_etcd = false), FREE, "a shorter timeout");
 }

@@ -1,4 +1,4 @@
-//! `wavetank export` (alias `schedule`): exports scenarios for the maintainers of a Raft
+//! `wavetank export`: exports scenarios for the maintainers of a Raft
 //! implementation.
 
 use std::{io::Write as _, path::PathBuf};
@@ -73,7 +73,7 @@ impl Form {
 ///
 /// # Errors
 /// When a file is no scenario, or its script has a mistake.
-pub(super) fn schedule(arguments: &Arguments, output: &mut Output) -> Result<Exit, Mistake> {
+pub(super) fn export(arguments: &Arguments, output: &mut Output) -> Result<Exit, Mistake> {
     let (paths, implementation) =
         files_and_implementation(&arguments.paths, arguments.implementation.as_deref());
     let paths = scenario_files(paths)?;

@@ -1,4 +1,4 @@
-//! `wavetank model-check` (alias `exhaust`): checks every possible run within a small scope.
+//! `wavetank model-check`: checks every possible run within a small scope.
 
 mod kept;
 
@@ -82,7 +82,7 @@ pub(super) struct Arguments {
 ///
 /// # Errors
 /// When a folder cannot be read or has no scenario, and when the only file cannot be searched.
-pub(super) fn exhaust(arguments: &Arguments, output: &mut Output) -> Result<Exit, Mistake> {
+pub(super) fn model_check(arguments: &Arguments, output: &mut Output) -> Result<Exit, Mistake> {
     let (paths, implementation) =
         files_and_implementation(&arguments.paths, arguments.implementation.as_deref());
     let targets = scenario_files(paths)?.into_iter().map(|file| {

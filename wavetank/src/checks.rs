@@ -1,0 +1,6 @@
+//! Invariants of your own. Implement [`Check`], and add it with [`Harness::check`](crate::Harness::check).
+
+#[doc(inline)]
+pub use wavetank_sim::checking::checks::{
+    About, Answer, Check, Fact, FactKind, Finding, ObservedServer, Violation, ViolationDetails,
+};

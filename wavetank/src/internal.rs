@@ -1,0 +1,15 @@
+//! What the `wavetank` executable and the project's own tests need from this crate. It changes without notice.
+
+#[cfg(feature = "cli")]
+pub use crate::command::main;
+pub use crate::{
+    files::{
+        page::{Drawing, page},
+        saved::SavedRun,
+        scenario::files_in,
+    },
+    known::rewrite_known_failures,
+    minimize::{Found, find, minimize_as_usual},
+    model_check::{continue_search, search},
+    play::{Outcome, examine, play, play_expecting, play_negated},
+};
