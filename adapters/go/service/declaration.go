@@ -7,13 +7,11 @@ import (
 	"reflect"
 	"runtime/coverage"
 	"slices"
-
-	"wavetank/internal/kernel"
 )
 
 // declare returns the fields of the service for the simulator, which checks most of them.
 func declare(s *Service) map[string]any {
-	declaration := map[string]any{"Version": kernel.Version, "Problem": s.problem()}
+	declaration := map[string]any{"Problem": s.problem()}
 	if s == nil {
 		return declaration
 	}

@@ -120,7 +120,7 @@ func exitUnlessSimulated() {
 	var input syscall.Stat_t
 	if syscall.Fstat(syscall.Stdin, &input) == nil && input.Mode&syscall.S_IFMT == syscall.S_IFIFO {
 		_, _ = syscall.Read(syscall.Stdin, make([]byte, 1))
-		_, _ = syscall.Write(syscall.Stdout, []byte("\"service\"\n"))
+		_, _ = syscall.Write(syscall.Stdout, []byte(`"service" `+kernel.Version+"\n"))
 	}
 	syscall.Exit(2)
 }
@@ -133,8 +133,9 @@ func (d *driver) run() {
 	factsink.Send = k.TellFact
 	runtime.WavetankInitialize()
 	var told details
-	// An older wavetank sends no details, and learns from the declaration that it is too old.
-	_ = json.Unmarshal(k.Settings.Details, &told)
+	if err := json.Unmarshal(k.Settings.Details, &told); err != nil {
+		panic(err)
+	}
 	settings = told.Settings
 	setupResult = &k.SetupResult
 	k.IsTraced = told.Traces != 0

@@ -37,9 +37,7 @@ func Agree(ctx context.Context, subject string, index, value any) {
 		if err := cmp.Or(indexErr, valueErr); err != nil {
 			return failure("Agree cannot compare "+subject, err.Error())
 		}
-		// During an upgrade, other servers may have an earlier module, which sends only the second text.
-		texts := [2]string{valueText, escaped(fmt.Sprint(value))}
-		return map[string]any{"agree": map[string]any{"subject": escaped(subject), "index": escaped(indexText), "value": texts}}
+		return map[string]any{"agree": map[string]any{"subject": escaped(subject), "index": escaped(indexText), "value": valueText}}
 	})
 }
 

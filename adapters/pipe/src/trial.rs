@@ -31,12 +31,13 @@ pub(crate) struct TrialFailure {
     pub(crate) words: String,
     /// Whether the program has answered at all.
     has_started: bool,
-    is_service: bool,
+    /// Set if the program is a service.
+    service_version: Option<String>,
 }
 
 impl TrialFailure {
     fn new(words: String, has_started: bool) -> Self {
-        Self { words, has_started, is_service: false }
+        Self { words, has_started, service_version: None }
     }
 }
 
@@ -50,16 +51,16 @@ pub fn cannot_start(command: &str) -> Option<String> {
     try_out(command).err().filter(|problem| !problem.has_started).map(|problem| problem.words)
 }
 
-/// What a service answers to any line.
+/// What a service answers to any line. The version of its protocol follows.
 const SERVICE: &str = "\"service\"";
 
 /// Why a service cannot be run as a program.
 const NO_PROGRAM: &str =
     "this is a service, which only the `wavetank` command can run: try `wavetank explore`";
 
-/// Returns `true` if this command line starts a service, which has a protocol of its own.
-pub fn is_service(command: &str) -> bool {
-    try_out(command).is_err_and(|failure| failure.is_service)
+/// If this command line starts a service, returns the version of its protocol, which is not that of programs.
+pub fn service_version(command: &str) -> Option<String> {
+    try_out(command).err()?.service_version
 }
 
 /// The declaration of the program with this command line.
@@ -117,9 +118,9 @@ fn start_twice(
 ) -> Result<Option<[String; 2]>, TrialFailure> {
     let first = start(command, program, StartInput::alone(id))?;
     let Some(first) = first else { return Ok(None) };
-    if first.trim_end() == SERVICE {
+    if let Some(version) = first.strip_prefix(SERVICE) {
         return Err(TrialFailure {
-            is_service: true,
+            service_version: Some(version.trim().to_owned()),
             ..TrialFailure::new(format!("{command}: {NO_PROGRAM}"), false)
         });
     }

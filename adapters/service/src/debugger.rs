@@ -34,6 +34,6 @@ pub(crate) fn wait(moment: &str, process: u32, commands: &[String]) {
 pub(crate) fn refuse(moment: &str) {
     _ = writeln!(
         io::stderr(),
-        "warning: {moment} cannot wait for a debugger. Build it again with this version of wavetank"
+        "warning: {moment} cannot wait for a debugger, because its process is not idle"
     );
 }

@@ -153,7 +153,6 @@ pub(crate) fn declare(service: &'static Service, declaration: &mut Declaration) 
     // After a power loss, only keep-alive ends a peer's idle connection, which takes 15 or 30 s in Go. So a
     // service gets at least the time to recover that one with the usual election timeout has.
     let least = USUAL_TIMEOUT_NANOS.div_ceil(service.election_timeout);
-    declaration.setup.recovery_factor =
-        service.recovery_factor.max((1 < least && service.runs_on_linux).then_some(least));
+    declaration.setup.recovery_factor = service.recovery_factor.max((1 < least).then_some(least));
     service
 }

@@ -5,7 +5,6 @@ mod pipe;
 mod translation;
 mod memory;
 mod child;
-mod protocol_two;
 
 use std::{
     sync::{Arc, Mutex, PoisonError},
@@ -31,14 +30,13 @@ use crate::{
 };
 use child::GoChild;
 use pipe::Pipe;
-use protocol_two::{EitherProtocol, ProtocolTwo};
-use record::{VERSION_WITH_OWN_KERNEL, VERSION_WITH_QUESTIONS, VERSION_WITH_SETUP_RESULT, VERSIONS};
+use record::VERSION;
 
 /// The most uses of files and sockets in init functions that are listed.
 const MAX_WARNINGS: usize = 3;
 
-const OUTDATED: &str = "this executable was built with an earlier wavetank, in whose Linux a sync stops the \
-    whole process, a write never blocks, and a crash closes no connection. Build it again to find more bugs";
+const OTHER_VERSION: &str =
+    "it was built with another version of wavetank. Build it again with `wavetank go build`";
 
 /// The services that have been started, by their command lines.
 static KNOWN: Mutex<LiteMap<String, Result<Arc<GoService>, String>>> = Mutex::new(LiteMap::new());
@@ -48,7 +46,6 @@ static KNOWN: Mutex<LiteMap<String, Result<Arc<GoService>, String>>> = Mutex::ne
 pub struct GoService {
     command: String,
     declared: &'static Service,
-    version: u64,
     /// How init functions have used files and sockets.
     uses_in_init: Vec<String>,
     counted: Option<Arc<Build>>,
@@ -59,42 +56,44 @@ fn parse_build(functions: Value) -> Option<Arc<Build>> {
     Some(Arc::new(Build { digest, functions: serde_json::from_value(functions).ok()? }))
 }
 
-fn parse_declaration(json: &[u8]) -> Result<(&'static Service, u64, Option<Arc<Build>>), String> {
+fn parse_declaration(json: &[u8]) -> Result<(&'static Service, Option<Arc<Build>>), String> {
     let mut fields = serde_json::from_slice::<Value>(json).map_err(|error| error.to_string())?;
-    let version = fields["Version"].as_u64().filter(|version| VERSIONS.contains(version));
-    let version = version.ok_or("it was built with another version of wavetank. Build it again")?;
     if let Some(problem) = fields["Problem"].as_str().filter(|problem| !problem.is_empty()) {
         return Err(problem.to_owned());
     }
-    // Before version 5, two flags stood for two functions each.
-    let has = |function: &Function| match (fields[format!("Has{function:?}")].as_bool(), function) {
-        (None, Function::Get | Function::Put) => fields["LacksKeys"] != true,
-        (None, Function::AddMember | Function::RemoveMember) => fields["MembersChange"] == true,
-        (flag, _) => flag == Some(true),
-    };
+    let has = |function: &Function| fields[format!("Has{function:?}")] == true;
     let service = Service {
         requests: Some(FUNCTIONS.into_iter().filter(has).collect()),
-        runs_on_linux: version != VERSION_WITH_OWN_KERNEL,
         ..serde_json::from_slice(json).map_err(|error| error.to_string())?
     };
     let election_timeout = Duration::from_nanos(fields["ElectionTimeout"].as_u64().unwrap_or(0));
     let service = complete(service, election_timeout).map_err(|problem| problem.message)?;
-    Ok((service, version, parse_build(fields["CountedFunctions"].take())))
+    Ok((service, parse_build(fields["CountedFunctions"].take())))
+}
+
+fn launcher(command: String, counted: Option<Arc<Build>>) -> Launcher {
+    Box::new(move |_| {
+        let mut pipe = Pipe::spawn(&command)?;
+        pipe.count_coverage(counted.as_ref());
+        Ok(Box::new(GoChild::new(pipe)))
+    })
 }
 
 impl GoService {
-    /// Returns the service with this command line, or `None` if the executable speaks another protocol.
+    /// Returns the service with this command line, or `None` if the executable is not a service.
     /// A service is started once, to read its declaration.
     ///
     /// # Errors
-    /// Returns an error if its init functions fail, or register something invalid.
+    /// Returns an error if it speaks another version of the protocol, or if its init functions fail or
+    /// register something invalid.
     pub fn named(command: &str) -> Result<Option<Arc<Self>>, String> {
-        if !wavetank_pipe::is_service(command) {
-            return Ok(None);
+        let Some(version) = wavetank_pipe::service_version(command) else { return Ok(None) };
+        let cannot_run = |problem: &str| format!("cannot run the service {command}: {problem}");
+        if version != VERSION {
+            return Err(cannot_run(OTHER_VERSION));
         }
         let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
-        let read =
-            || Self::read(command).map_err(|problem| format!("cannot run the service {command}: {problem}"));
+        let read = || Self::read(command).map_err(|problem| cannot_run(&problem));
         known.entry(command.to_owned()).or_insert_with(read).clone().map(Some)
     }
 
@@ -117,29 +116,39 @@ impl GoService {
             }
             _ => None,
         };
-        let (declared, version, counted) = standalone::run(
-            &EitherProtocol::launcher(command.to_owned()),
-            Details::default(),
-            declaration_in,
-        )
-        .map_err(|crash| format!("while its init functions ran, {}", crash.report))?
-        .ok_or("one of its init functions never returns")??;
-        Ok(Arc::new(Self { command: command.to_owned(), declared, version, uses_in_init, counted }))
+        let launcher = launcher(command.to_owned(), None);
+        let (declared, counted) = standalone::run(&launcher, Details::default(), declaration_in)
+            .map_err(|crash| format!("while its init functions ran, {}", crash.report))?
+            .ok_or("one of its init functions never returns")??;
+        Ok(Arc::new(Self { command: command.to_owned(), declared, uses_in_init, counted }))
+    }
+}
+
+impl BlackBox for GoService {
+    fn name(&self) -> &str {
+        &self.command
     }
 
-    fn launcher(&self, command: String) -> Launcher {
-        let counted = self.counted.clone();
-        let takes_questions = VERSION_WITH_QUESTIONS <= self.version;
-        let takes_setup_result = VERSION_WITH_SETUP_RESULT <= self.version;
-        Box::new(move |_| {
-            let mut pipe = Pipe::spawn(&command, false)?;
-            pipe.takes_questions = takes_questions;
-            pipe.count_coverage(counted.as_ref());
-            Ok(Box::new(GoChild { takes_setup_result, ..GoChild::new(pipe) }))
-        })
+    fn declare(&self, declaration: &mut Declaration) -> &'static Service {
+        declaration.vocabulary.declarations = DeclarationSyntax::Go;
+        declaration.integration = wavetank_process::Integration::GoService;
+        declare(self.declared, declaration)
     }
 
-    fn warning_about_added_file(&self) -> Option<String> {
+    fn boot(&self, boot: Boot) -> Box<dyn Process> {
+        let launcher = launcher(boot.program.clone(), self.counted.clone());
+        Box::new(Supervisor::new(boot, self.declared, launcher))
+    }
+
+    fn check(&self, history: &[Call], settings: &Settings) -> Option<Objection> {
+        standalone::check(&launcher(self.command.clone(), self.counted.clone()), history, settings)
+    }
+
+    fn render(&self, bytes: &[u8]) -> String {
+        wavetank_linux::render(bytes)
+    }
+
+    fn warning(&self) -> Option<String> {
         if self.declared.expected_exits.iter().any(|part| part.trim().is_empty()) {
             return Some("ExpectedExits has a blank string, which excuses nearly every exit. List a part of a log line".to_owned());
         }
@@ -156,39 +165,5 @@ impl GoService {
                 uses.join("; ")
             )
         })
-    }
-}
-
-impl BlackBox for GoService {
-    fn name(&self) -> &str {
-        &self.command
-    }
-
-    fn declare(&self, declaration: &mut Declaration) -> &'static Service {
-        declaration.vocabulary.declarations = DeclarationSyntax::Go;
-        declaration.integration = wavetank_process::Integration::GoService;
-        declare(self.declared, declaration)
-    }
-
-    fn boot(&self, boot: Boot) -> Box<dyn Process> {
-        let command = boot.program.clone();
-        if !self.declared.runs_on_linux {
-            return Box::new(Supervisor::new(boot, self.declared, ProtocolTwo::launcher(command)));
-        }
-        Box::new(Supervisor::new(boot, self.declared, self.launcher(command)))
-    }
-
-    fn check(&self, history: &[Call], settings: &Settings) -> Option<Objection> {
-        standalone::check(&self.launcher(self.command.clone()), history, settings)
-    }
-
-    fn render(&self, bytes: &[u8]) -> String {
-        if self.declared.runs_on_linux { wavetank_linux::render(bytes) } else { protocol_two::render(bytes) }
-    }
-
-    fn warning(&self) -> Option<String> {
-        let is_outdated = (!self.declared.runs_on_linux).then(|| OUTDATED.to_owned());
-        let warnings = Vec::from_iter(self.warning_about_added_file().into_iter().chain(is_outdated));
-        (!warnings.is_empty()).then(|| warnings.join(". Also, "))
     }
 }

@@ -20,7 +20,6 @@ mod assertions;
 mod declaration;
 mod start;
 mod messages;
-mod system;
 mod linux;
 mod running;
 mod log;

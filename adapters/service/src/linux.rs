@@ -15,7 +15,6 @@ use crate::{
     messages::{ServiceEvent, ServiceInput},
     parts::lossy,
     start::MAX_MEMORY,
-    system::System,
 };
 
 /// One in `DUPLICATE_ODDS` datagrams is duplicated. The network does not duplicate the
@@ -30,6 +29,7 @@ const UNFINISHED_FACT: &str =
 const DATA_IN_TMP: &str =
     "a server reads what it left in /tmp before a restart. Many systems clear that folder when they boot";
 
+/// Has a server's files and sockets. It outlives a service that exits as expected.
 pub(crate) struct Linux {
     pub(crate) kernel: Kernel,
     syncing: Vec<SyncingCall>,
@@ -123,10 +123,8 @@ impl Linux {
         }
         sent
     }
-}
 
-impl System for Linux {
-    fn boot(boot: &Boot, declared: &Service, seed: u64) -> Self {
+    pub(crate) fn boot(boot: &Boot, declared: &Service, seed: u64) -> Self {
         let server = boot.id.number();
         let mut linux = Self::new(Settings {
             server,
@@ -139,51 +137,57 @@ impl System for Linux {
         linux
     }
 
-    fn receive(&mut self, from: NodeId, message: &[u8], _: bool, now: u64) -> bool {
+    /// Handles a message from another server.
+    pub(crate) fn receive(&mut self, from: NodeId, message: &[u8], now: u64) {
         self.kernel.set_time(now);
         self.kernel.receive(from.number(), message);
-        false
     }
 
-    fn fire_timers(&mut self, context: &mut Context<'_>) -> bool {
-        self.kernel.set_time(context.now().0);
+    pub(crate) fn fire_timers(&mut self, now: u64) {
+        self.kernel.set_time(now);
         self.kernel.fire_timers();
-        false
     }
 
-    fn send(&mut self, context: &mut Context<'_>) {
+    /// Sends the messages that are due.
+    pub(crate) fn send(&mut self, context: &mut Context<'_>) {
         self.send_after(u64::MAX, context);
     }
 
-    fn deadline(&self) -> Option<u64> {
+    pub(crate) fn deadline(&self) -> Option<u64> {
         self.kernel.deadline()
     }
 
-    fn end_process(&mut self) {
+    /// The service has exited, and will start again.
+    pub(crate) fn end_process(&mut self) {
         self.kernel.end_process();
         self.syncing.iter_mut().for_each(|call| call.ticket = None);
     }
 
-    fn digest(&self) -> u64 {
+    /// A digest of what was written to files. Messages and replies are in the run's hash anyway.
+    pub(crate) fn digest(&self) -> u64 {
         self.kernel.digest()
     }
 
-    fn is_syncing(&self) -> bool {
+    /// Whether a thread waits for a sync while the others continue.
+    pub(crate) fn is_syncing(&self) -> bool {
         self.syncing.iter().any(|call| call.ticket.is_some())
     }
 
-    fn waits_for_sync(&self, sync: u64) -> bool {
+    /// Whether the whole process waits for the sync with this number.
+    pub(crate) fn waits_for_sync(&self, sync: u64) -> bool {
         !self.syncing.iter().any(|call| call.syncs.contains(&sync))
     }
 
-    fn end_sync(&mut self, sync: u64) -> Option<ServiceInput<'static>> {
+    /// A sync has ended for which only one thread waits. Returns the input that wakes it.
+    pub(crate) fn end_sync(&mut self, sync: u64) -> Option<ServiceInput<'static>> {
         let position = self.syncing.iter().position(|call| call.syncs.contains(&sync))?;
         self.syncing[position].unfinished -= 1;
         let call = (self.syncing[position].unfinished == 0).then(|| self.syncing.remove(position))?;
         Some(ServiceInput::Synced { ticket: call.ticket?, result: call.result })
     }
 
-    fn prepare(&mut self, instruction: Instruction) {
+    /// Takes an instruction that concerns the kernel, before the service starts.
+    pub(crate) fn prepare(&mut self, instruction: Instruction) {
         match instruction {
             Instruction::CutSegments => self.kernel.cut_segments(),
             Instruction::WatchDamage { path, bytes, counter } => {
@@ -193,7 +197,7 @@ impl System for Linux {
         }
     }
 
-    fn take_notices(&mut self) -> Vec<Notice> {
+    pub(crate) fn take_notices(&mut self) -> Vec<Notice> {
         let notice = |remark| match remark {
             Remark::ShortRead => Notice::Counted(service_branches::SHORT_READ),
             Remark::DamageRead(counter) => Notice::Counted(counter),
@@ -212,11 +216,12 @@ impl System for Linux {
         self.kernel.take_remarks().into_iter().map(notice).chain(doubt).collect()
     }
 
-    fn take_last_text(&mut self) -> Option<(String, String)> {
+    /// Returns the path and the text of the last write of text to a file, unless the process has logged since.
+    pub(crate) fn take_last_text(&mut self) -> Option<(String, String)> {
         self.kernel.take_last_text()
     }
 
-    fn remains(&self) -> Option<Remains> {
+    pub(crate) fn remains(&self) -> Option<Remains> {
         let last_messages = self.kernel.last_messages().into_iter().filter_map(addressed).collect();
         Some(Remains { last_messages, answer: wavetank_linux::refuse })
     }

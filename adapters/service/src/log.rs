@@ -95,7 +95,7 @@ pub(crate) fn time_to_exit(exit: Exit) -> Duration {
         _ if exit.code == 0 => Duration::from_secs(60),
         // A fatal error must be a direct result, as when `main` logs that its listener has been closed.
         Manner::FatalError => LAST_MOMENT,
-        Manner::Plain | Manner::Judged(_) => Duration::from_secs(10),
+        Manner::Plain => Duration::from_secs(10),
     }
 }
 
@@ -258,10 +258,7 @@ impl Log {
 
     pub(crate) fn excuses(&self, exit: Exit) -> bool {
         let is_recent = |line: &Line| self.uptime - line.uptime < time_to_exit(exit);
-        match exit.manner {
-            Manner::Judged(is_expected) => is_expected,
-            _ => self.announcement().is_some() && self.announcement.as_ref().is_some_and(is_recent),
-        }
+        self.announcement().is_some() && self.announcement.as_ref().is_some_and(is_recent)
     }
 
     /// Completes the report and the signature of an end. An exit may turn out to be a panic.

@@ -3,7 +3,6 @@
 use std::{collections::BTreeMap, iter};
 
 use wavetank_process::{
-    Outcome, RequestId,
     preemption::{Hold, Preempted},
     raft_core::NodeId,
     service::{Arguments, Ending, Finding, Objection},
@@ -61,8 +60,6 @@ pub(crate) enum ServiceEvent {
     Recorded(u64, String),
     Found(u64, Finding),
     Finished(u64, Ending),
-    /// Replaces `Finished` in protocol 2, whose calls have no numbers.
-    Replied(RequestId, Outcome),
     Changed(Change, NodeId),
     Status(Sample),
     /// Threads have reached these places for the first time, and these threads are now held.

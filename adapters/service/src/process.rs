@@ -25,11 +25,11 @@ use crate::{
     assertions,
     cores::Pin,
     costs::Cost,
+    linux::Linux,
     log::{Log, time_to_exit},
     messages::{Change, Sample, ServiceEvent, ServiceInput, Source, State},
     running::{End, Ended, Exit, Launcher, QUOTED_CHARACTERS, Running},
     start::{Details, Start},
-    system::System,
 };
 use calls::Calls;
 
@@ -44,16 +44,16 @@ const MANY_EXITS: u64 = 10;
 const MAX_NOTICES: usize = 100_000;
 
 /// See the [module documentation](self).
-pub(crate) struct Supervisor<S> {
+pub(crate) struct Supervisor {
     boot: Boot,
     declared: &'static Service,
-    launcher: Launcher<S>,
+    launcher: Launcher,
     /// `None` while the service waits for its restart after an expected exit.
-    child: Option<Box<dyn Running<S>>>,
+    child: Option<Box<dyn Running>>,
     /// The time of the child's next timer, or else of its restart.
     timer: Option<u64>,
     /// It needs a seed, so it boots at the first input.
-    system: Option<S>,
+    linux: Option<Linux>,
     /// The last one that the child has sent.
     status: Option<Sample>,
     log: Log,
@@ -70,7 +70,7 @@ pub(crate) struct Supervisor<S> {
     calls: Calls,
     /// The instructions that wait for the next input.
     instructions: Vec<Instruction>,
-    /// Those that wait for the system to boot.
+    /// Those that wait for Linux to boot.
     preparations: Vec<Instruction>,
     /// Whether the child has got SIGTERM.
     is_terminating: bool,
@@ -90,13 +90,13 @@ fn quoted(text: &str) -> Option<String> {
     Some(text.trim().lines().next()?.chars().take(QUOTED_CHARACTERS).collect())
 }
 
-impl<S: System> Supervisor<S> {
-    pub(crate) fn new(boot: Boot, declared: &'static Service, launcher: Launcher<S>) -> Self {
+impl Supervisor {
+    pub(crate) fn new(boot: Boot, declared: &'static Service, launcher: Launcher) -> Self {
         Self {
             boot,
             declared,
             launcher,
-            system: None,
+            linux: None,
             child: None,
             timer: None,
             status: None,
@@ -129,8 +129,8 @@ impl<S: System> Supervisor<S> {
         xxh3_64_with_seed(&numbers.map(u64::to_le_bytes).concat(), 0)
     }
 
-    fn system(&mut self) -> &mut S {
-        self.system.as_mut().expect("the first input of a process is its start")
+    fn linux(&mut self) -> &mut Linux {
+        self.linux.as_mut().expect("the first input of a process is its start")
     }
 
     fn start(&mut self, seed: u64, context: &mut Context<'_>) {
@@ -184,7 +184,7 @@ impl<S: System> Supervisor<S> {
     /// Serves the child until it is idle again.
     fn serve(
         &mut self,
-        child: &mut dyn Running<S>,
+        child: &mut dyn Running,
         input: ServiceInput<'_>,
         context: &mut Context<'_>,
     ) -> Result<(), Ended> {
@@ -194,9 +194,9 @@ impl<S: System> Supervisor<S> {
         if let Some(result) = self.calls.take_new_result() {
             child.keep_setup_result(result);
         }
-        child.give(input, context.now().0, self.system())?;
+        child.give(input, context.now().0, self.linux())?;
         loop {
-            let event = child.next(self.system(), context)?;
+            let event = child.next(self.linux(), context)?;
             let is_last = matches!(event, ServiceEvent::Idle { .. });
             self.handle_event(event, context);
             if is_last {
@@ -220,10 +220,6 @@ impl<S: System> Supervisor<S> {
             ServiceEvent::Recorded(call, value) => self.record_value(call, value, context),
             ServiceEvent::Found(call, finding) => self.pass_finding(call, finding, context),
             ServiceEvent::Finished(call, ending) => self.finish_call(call, ending, context),
-            ServiceEvent::Replied(id, outcome) => {
-                self.last_error = None;
-                context.emit(Output::Reply { id, outcome });
-            }
             ServiceEvent::Changed(change, id) => {
                 let change = match change {
                     Change::Add => MemberChange::AddVoter(id),
@@ -291,7 +287,7 @@ impl<S: System> Supervisor<S> {
 
     /// Whether the simulator keeps one of the child's threads waiting.
     fn is_delayed(&self) -> bool {
-        self.holds_thread || self.system.as_ref().is_some_and(S::is_syncing)
+        self.holds_thread || self.linux.as_ref().is_some_and(Linux::is_syncing)
     }
 
     fn count_uptime(&mut self, now: u64) {
@@ -394,7 +390,7 @@ impl<S: System> Supervisor<S> {
     fn end(&mut self, mut end: End, context: &mut Context<'_>) {
         // Go prints a panic to the real standard error, which the kernel does not see.
         let is_explained = end.crash.is_of_client || end.exit.is_none() && !self.declared.uses_snake_case;
-        if let Some((path, text)) = self.system().take_last_text().filter(|_| !is_explained) {
+        if let Some((path, text)) = self.linux().take_last_text().filter(|_| !is_explained) {
             let field = self.declared.spell("`LogFiles`");
             end.notes.push(format!(
                 "the last text that it wrote went to {path}. If that is a log, add it to {field}:"
@@ -418,7 +414,7 @@ impl<S: System> Supervisor<S> {
             }
             self.last_error = announcement.map(|line| LastError::Exit(line.to_owned()));
         }
-        self.system().send(context);
+        self.linux().send(context);
         self.interrupt_calls(context);
 
         match exit {
@@ -441,7 +437,7 @@ impl<S: System> Supervisor<S> {
 
     /// The run is about to end, so the clues of this input cannot wait for its file operations.
     fn keep_clues(&mut self) {
-        let clues = self.system().take_notices().into_iter().filter(|it| matches!(it, Notice::Clue(_)));
+        let clues = self.linux().take_notices().into_iter().filter(|it| matches!(it, Notice::Clue(_)));
         self.notices.splice(..0, clues.map(|report| Pending { report, file_operations: 0 }));
     }
 
@@ -452,7 +448,7 @@ impl<S: System> Supervisor<S> {
         if self.expected_exits == MANY_EXITS {
             context.emit(Output::Reached { branch: service_branches::KEEPS_EXITING });
         }
-        self.system().end_process();
+        self.linux().end_process();
         self.timer = Some(context.now().0 + self.declared.election_timeout);
     }
 
@@ -492,9 +488,7 @@ impl<S: System> Supervisor<S> {
 
     fn wake(&mut self, context: &mut Context<'_>) {
         let now = context.now().0;
-        while self.system().fire_timers(context) {
-            self.deliver(ServiceInput::Wake, context);
-        }
+        self.linux().fire_timers(now);
         match (self.timer.is_some_and(|timer| timer <= now), &self.child) {
             (true, Some(_)) => self.deliver(ServiceInput::Wake, context),
             (true, None) => self.start(self.choose_seed(context), context),
@@ -518,18 +512,13 @@ impl<S: System> Supervisor<S> {
         match input {
             Input::Start => {
                 let seed = self.choose_seed(context);
-                let system = self.system.insert(S::boot(&self.boot, self.declared, seed));
-                self.preparations.drain(..).for_each(|instruction| system.prepare(instruction));
+                let linux = self.linux.insert(Linux::boot(&self.boot, self.declared, seed));
+                self.preparations.drain(..).for_each(|instruction| linux.prepare(instruction));
                 self.start(seed, context);
             }
-            Input::Message { from, bytes } => {
-                let has_child = self.child.is_some();
-                if self.system().receive(from, &bytes, has_child, context.now().0) {
-                    self.deliver(ServiceInput::Wake, context);
-                }
-            }
+            Input::Message { from, bytes } => self.linux().receive(from, &bytes, context.now().0),
             Input::Disk { id, .. } => {
-                if let Some(input) = self.system().end_sync(id.0) {
+                if let Some(input) = self.linux().end_sync(id.0) {
                     self.deliver(input, context);
                 }
             }
@@ -550,12 +539,12 @@ impl<S: System> Supervisor<S> {
             }
         }
         self.call_started_if_due(context);
-        if let (Some(child), Some(system)) = (&self.child, &self.system)
-            && child.needs_input(system)
+        if let (Some(child), Some(linux)) = (&self.child, &self.linux)
+            && child.needs_input(linux)
         {
             self.deliver(ServiceInput::Wake, context);
         }
-        self.system().send(context);
+        self.linux().send(context);
         let is_resting = self.child.is_some() && !self.is_delayed() && !self.is_midway;
         let rest = if is_resting { self.timer.unwrap_or(u64::MAX).saturating_sub(self.now) } else { 0 };
         if let Some(crash) = self.log.take_survived_panic(Duration::from_nanos(rest)) {
@@ -563,14 +552,14 @@ impl<S: System> Supervisor<S> {
             self.fail(crash, None);
         }
         let of_log = self.log.take_notice();
-        for notice in self.system().take_notices().into_iter().chain(of_log) {
+        for notice in self.linux().take_notices().into_iter().chain(of_log) {
             self.has_started |= matches!(notice, Notice::Clue(Clue::Listens(_)));
             self.notices.push(context.pending(notice));
         }
     }
 }
 
-impl<S: System> Process for Supervisor<S> {
+impl Process for Supervisor {
     fn handle(&mut self, input: Input, context: &mut Context<'_>) {
         self.has_started |= self.calls.has_served;
         let cost = match input {
@@ -585,7 +574,7 @@ impl<S: System> Process for Supervisor<S> {
         if !self.instructions.is_empty() {
             return Some(LocalTime(0));
         }
-        self.system
+        self.linux
             .as_ref()?
             .deadline()
             .into_iter()
@@ -620,7 +609,7 @@ impl<S: System> Process for Supervisor<S> {
             Instruction::Serve(result) => self.calls.setup_result = Some(result),
             Instruction::SetUp | Instruction::Terminate => self.instructions.push(instruction),
             Instruction::CutSegments | Instruction::WatchDamage { .. } => {
-                self.preparations.extend(self.system.is_none().then_some(instruction));
+                self.preparations.extend(self.linux.is_none().then_some(instruction));
             }
         }
     }
@@ -634,7 +623,7 @@ impl<S: System> Process for Supervisor<S> {
     }
 
     fn digest(&self) -> u128 {
-        self.system.as_ref().map_or(0, S::digest).into()
+        self.linux.as_ref().map_or(0, Linux::digest).into()
     }
 
     fn contents(&self) -> BTreeMap<String, String> {
@@ -646,15 +635,15 @@ impl<S: System> Process for Supervisor<S> {
     }
 
     fn syncs_in_background(&self) -> bool {
-        self.declared.runs_on_linux
+        true
     }
 
     fn waits_for_sync(&self, nth: u64) -> bool {
-        self.system.as_ref().is_none_or(|system| system.waits_for_sync(nth))
+        self.linux.as_ref().is_none_or(|linux| linux.waits_for_sync(nth))
     }
 
     fn remains(&self) -> Option<Remains> {
-        self.system.as_ref()?.remains()
+        self.linux.as_ref()?.remains()
     }
 
     fn last_error(&self) -> Option<&LastError> {

@@ -47,8 +47,6 @@ pub(crate) enum Manner {
     Plain,
     /// From within a function such as Go's `log.Fatal`.
     FatalError,
-    /// An executable from an earlier release has decided itself whether the exit is expected.
-    Judged(bool),
 }
 
 pub(crate) fn crashed(crash: CrashInfo) -> Ended {
@@ -66,18 +64,18 @@ pub(crate) fn start_process(command: &str, environment: &[(&str, &str)]) -> Resu
 }
 
 /// Starts a service. Its first input is [`ServiceInput::Start`].
-pub(crate) type Launcher<S = Linux> = Box<dyn Fn(&Start<'_>) -> Result<Box<dyn Running<S>>, Ended>>;
+pub(crate) type Launcher = Box<dyn Fn(&Start<'_>) -> Result<Box<dyn Running>, Ended>>;
 
-/// A service on the [system](crate::system::System) `S`. Its real processes are killed when this is dropped.
-pub(crate) trait Running<S = Linux> {
+/// A service on the simulated Linux. Its real processes are killed when this is dropped.
+pub(crate) trait Running {
     /// Begins an input at this time on the server's clock.
-    fn give(&mut self, input: ServiceInput<'_>, now: u64, system: &mut S) -> Result<(), Ended>;
+    fn give(&mut self, input: ServiceInput<'_>, now: u64, linux: &mut Linux) -> Result<(), Ended>;
 
     /// Serves system calls until there is another event.
-    fn next(&mut self, system: &mut S, context: &mut Context<'_>) -> Result<ServiceEvent, Ended>;
+    fn next(&mut self, linux: &mut Linux, context: &mut Context<'_>) -> Result<ServiceEvent, Ended>;
 
     /// Comes before the first input for which the setup's result is known, unless that is empty.
-    fn keep_setup_result(&mut self, _result: &str) {}
+    fn keep_setup_result(&mut self, result: &str);
 
     /// Takes what the service has printed without a system call that the simulator sees.
     fn take_println(&mut self) -> Vec<u8> {
@@ -85,17 +83,13 @@ pub(crate) trait Running<S = Linux> {
     }
 
     /// Whether something may have happened in the kernel that wakes a thread.
-    fn needs_input(&self, system: &S) -> bool;
+    fn needs_input(&self, linux: &Linux) -> bool;
 
     /// Returns the server's threads between two inputs, or after its end. It is empty if they cannot be read.
-    fn threads(&mut self) -> Vec<Thread> {
-        Vec::new()
-    }
+    fn threads(&mut self) -> Vec<Thread>;
 
     /// Lets the server wait for a debugger before it next runs. `moment` names the server and the event.
-    fn await_debugger(&mut self, moment: String) {
-        crate::debugger::refuse(&moment);
-    }
+    fn await_debugger(&mut self, moment: String);
 
     /// Lets it stop looking for places at which to hold a thread.
     fn end_preemption(&mut self) -> Result<(), Ended>;

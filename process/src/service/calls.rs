@@ -141,14 +141,7 @@ pub enum Finding {
         details: Value,
     },
     /// All calls must state the same value of this subject at this index.
-    Agree {
-        subject: String,
-        index: Value,
-        value: Value,
-        /// The inexact text that an earlier module for Go sends for the same value.
-        #[serde(skip)]
-        former_text: Option<String>,
-    },
+    Agree { subject: String, index: Value, value: Value },
 }
 
 /// Returns a string without its quotes, and any other value as JSON with sorted keys.

@@ -93,9 +93,6 @@ named_fields! {
         /// The operations of all three lists.
         #[serde(skip)]
         pub own_operations: Vec<Operation>,
-        /// Whether its processes understand signals and classes of places. Those of protocol 2 do not.
-        #[serde(skip)]
-        pub runs_on_linux: bool,
         /// Whether the user has written a service file, and not Go.
         #[serde(skip)]
         pub uses_snake_case: bool,

@@ -65,8 +65,6 @@ pub enum Bug {
     ClaimsLostDisks,
     /// A server panics when it gets SIGTERM.
     PanicsAtShutdown,
-    /// A server gets SIGTERM, and has to be killed because it ignores that.
-    GetsSignals,
 }
 
 /// Returns a service of three servers with these bugs.
@@ -94,8 +92,6 @@ impl BlackBox for Hidden {
         Box::leak(Box::new(Service {
             election_timeout: ELECTION_TIMEOUT.0,
             requests: Some([Get, Put, Delete, Append].into_iter().chain(status).collect()),
-            runs_on_linux: self.bugs.contains(&Bug::PanicsAtShutdown)
-                || self.bugs.contains(&Bug::GetsSignals),
             lost_disks: self.bugs.contains(&Bug::ClaimsLostDisks),
             retries: true,
             snapshot_logs: vec!["took a snapshot".to_owned()],

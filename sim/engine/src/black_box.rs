@@ -79,9 +79,7 @@ impl Implementation for ServiceImplementation {
             Capability::MembershipChanges => self.declaration.members_change,
             Capability::FailedSyncs => self.service.failing_syncs,
             Capability::Preemption => self.declaration.is_preemptible,
-            Capability::PlaceClasses | Capability::Signals | Capability::Shutdowns => {
-                self.service.runs_on_linux
-            }
+            Capability::Signals | Capability::Shutdowns => true,
             Capability::FullDisks => self.service.full_disks,
             Capability::Corruption => {
                 self.service.flipped_bits || self.service.truncated_files || self.service.lost_disks

@@ -78,17 +78,11 @@ impl DumpOptions {
     /// Writes the dump, if one is wanted, and returns its event. It takes a run of its own.
     pub(super) fn write(&self, target: &Target) -> Result<Option<u64>, Mistake> {
         let Some(folder) = &self.folder else { return Ok(None) };
-        match target.programs[0].declaration().service {
-            Some(service) if service.runs_on_linux => (),
-            Some(_) => {
-                return Err(Mistake::with_advice("this service is too old for --dump", "build it again"));
-            }
-            None => {
-                return Err(Mistake::with_advice(
-                    "--dump needs a Go service or a binary",
-                    "for a Raft library, use --html or --history",
-                ));
-            }
+        if target.programs[0].declaration().service.is_none() {
+            return Err(Mistake::with_advice(
+                "--dump needs a Go service or a binary",
+                "for a Raft library, use --html or --history",
+            ));
         }
         let unusable = |error: io::Error| {
             let problem = format!("cannot dump to {}: {}", folder.display(), plainly(&error));

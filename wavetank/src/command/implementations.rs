@@ -211,7 +211,7 @@ impl Implementations {
             {
                 return Err(Mistake::with_advice(
                     format!("cannot run {name}"),
-                    "an upgrade needs two Rafts, or two services that were built with this version of wavetank",
+                    "an upgrade needs two Rafts, or two services",
                 ));
             }
             Ok(implementation::upgrade(old, new, Upgrade::OneWay))

@@ -130,11 +130,7 @@ fn a_panic_after_sigterm_is_not_excused() {
 
 #[test]
 fn an_upgrade_is_turned_off_by_its_own_name_and_not_with_stops() {
-    let programs = [implementation::upgrade(
-        black_box::with(&[Bug::GetsSignals]),
-        black_box::with(&[Bug::GetsSignals]),
-        Upgrade::OneWay,
-    )];
+    let programs = [implementation::upgrade(black_box::with(&[]), black_box::with(&[]), Upgrade::OneWay)];
     let upgrades = |without: &[&str]| {
         let model =
             FaultModel::without_faults().without(&Vec::from_iter(without.iter().map(|it| it.to_string())));

@@ -35,11 +35,20 @@ fn violations(bug: Bug) -> Vec<Violation> {
 }
 
 #[test]
-fn a_correct_service_passes_with_everything_checked() {
+fn a_correct_service_passes_with_all_that_it_shows_checked() {
     let summary = Harness::implementation(black_box::with(&[])).seeds(0..24).run();
     let evidence = summary.evidence(&*black_box::with(&[])).unwrap();
     assert_eq!([evidence.warnings, evidence.doubts], [[""; 0]; 2]);
-    assert_eq!(evidence.unchecked, ["Raft's own invariants (no server reports its facts)"]);
+    // This black box has no TCP, and reports neither its calls nor its facts.
+    assert_eq!(
+        evidence.unchecked,
+        [
+            "writes succeed while a server is down (never seen)",
+            "fail-over from the first leader (never seen)",
+            "short reads (no TCP message between servers was cut in two)",
+            "Raft's own invariants (no server reports its facts)",
+        ]
+    );
 }
 
 #[test]

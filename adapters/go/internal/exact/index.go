@@ -10,8 +10,8 @@ import (
 
 // Index returns the text of an index, or the reason why it has none.
 //
-// If one index had two texts, its values would never be compared. So this returns what fmt.Sprint does, as
-// earlier modules do, apart from what varies between processes: addresses, time zones and monotonic readings.
+// If one index had two texts, its values would never be compared. So this returns what fmt.Sprint does,
+// apart from what varies between processes: addresses, time zones and monotonic readings.
 func Index(index any) (string, error) {
 	var p indexPrinter
 	text := p.index(valueOf(index), true)

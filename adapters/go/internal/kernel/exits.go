@@ -12,7 +12,7 @@ import (
 
 // The manners of an exit.
 const (
-	plainExit = 2 + iota
+	plainExit = iota
 	fatalError
 )
 

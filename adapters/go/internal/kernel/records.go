@@ -14,15 +14,14 @@ import (
 )
 
 // Version identifies the kinds and their contents.
-const Version = 8
+const Version = "9"
 
 // A Kind is the first byte of a record.
 type Kind byte
 
-// The inputs of a service, and the answers to its system calls. Version 2 used the skipped values.
+// The inputs of a service, and the answers to its system calls.
 const (
 	Start Kind = iota
-	_
 	Timer
 	Request
 	AddMember
@@ -30,8 +29,6 @@ const (
 	Hold
 	Resume
 	endPreemption
-	_
-	_
 	synced
 
 	newForecast
@@ -58,49 +55,37 @@ const (
 // What a service reports.
 const (
 	idle Kind = iota
-	_
 	Log
 	Declaration
 	Warning
 	Unsupported
 	exit
-	_
-	_
-	_
-	_
 	Status
 	MemberAdded
 	MemberRemoved
 	Preemption
-)
 
-// The records for system calls.
-const (
-	systemCall Kind = 24 + iota
+	// The records for system calls.
+	systemCall
 	memory
 	storedPage
-)
 
-// The records for calls of the user's functions.
-const (
-	Recorded Kind = 27 + iota
+	// The records for calls of the user's functions.
+	Recorded
 	Finished
 	Verdict
-)
 
-// The records that describe the process.
-const (
-	callStack Kind = 30 + iota
+	// The records that describe the process.
+	callStack
 	reachedBlocks
 	goroutines
 	processID
+
+	// Finding is what a call has passed to service.Fail or service.Agree.
+	Finding
+	// raftFact is a fact of the service's Raft.
+	raftFact
 )
-
-// Finding is what a call has passed to service.Fail or service.Agree.
-const Finding Kind = 34
-
-// raftFact is a fact of the service's Raft.
-const raftFact Kind = 35
 
 // A Record has two numbers and some bytes, whose meaning depends on its kind.
 type Record struct {

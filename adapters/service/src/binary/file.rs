@@ -137,7 +137,7 @@ impl<'d, Value: Deserialize<'d>> Visitor<'d> for Map<Value> {
 
 impl ServiceFile {
     pub(super) fn declared(&self, election_timeout: Duration) -> Result<&'static Service, Problem> {
-        let mut service = Service { runs_on_linux: true, uses_snake_case: true, ..self.service.clone() };
+        let mut service = Service { uses_snake_case: true, ..self.service.clone() };
         for (name, values) in &self.settings.0 {
             let is_taken =
                 BUILT_IN.contains(&name.as_str()) || self.lists.0.iter().any(|(list, _)| list == name);

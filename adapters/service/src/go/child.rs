@@ -31,10 +31,9 @@ const USUAL_PROBES: [&str; 7] =
     ["IPv6", "splice", "sendfile", "copy_file_range", "statx", "openat2", "pidfd_open"];
 
 pub(super) struct GoChild {
-    pub(super) pipe: Pipe,
-    pub(super) takes_setup_result: bool,
+    pipe: Pipe,
     /// What the kernel has refused so far.
-    pub(super) gaps: Vec<Gap>,
+    gaps: Vec<Gap>,
 }
 
 /// Ends the run after a write that has failed although the child has gone on. Only a limit of the
@@ -98,7 +97,7 @@ fn call(
     record: &Record<Report>,
     child: &mut GoChild,
 ) -> Result<Option<ServiceEvent>, Ended> {
-    let GoChild { pipe, gaps, .. } = child;
+    let GoChild { pipe, gaps } = child;
     let number = record.first;
     let date = record.second.cast_signed();
     let mut regions = &record.data[..];
@@ -149,7 +148,7 @@ fn call(
 
 impl GoChild {
     pub(super) fn new(pipe: Pipe) -> Self {
-        Self { pipe, takes_setup_result: false, gaps: Vec::new() }
+        Self { pipe, gaps: Vec::new() }
     }
 
     /// Queues what the process must know before its next input.
@@ -159,7 +158,7 @@ impl GoChild {
     }
 
     /// Handles a record, and returns its event if it has one.
-    pub(super) fn serve(
+    fn serve(
         &mut self,
         record: Record<Report>,
         linux: &mut Linux,
@@ -204,9 +203,7 @@ impl Running for GoChild {
     }
 
     fn keep_setup_result(&mut self, result: &str) {
-        if self.takes_setup_result {
-            self.pipe.queue(Order::SetupResult, [0, 0], result.as_bytes());
-        }
+        self.pipe.queue(Order::SetupResult, [0, 0], result.as_bytes());
     }
 
     fn take_println(&mut self) -> Vec<u8> {

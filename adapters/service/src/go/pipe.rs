@@ -7,7 +7,7 @@ use std::{mem, sync::Arc};
 use wavetank_pipe::{Subprocess, crash::Death};
 use wavetank_process::{CrashCause, CrashInfo};
 
-use super::record::{NoRecord, Order, Record, Report, manner, push_record};
+use super::record::{FATAL_ERROR, NoRecord, Order, Record, Report, push_record};
 use crate::{
     coverage::{self, Build},
     parts::lossy,
@@ -16,13 +16,14 @@ use crate::{
 };
 
 /// The process inherits no variable, since a run must be the same on every computer.
-const ENVIRONMENT: [(&str, &str); 4] = [
+const ENVIRONMENT: [(&str, &str); 5] = [
     ("WAVETANK_SERVICE", "1"),
     ("GOMAXPROCS", "1"),
     // A collection would reorder goroutines. The process collects between inputs instead.
     ("GOGC", "off"),
     // The root is the only folder of an empty disk.
     ("HOME", "/"),
+    ("ANTITHESIS_SDK_LOCAL_OUTPUT", wavetank_linux::ASSERTIONS),
 ];
 
 /// A process that sends more records or bytes for one input is in an endless loop. The time limit would
@@ -46,7 +47,6 @@ pub(super) struct Pipe {
     /// Set once the process has said that it exits.
     exit: Option<Exit>,
     is_idle: bool,
-    pub(super) takes_questions: bool,
     /// The data of the last [`Report::Goroutines`].
     pub(super) goroutines: Vec<u8>,
     /// Set if its coverage is wanted.
@@ -62,13 +62,8 @@ impl Drop for Pipe {
 }
 
 impl Pipe {
-    pub(super) fn spawn(command: &str, may_have_own_kernel: bool) -> Result<Self, Ended> {
-        // Such a kernel lacks the usual temporary folder, and the device for assertions.
-        let for_kernel = match may_have_own_kernel {
-            true => ("TMPDIR", "/"),
-            false => ("ANTITHESIS_SDK_LOCAL_OUTPUT", wavetank_linux::ASSERTIONS),
-        };
-        let subprocess = start_process(command, &[&ENVIRONMENT[..], &[for_kernel]].concat())?;
+    pub(super) fn spawn(command: &str) -> Result<Self, Ended> {
+        let subprocess = start_process(command, &ENVIRONMENT)?;
         Ok(Self {
             subprocess,
             queued: Vec::new(),
@@ -79,7 +74,6 @@ impl Pipe {
             is_preemptible: true,
             exit: None,
             is_idle: false,
-            takes_questions: false,
             goroutines: Vec::new(),
             counted: None,
         })
@@ -91,7 +85,7 @@ impl Pipe {
 
     /// Asks a question between two inputs. Returns `None` if the process is busy or has ended.
     pub(super) fn ask(&mut self, question: Order) -> Option<Record<Report>> {
-        if !(self.is_idle && self.takes_questions) {
+        if !self.is_idle {
             return None;
         }
         self.begin(&Record::new(question, 0, 0, [])).ok()?;
@@ -217,11 +211,7 @@ impl Pipe {
 }
 
 fn exit_in(record: &Record<Report>) -> Option<Exit> {
-    let manner = match record.second {
-        manner::PLAIN => Manner::Plain,
-        manner::FATAL_ERROR => Manner::FatalError,
-        verdict => Manner::Judged(verdict != 0),
-    };
+    let manner = if record.second == FATAL_ERROR { Manner::FatalError } else { Manner::Plain };
     (record.kind == Report::Exit).then_some(Exit { code: record.first.cast_signed(), manner })
 }
 

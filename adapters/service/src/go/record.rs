@@ -5,14 +5,9 @@
 
 use crate::parts::{lossy, push_part, take_number, take_part};
 
-/// A version identifies the kinds and their contents. These are served.
-pub(super) const VERSIONS: [u64; 6] =
-    [VERSION_WITH_OWN_KERNEL, 4, VERSION_WITH_QUESTIONS, 6, VERSION_WITH_SETUP_RESULT, 8];
-pub(super) const VERSION_WITH_SETUP_RESULT: u64 = 7;
-pub(super) const VERSION_WITH_QUESTIONS: u64 = 5;
-
-/// In this version, the process sends frames and file operations instead of system calls.
-pub(super) const VERSION_WITH_OWN_KERNEL: u64 = 2;
+/// Identifies the kinds and their contents. An executable states its version before the first record, and
+/// has to be built again unless it is this one.
+pub(super) const VERSION: &str = "9";
 
 /// Where the text of a [`Report::Log`] comes from. Any other number stands for the status.
 pub(super) mod source {
@@ -28,11 +23,8 @@ pub(super) mod outcome {
     pub(crate) const REFUSED: u64 = 1;
 }
 
-/// How a process [exits](Report::Exit). Before version 5, it judged its exit itself: 1 meant expected, and 0 not.
-pub(super) mod manner {
-    pub(crate) const PLAIN: u64 = 2;
-    pub(crate) const FATAL_ERROR: u64 = 3;
-}
+/// The second number of a [`Report::Exit`] from within a function such as `log.Fatal`.
+pub(super) const FATAL_ERROR: u64 = 1;
 
 /// The flags of [`Report::Status`].
 pub(super) mod status {
@@ -48,8 +40,6 @@ const MAX_DATA: usize = 1 << 28;
 pub(super) enum Order {
     /// The second number is the seed. The data has the numbers of `kernel.Settings`, and then JSON.
     Start,
-    /// The second number is the sender. Each part of the data is a frame.
-    Frames,
     /// Only time has passed, or there are news.
     Timer,
     /// The data is a client's request as JSON.
@@ -58,17 +48,13 @@ pub(super) enum Order {
     AddMember,
     /// The second number is the server.
     RemoveMember,
-    /// The data is the place at which to preempt the next goroutine. Since version 5, the lowest byte of the second
-    /// number may name a class of places instead, counted from 1. Its other bytes are the seed.
+    /// The data is the place at which to preempt the next goroutine. The lowest byte of the second number may name a
+    /// class of places instead, counted from 1. Its other bytes are the seed.
     Hold,
     /// Resumes all goroutines.
     Resume,
     /// No more goroutines will be preempted. This record is not an input, and gets no response.
     EndPreemption,
-    /// The result of a file operation.
-    Succeeded,
-    /// The first number is the `errno` of a file operation.
-    Failed,
     /// An input. The second number is the ticket of a call whose syncs have ended, and the data its result.
     Synced,
 
@@ -97,11 +83,11 @@ pub(super) enum Order {
 
     /// An input: the process gets SIGTERM.
     Terminate,
-    /// This and the next two ask an idle process for the report of the same name. They need version 5.
+    /// This and the next two ask an idle process for the report of the same name.
     Coverage,
     Goroutines,
     ProcessId,
-    /// The data is what the setup has returned. This is not an input, and needs version 7.
+    /// The data is what the setup has returned. This is not an input.
     SetupResult,
 }
 
@@ -121,8 +107,6 @@ macro_rules! reports {
 reports! {
     /// All goroutines are blocked. If the second number is 1, the first one is the time of the next timer.
     Idle,
-    /// The first number is the receiver, and the data a frame.
-    Send,
     /// The data is what the service has printed, or an error from the user's file. The first number is a
     /// [`source`].
     Log,
@@ -132,44 +116,16 @@ reports! {
     Warning,
     /// The data says what the service uses that is not simulated.
     Unsupported,
-    /// The process is about to exit. The numbers are its code and its [`manner`].
+    /// The process is about to exit. The numbers are its code, and [`FATAL_ERROR`] or 0.
     Exit,
-    /// The answer to a read. Only version 2 has this and the next three. The numbers are the client and the
-    /// sequence number.
-    Value,
-    /// The answer to a put or delete.
-    Written,
-    /// The answer to an append.
-    Appended,
-    /// A request has had no effect.
-    Refused,
     /// The numbers are the applied index and flags. The parts of the data are names and values in turn.
     Status,
-    /// `AddMember` has succeeded. The first number of this and the next is the server, except in version 2.
+    /// `AddMember` has succeeded. The first number of this and the next is the server.
     MemberAdded,
     /// `RemoveMember` has succeeded.
     MemberRemoved,
     /// The data is JSON with new places, and goroutines that were preempted.
     Preemption,
-    /// The first number has flags, and the data is a path. The result has the file's number and size, and
-    /// a byte of data if it is a folder.
-    Open,
-    /// The data is a path. The result has the names in that folder, each followed by a zero.
-    List,
-    /// The data is a path.
-    CreateFolder,
-    /// The first number is not 0 if the path in the data is a folder.
-    Remove,
-    /// The data has two paths. The first number is the length of the old one.
-    Rename,
-    /// The numbers are a file and an offset. The data is the number of bytes.
-    Read,
-    /// The numbers are a file and an offset. There is no answer.
-    Write,
-    /// The numbers are a file and its new size. There is no answer.
-    Resize,
-    /// The first number is a file. The second one is 1 for `fdatasync`.
-    Sync,
     /// The numbers are that of a system call, and the process's date. The data has flags, a ticket and six
     /// arguments in 64 bits each, and then regions of memory.
     Call,
@@ -191,24 +147,10 @@ reports! {
     Goroutines,
     /// The first number is the id of the real process, which a wrapper may have started.
     ProcessId,
-    /// Since version 6. The first number is a call, and the data is the JSON of a finding.
+    /// The first number is a call, and the data is the JSON of a finding.
     Finding,
-    /// Since version 8. The data is the JSON of one of its Raft's facts.
+    /// The data is the JSON of one of its Raft's facts.
     Fact,
-}
-
-impl Report {
-    pub(super) fn is_file_operation(self) -> bool {
-        self.changes_disk() || matches!(self, Self::Open | Self::List | Self::Read)
-    }
-
-    /// An `Open` may create a file too, but most only look one up.
-    pub(super) fn changes_disk(self) -> bool {
-        matches!(
-            self,
-            Self::CreateFolder | Self::Remove | Self::Rename | Self::Write | Self::Resize | Self::Sync
-        )
-    }
 }
 
 /// A record of either side.
@@ -269,14 +211,14 @@ mod tests {
 
     #[test]
     fn a_record_is_taken_only_when_it_is_complete() {
-        // An order has the same layout as a report. `Frames` and `Send` both have the number 1.
+        // An order has the same layout as a report. `Timer` and `Log` both have the number 1.
         let mut bytes = Vec::new();
-        push_record(&mut bytes, Order::Frames, [7, 8], b"abc");
+        push_record(&mut bytes, Order::Timer, [7, 8], b"abc");
         for length in 0..bytes.len() {
             assert_eq!(Record::take(&mut &bytes[..length]), Err(NoRecord::Incomplete));
         }
         let mut rest = &[&bytes[..], b"next"].concat()[..];
-        let expected = Record { kind: Report::Send, first: 7, second: 8, data: b"abc".to_vec() };
+        let expected = Record { kind: Report::Log, first: 7, second: 8, data: b"abc".to_vec() };
         assert_eq!((Record::take(&mut rest), rest), (Ok(expected), &b"next"[..]));
     }
 

@@ -3,11 +3,11 @@
 use std::iter;
 
 use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::json;
 use wavetank_process::{
     preemption::{Hold, Preempted},
     raft_core::NodeId,
-    service::{Arguments, Ending, Finding, StackFrame, Thread},
+    service::{Arguments, Ending, StackFrame, Thread},
 };
 
 use super::record::{Order, Record, Report, outcome, source, status};
@@ -40,11 +40,6 @@ fn settings_of(start: &Start<'_>) -> Vec<u8> {
     data
 }
 
-/// The fields that a request has in every version.
-pub(super) fn request_of(Arguments { name, key, value, client, sequence, .. }: &Arguments) -> Value {
-    json!({"Client": client, "Sequence": sequence, "Operation": name, "Key": key, "Value": value})
-}
-
 pub(super) fn record_of(input: ServiceInput<'_>, now: u64) -> Record<Order> {
     match input {
         ServiceInput::Start(start) => Record::new(Order::Start, now, start.seed, settings_of(start)),
@@ -53,34 +48,28 @@ pub(super) fn record_of(input: ServiceInput<'_>, now: u64) -> Record<Order> {
             Record::new(Order::Synced, now, ticket, result.to_le_bytes())
         }
         ServiceInput::Call { number, arguments, timeout } => {
-            let mut request = request_of(arguments);
-            request["Call"] = number.into();
-            request["Choice"] = arguments.choice.into();
-            request["Timeout"] = timeout.into();
+            let Arguments { name, key, value, client, sequence, choice, .. } = arguments;
+            let request = json!({
+                "Call": number,
+                "Choice": choice,
+                "Client": client,
+                "Key": key,
+                "Operation": name,
+                "Sequence": sequence,
+                "Timeout": timeout,
+                "Value": value,
+            });
             Record::new(Order::Request, now, 0, request.to_string())
         }
         ServiceInput::Change(Change::Add, id) => Record::new(Order::AddMember, now, id.number(), []),
         ServiceInput::Change(Change::Remove, id) => Record::new(Order::RemoveMember, now, id.number(), []),
         ServiceInput::Hold(Hold::At(place)) => Record::new(Order::Hold, now, 0, &**place),
-        // Version 4 reads only the data.
-        ServiceInput::Hold(hold @ &Hold::In(class, seed)) => {
-            Record::new(Order::Hold, now, seed << u8::BITS | (class as u64 + 1), hold.encode())
+        ServiceInput::Hold(&Hold::In(class, seed)) => {
+            Record::new(Order::Hold, now, seed << u8::BITS | (class as u64 + 1), [])
         }
         ServiceInput::Resume => Record::new(Order::Resume, now, 0, []),
         ServiceInput::Terminate => Record::new(Order::Terminate, now, 0, []),
     }
-}
-
-/// The value of `Agree` is its exact text and its former one. An earlier module sends only the latter.
-fn finding_in(data: &[u8]) -> Option<Finding> {
-    let mut finding = serde_json::from_slice(data).ok()?;
-    if let Finding::Agree { value, former_text, .. } = &mut finding
-        && value.is_array()
-    {
-        *former_text = value[1].as_str().map(str::to_owned);
-        *value = value[0].take();
-    }
-    Some(finding)
 }
 
 /// Returns `None` for a record that only concerns the kernel.
@@ -89,7 +78,7 @@ pub(super) fn event_of(record: Record<Report>) -> Option<ServiceEvent> {
     Some(match kind {
         Report::Idle => ServiceEvent::Idle { timer: (second != 0).then_some(first), is_midway: false },
         Report::Recorded => ServiceEvent::Recorded(first, record.text()),
-        Report::Finding => ServiceEvent::Found(first, finding_in(&record.data)?),
+        Report::Finding => ServiceEvent::Found(first, serde_json::from_slice(&record.data).ok()?),
         Report::Finished => {
             let ending = match second {
                 outcome::SUCCEEDED => Ending::Succeeded(record.text()),

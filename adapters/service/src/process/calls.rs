@@ -17,7 +17,6 @@ use super::Supervisor;
 use crate::{
     log::kind_of_problem,
     messages::{ServiceInput, Source},
-    system::System,
 };
 
 const REFUSAL: Outcome = Outcome::Refused { leader: None };
@@ -112,7 +111,7 @@ fn arguments_of(request: &[u8]) -> Option<Arguments> {
     Some(Arguments { name: name.to_owned(), key, value, ..Arguments::default() })
 }
 
-impl<S: System> Supervisor<S> {
+impl Supervisor {
     pub(super) fn request(&mut self, id: RequestId, request: &[u8], context: &mut Context<'_>) {
         // The user's functions may bypass the listener, which a service closes first when it shuts down.
         let is_set_up = self.calls.setup_result.is_some() || !self.declared.has(Function::Setup);
@@ -163,11 +162,9 @@ impl<S: System> Supervisor<S> {
     fn begin_call(&mut self, arguments: Arguments, context: &mut Context<'_>) {
         let name = &arguments.name;
         let number = self.calls.all.len() as u64;
-        if self.declared.runs_on_linux {
-            self.calls.all.push(arguments.clone());
-            self.notices.push(context.pending(Notice::Began(number, arguments.clone())));
-            self.calls.open.insert(number);
-        }
+        self.calls.all.push(arguments.clone());
+        self.notices.push(context.pending(Notice::Began(number, arguments.clone())));
+        self.calls.open.insert(number);
         let timeout = self.declared.timeout_of(name);
         self.deliver(ServiceInput::Call { number, arguments: &arguments, timeout }, context);
     }

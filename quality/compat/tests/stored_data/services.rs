@@ -7,21 +7,30 @@ use std::{fs, path::Path, process::Command};
 
 use crate::{for_each_release_with, json::assert_fields_remain, succeed, unpack, wavetank};
 
-/// Builds the service in `folder` with a release's Go module, so that it speaks that release's protocol.
-fn build_with(release: &Path, folder: &Path, flags: &[&str]) {
-    let mut build = Command::new(release.join("go-module/wavetank-go"));
-    succeed(build.arg("build").args(flags).arg(".").current_dir(folder));
+/// Builds the service in `folder` with today's Go module.
+fn build(folder: &Path, flags: &[&str]) {
+    wavetank(folder, &[&["go", "build"], flags, &["."]].concat(), &[0]);
 }
 
-/// The first three releases with a Go module speak the protocols 2, 4 and 5.
 #[test]
 #[ignore = "needs go"]
-fn every_protocol_serves_clients_and_files() {
-    for_each_release_with("go-module", |release| {
-        let first = unpack("8a12f1d9");
-        let notes = &first.path().join("notes");
-        build_with(release, notes, &["-o", "notes"]);
-        wavetank(notes, &["explore", "./notes", "--seeds", "2"], &[0]);
+fn an_executable_of_an_earlier_release_has_to_be_built_again() {
+    let (first, last) = (unpack("8a12f1d9"), unpack("e1fa8d0a"));
+    let notes = &first.path().join("notes");
+    for release in [&first, &last] {
+        let mut old_build = Command::new(release.path().join("go-module/wavetank-go"));
+        succeed(old_build.args(["build", "-o", "notes", "."]).current_dir(notes));
+        let said = wavetank(notes, &["explore", "./notes", "--seeds", "1"], &[2]);
+        assert!(said.contains("another version of wavetank. Build it again"), "{said}");
+    }
+}
+
+#[test]
+#[ignore = "needs go"]
+fn saved_runs_and_scenarios_of_a_service_are_played() {
+    for_each_release_with("notes", |release| {
+        let notes = &release.join("notes");
+        build(notes, &["-o", "notes"]);
         wavetank(notes, &["replay", "run.ron"], &[0, 3]);
         let said = wavetank(notes, &["run", "lost_write.ron", "./notes no-sync"], &[1]);
         assert!(said.contains("Linearizability violated"), "{said}");
@@ -31,26 +40,10 @@ fn every_protocol_serves_clients_and_files() {
 
 #[test]
 #[ignore = "needs go"]
-fn every_protocol_serves_sockets() {
-    for_each_release_with("go-module", |release| {
-        let folder = &release.join("greeter");
-        let scenario = r#"Scenario(story: "They greet.", script: [run_for("3s"), expect(not(down(n1)))])"#;
-        fs::create_dir(folder).unwrap();
-        fs::write(folder.join("go.mod"), "module greeter\ngo 1.25\n").unwrap();
-        fs::write(folder.join("main.go"), include_str!("greeter.go")).unwrap();
-        fs::write(folder.join("greet.ron"), scenario).unwrap();
-        build_with(release, folder, &["-o", "greeter"]);
-        let said = wavetank(folder, &["run", "greet.ron", "./greeter", "--trace"], &[0]);
-        assert!(said.contains("the answer is hello-3"), "{said}");
-    });
-}
-
-#[test]
-#[ignore = "needs go"]
 fn known_failures_of_version_1_excuse_a_crash() {
     for_each_release_with("notes", |release| {
         let notes = &release.join("notes");
-        wavetank(notes, &["go", "build", "-o", "notes", "."], &[0]);
+        build(notes, &["-o", "notes"]);
         let explore = ["explore", "./notes panics", "--seeds", "6", "--shrink", "0"];
         wavetank(notes, &explore, &[1]);
         // 3: every run ends in the known failure.
@@ -62,8 +55,11 @@ fn known_failures_of_version_1_excuse_a_crash() {
 #[ignore = "needs go"]
 fn a_stored_preemption_holds_its_goroutine() {
     for_each_release_with("preempt.ron", |release| {
-        let source = release.join("go-module/service/testdata/store");
-        build_with(release, &source, &["-o", release.join("store").to_str().unwrap()]);
+        // Outside the release's Go module, the source is built with today's.
+        let source = &release.join("source");
+        fs::rename(release.join("go-module/service/testdata/store"), source).unwrap();
+        fs::write(source.join("go.mod"), "module store\ngo 1.25\n").unwrap();
+        build(source, &["-o", release.join("store").to_str().unwrap()]);
         let said = wavetank(release, &["run", "preempt.ron", "./store", "--trace"], &[0]);
         assert!(said.contains("preempted before the rename"), "{said}");
     });
@@ -74,7 +70,7 @@ fn a_stored_preemption_holds_its_goroutine() {
 fn settings_coverage_and_known_failures_of_version_2_are_read() {
     for_each_release_with("setting", |release| {
         let folder = &release.join("setting");
-        build_with(release, folder, &["-cover", "-o", "setting"]);
+        build(folder, &["-cover", "-o", "setting"]);
         wavetank(folder, &["run", "sound.ron", "./setting"], &[0]);
         wavetank(folder, &["run", "broken.ron", "./setting"], &[1]);
         wavetank(folder, &["merge", "explored", "--shrink", "0"], &[1]);

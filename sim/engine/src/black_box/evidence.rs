@@ -43,10 +43,7 @@ pub(super) fn of(service: &'static Service, members_change: bool, counts: Counts
     }
     audit.noticed();
     audit.recovery();
-    // Only these services report the start and the end of each call.
-    if service.runs_on_linux {
-        audit.fault_tolerance();
-    }
+    audit.fault_tolerance();
     audit.lost_server();
     if !service.has(Function::Get) {
         audit.evidence.explained_checks.push(names::LINEARIZABILITY.to_owned());
@@ -58,15 +55,13 @@ pub(super) fn of(service: &'static Service, members_change: bool, counts: Counts
     audit.assertions();
     audit.damage();
     let is_cut = (audit.has(seen::SHORT_READ), "no TCP message between servers was cut in two");
-    if service.runs_on_linux {
-        audit.property("short reads", "short reads", &[is_cut]);
-        let restarts = (audit.has(seen::FINAL_RESTART), "no run ended with one");
-        audit.property(
-            "reads after a restart of all servers",
-            "reads after a restart of all servers",
-            &[(!service.in_memory, "`InMemory`"), restarts],
-        );
-    }
+    audit.property("short reads", "short reads", &[is_cut]);
+    let restarts = (audit.has(seen::FINAL_RESTART), "no run ended with one");
+    audit.property(
+        "reads after a restart of all servers",
+        "reads after a restart of all servers",
+        &[(!service.in_memory, "`InMemory`"), restarts],
+    );
     audit.forbidden_lines();
     audit.expect(
         !service.log_files.is_empty(),

@@ -148,9 +148,8 @@ pub(super) struct History {
     /// The index in `calls` of each call by a server's latest process, keyed by the server and the
     /// process's call number.
     pub(super) positions: LiteMap<(NodeId, u64), usize>,
-    /// For each subject and index, the position of the first call that has stated a value, that value,
-    /// and its former text.
-    pub(super) stated: BTreeMap<(String, String), (usize, String, Option<String>)>,
+    /// For each subject and index, the position of the first call that has stated a value, and that value.
+    pub(super) stated: BTreeMap<(String, String), (usize, String)>,
     pub(super) bytes: usize,
     /// How often the user's check has given a verdict.
     pub(super) verdicts: CheckCounters,

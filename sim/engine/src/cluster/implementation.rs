@@ -128,7 +128,7 @@ pub trait Implementation: Send + Sync {
             Capability::DiskErrors => self.handles_disk_errors(),
             Capability::FailedSyncs => self.hears_of_failed_syncs(),
             Capability::ConcurrentWrites => semantics.writes != Writes::BeforeNextInput,
-            Capability::PlaceClasses | Capability::Signals => false,
+            Capability::Signals => false,
             Capability::Shutdowns => self.offers(Capability::StateOnDisk),
             Capability::FullDisks | Capability::Corruption => self.offers(Capability::DiskErrors),
             Capability::Preemption => *is_preemptible,

@@ -23,7 +23,6 @@ fn an_operation_fails_the_run() {
 fn no_finding_is_lost() {
     for (bug, check, text) in [
         ("prints-alike", "Assertion", "disagree on words at 7"),
-        ("mixes-modules", "Assertion", "disagree on words at 7"),
         ("states-a-function", "Assertion", "a func() has no content"),
         ("recovers", "Panic", "needs the context of a request"),
     ] {

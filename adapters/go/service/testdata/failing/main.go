@@ -7,7 +7,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	_ "unsafe" // for go:linkname
 
 	"wavetank/service"
 )
@@ -60,14 +59,6 @@ func loop() {
 	}
 }
 
-//go:linkname sendFinding wavetank/service.sendFinding
-var sendFinding func(call uint64, finding any)
-
-// agreeAsBefore sends what an earlier module sends for the first call.
-func agreeAsBefore(subject, text string) {
-	sendFinding(0, map[string]any{"agree": map[string]string{"subject": subject, "index": "7", "value": text}})
-}
-
 func audit(ctx context.Context, _ uint64) error {
 	switch bug {
 	case "fails":
@@ -80,13 +71,6 @@ func audit(ctx context.Context, _ uint64) error {
 		service.Agree(ctx, "notes", 7, []any{new(int), 1})
 		service.Agree(ctx, "words", 7, []string{"a b"})
 		service.Agree(ctx, "words", "7", []string{"a", "b"})
-	case "mixes-modules":
-		agreeAsBefore("old first", "[a]")
-		service.Agree(ctx, "old first", 7, []string{"a"})
-		service.Agree(ctx, "new first", 7, []string{"a"})
-		agreeAsBefore("new first", "[a]")
-		service.Agree(ctx, "words", 7, []string{"a"})
-		agreeAsBefore("words", "[b]")
 	case "states-a-function":
 		service.Agree(ctx, "notes", 7, loop)
 	case "recovers":

@@ -69,34 +69,20 @@ pub(super) fn of_call(id @ (server, _): (NodeId, u64), finding: &Finding, world:
             let about = about_calls(kind, "operation-failed", "no operation sees a wrong result", &[call]);
             world.violate(names::ASSERTION, message, about);
         }
-        Finding::Agree { subject, index, value, former_text } => {
+        Finding::Agree { subject, index, value } => {
             let index = plain_text(index);
             let value = plain_text(value);
             if history::reserve(server, subject.len() + index.len() + value.len(), world) {
-                compare(position, subject, &index, &value, former_text.as_deref(), world);
+                compare(position, subject, &index, &value, world);
             }
         }
     }
 }
 
-fn compare(
-    position: usize,
-    subject: &str,
-    index: &str,
-    value: &str,
-    former: Option<&str>,
-    world: &mut World,
-) {
+fn compare(position: usize, subject: &str, index: &str, value: &str, world: &mut World) {
     let history = &mut world.service.history;
     let stated = history.stated.entry((subject.to_owned(), index.to_owned()));
-    let (first_position, first_value, first_former) =
-        stated.or_insert_with(|| (position, value.to_owned(), former.map(str::to_owned)));
-    // A service with an earlier module for Go knows only the former text.
-    let (first_value, value) = match (first_former.as_deref(), former) {
-        (Some(first_former), None) => (first_former, value),
-        (None, Some(former)) => (first_value.as_str(), former),
-        _ => (first_value.as_str(), value),
-    };
+    let (first_position, first_value) = stated.or_insert_with(|| (position, value.to_owned()));
     let [first, call] = [*first_position, position].map(|position| &history.calls[position]);
     if first_value != value {
         let message = format!(

@@ -44,8 +44,6 @@ pub enum Capability {
     AnyFileSystem,
     /// Threads can be held between critical sections.
     Preemption,
-    /// A process can choose where a thread is held, given a class of places.
-    PlaceClasses,
     /// A process can get SIGTERM.
     Signals,
     /// A shutdown does more than a kill.

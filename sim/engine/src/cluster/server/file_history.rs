@@ -29,7 +29,7 @@ impl FileHistory {
             Some(stack) => {
                 xxh3_64_with_seed([kind, extension.unwrap_or_default()].concat().as_bytes(), stack)
             }
-            // An executable from an earlier release reports no stacks.
+            // A black box need not report stacks.
             None => xxh3_64_with_seed(name.as_bytes(), 0),
         };
         self.names.push(name);

@@ -6,7 +6,7 @@ use wavetank_process::{
 };
 
 use crate::{
-    cluster::{action::Action, implementation::Capability},
+    cluster::action::Action,
     environment::{disk::DiskOptions, time::Span},
     random::fault_injector::{
         Turn,
@@ -58,14 +58,7 @@ impl Turn<'_> {
     }
 
     pub(super) fn preempt(&mut self, server: NodeId, class: PlaceClass) -> Stage {
-        let known = self.cluster.places();
-        let place = if self.cluster.server(server).software.program().offers(Capability::PlaceClasses)
-            || known.is_empty()
-        {
-            Hold::In(class, self.choices.choose(SITE, 1 << 32)).encode()
-        } else {
-            self.choices.pick(SITE, known).clone()
-        };
+        let place = Hold::In(class, self.choices.choose(SITE, 1 << 32)).encode();
         Stage::Do(Action::Preempt { server, place })
     }
 }
