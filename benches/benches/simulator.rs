@@ -52,8 +52,8 @@ fn judging(c: &mut Criterion) {
     let history = json_lines::read(&written).expect("it reads what it has written");
     let mut group = c.benchmark_group("5_servers_5_clients_10_keys");
     group.throughput(Throughput::Elements(events)).sample_size(20);
-    group.bench_function("tank and judge", |b| b.iter(|| busy(Vec::new())));
-    group.bench_function("tank, judge and all checks", |b| b.iter(|| busy(checks::built_in())));
+    group.bench_function("cluster and judge", |b| b.iter(|| busy(Vec::new())));
+    group.bench_function("cluster, judge and all checks", |b| b.iter(|| busy(checks::built_in())));
     group.bench_function("judge alone", |b| {
         b.iter(|| {
             let mut judge = Online::new(KeyValue::default(), Budget::default());

@@ -456,7 +456,7 @@ impl<'a> Drawing<'a> {
             let [_, faults] = describe(options, report);
             violation.message = format!("{}\n{faults}", violation.message.trim_end());
         }
-        let members = options.tank.founding_members();
+        let members = options.cluster.founding_members();
         Self { name, verdict, members, trace: &report.trace, scenario: None, command }
     }
 

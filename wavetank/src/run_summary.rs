@@ -15,7 +15,7 @@ use wavetank_sim::{
 
 /// The cluster, and how often each fault took effect.
 pub(crate) fn describe(options: &RunOptions, report: &Report) -> [String; 2] {
-    [cluster(&options.tank, &report.trace), faults(report)]
+    [cluster(&options.cluster, &report.trace), faults(report)]
 }
 
 /// Returns a number and a noun, in the singular or the plural.

@@ -209,7 +209,7 @@ impl Search<'_> {
     }
 
     fn blind_spots(&self, summary: &Summary) -> BlindSpots {
-        BlindSpots::of(self.tested, &self.tested.options(summary.first_seed).tank)
+        BlindSpots::of(self.tested, &self.tested.options(summary.first_seed).cluster)
     }
 
     /// Explains the failures and warnings of the runs, and finds out what they have not tested.

@@ -146,7 +146,7 @@ impl Harness {
     pub fn run_options(&self) -> impl Strategy<Value = RunOptions> + use<> {
         let crate::tested::Tested { program, model, has_strict_disks, .. } = self.supported();
         run_options_for(&model, program).prop_map(move |mut options| {
-            options.tank.disk.strict = has_strict_disks.then(Default::default);
+            options.cluster.disk.strict = has_strict_disks.then(Default::default);
             options
         })
     }

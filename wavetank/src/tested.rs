@@ -63,7 +63,7 @@ impl Tested {
     pub(crate) fn options(&self, seed: u64) -> RunOptions {
         let choices = &mut Choices::new(Random::new(seed));
         let mut options = RunOptions::choose_from(&self.model, &*self.program, choices);
-        options.tank.disk.strict = self.has_strict_disks.then(Default::default);
+        options.cluster.disk.strict = self.has_strict_disks.then(Default::default);
         options
     }
 
@@ -79,6 +79,6 @@ impl Tested {
 
     /// Whether a trial shows a feature. `None` if its cluster does not work well enough to tell.
     pub(crate) fn has(&self, feature: Feature) -> Option<bool> {
-        feature.is_in(self.subject(), &self.options(0).tank)
+        feature.is_in(self.subject(), &self.options(0).cluster)
     }
 }

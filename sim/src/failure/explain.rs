@@ -209,7 +209,7 @@ impl<'a, 'r, S: Fn() -> Subject<'a> + Sync> RunToExplain<'r, S> {
             }
             Origin::List(list) => {
                 let Subject { programs, recorder, checks } = subject();
-                let mut cluster = Cluster::listed(recorder, options.tank.clone(), programs, checks, keep);
+                let mut cluster = Cluster::listed(recorder, options.cluster.clone(), programs, checks, keep);
                 let begins = |entry: &&Entry| matches!(entry.action, Action::Start(_) | Action::AddClient(_));
                 let beginning = list.iter().take_while(begins).count() as u64;
                 for (kept, entry) in (1..).zip(list) {

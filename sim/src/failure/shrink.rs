@@ -157,7 +157,7 @@ pub fn script_of_seed(run: &FailingRun<'_, '_>, seed: u64) -> Option<Script> {
 
 /// The same cluster, without random faults, and with the recovery phase of a scenario.
 fn scripted(options: &RunOptions) -> RunOptions {
-    run::scripted(options.programs.clone(), options.tank.clone())
+    run::scripted(options.programs.clone(), options.cluster.clone())
 }
 
 /// Searches for the simplest script, or else for the shortest recording.
@@ -177,7 +177,7 @@ pub(crate) fn search(
     let whole = given
         .clone()
         .or_else(|| counted(oracle.attempt_recording(&recovery::own(recording, oracle.check)), budget));
-    let has_leases = oracle.needs_equal_clocks(&oracle.options.tank);
+    let has_leases = oracle.needs_equal_clocks(&oracle.options.cluster);
     // The search for a sketch may use up the time in which this could be played.
     let played = (whole.is_none() && has_leases).then(|| failing_recording(recording, oracle)).flatten();
     let may_fail_otherwise =
@@ -257,7 +257,7 @@ fn another_beginning(
     let progress = Progress::of_recording(&whole);
     let mut variants = recovery::variants(recording, oracle.check).skip(1).peekable();
     // A recording with leases is never reduced, so no budget has to be left for that.
-    let most = if oracle.needs_equal_clocks(&oracle.options.tank) { u64::MAX } else { SKETCHES_TO_BEGIN };
+    let most = if oracle.needs_equal_clocks(&oracle.options.cluster) { u64::MAX } else { SKETCHES_TO_BEGIN };
     let mut numbers = (0..most).peekable();
     let mut events_of_sketches = 0;
     while variants.peek().is_some() || numbers.peek().is_some() {

@@ -75,8 +75,8 @@ impl Diagnosis {
             // Wrong values are bugs, which a shrunk run explains better.
             _ => return None,
         };
-        let mut size = count(options.tank.voters, "server");
-        size.extend(options.tank.settings.iter().map(|(name, value)| format!(", {name}={value}")));
+        let mut size = count(options.cluster.voters, "server");
+        size.extend(options.cluster.settings.iter().map(|(name, value)| format!(", {name}={value}")));
         let heading = format!("{} {problem}, even without faults ({size})", tested.name());
         let message = format!("{}: {}", violation.check, violation.message.replacen(DESPITE_HEALING, "", 1));
         let mut lines =

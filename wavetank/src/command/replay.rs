@@ -261,7 +261,7 @@ impl Replayed<'_> {
 
     fn settings(&self) -> Option<Settings> {
         let service = self.target.programs[0].declaration().service?;
-        Some(service.settings_with(&self.target.options.tank.settings))
+        Some(service.settings_with(&self.target.options.cluster.settings))
             .filter(|settings| !settings.is_empty())
     }
 
@@ -319,7 +319,7 @@ impl Replayed<'_> {
         if self.arguments.trace {
             output.line(format_args!(
                 "cluster       {}",
-                run_summary::cluster(&self.target.options.tank, trace)
+                run_summary::cluster(&self.target.options.cluster, trace)
             ));
         }
         output.line(format_args!("events        {}", number(*events)));

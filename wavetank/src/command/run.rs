@@ -366,7 +366,7 @@ impl PlayedFile {
         Some(Drawing {
             name: self.name.replace('_', " "),
             verdict,
-            members: target.options.tank.founding_members(),
+            members: target.options.cluster.founding_members(),
             trace: &self.outcome.trace,
             scenario: self.scenario(),
             command: self.trace_command(target),
@@ -466,7 +466,7 @@ impl PlayedFile {
                     .line(format_args!("  with seed {seed}. To reproduce: {}", self.trace_command(target))),
             }
         }
-        if let Some(allowed) = self.target.as_ref().map(|target| &target.options.tank.allow)
+        if let Some(allowed) = self.target.as_ref().map(|target| &target.options.cluster.allow)
             && !allowed.is_empty()
         {
             output.line(format_args!("  this file turns off these rules: {}", allowed.join(", ")));

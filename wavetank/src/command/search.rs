@@ -163,7 +163,7 @@ impl Watch<'_> {
         let early = search.seeds.iter().flat_map(|seeds| seeds.range.clone().take(EARLY_SEEDS));
         let mut terminal = Terminal {
             diagnosed_seeds: early
-                .filter(|seed| sizes.insert(search.tested.options(*seed).tank.voters))
+                .filter(|seed| sizes.insert(search.tested.options(*seed).cluster.voters))
                 .collect(),
             watch: self,
             search: &search,

@@ -97,7 +97,7 @@ impl SavedRun {
 
     pub(crate) fn replay_into(&self, subject: Subject<'_>, journal: Journal) -> Result<Report, Unrunnable> {
         self.validate()?;
-        let player = Player::for_recording(&self.options.tank, subject, journal);
+        let player = Player::for_recording(&self.options.cluster, subject, journal);
         Ok(run::play_on(player, &self.options, &self.done, run::RECOVERY_LIMIT))
     }
 

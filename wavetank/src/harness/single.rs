@@ -164,9 +164,9 @@ impl Harness {
         let mut options = options.clone();
         if 0 < options.faults.changes && self.has_fixed_members() {
             options.faults.changes = 0;
-            options.tank.learners = 0;
-            options.tank.spares = 0;
-            options.tank.drift_ppm.truncate(options.tank.voters as usize);
+            options.cluster.learners = 0;
+            options.cluster.spares = 0;
+            options.cluster.drift_ppm.truncate(options.cluster.voters as usize);
         }
         let report = run::run(&options, self.tested.subject(), seed, Keep::default());
         if self.is_accepted_among_many(&report.verdict, report.tally.is_over_budget) {

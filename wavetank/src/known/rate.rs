@@ -59,7 +59,7 @@ fn fingerprint_at(
 ) -> String {
     let declared = program.declaration();
     let revisions: BTreeMap<Integration, Revision> = ron::from_str(revisions).expect("a test writes them");
-    let sampled = (0..SAMPLED_SEEDS).map(options).map(|options| (options.tank, options.faults));
+    let sampled = (0..SAMPLED_SEEDS).map(options).map(|options| (options.cluster, options.faults));
     let search = json!({
         "name": name,
         "revision": revisions[&declared.integration].number,

@@ -83,7 +83,7 @@ impl Found {
     /// Returns the initial members of the cluster.
     pub fn founding_members(&self) -> Members {
         let founding = self.scenario.as_ref().map(Scenario::founding_members);
-        founding.unwrap_or_else(|| self.shrunk.options.tank.founding_members())
+        founding.unwrap_or_else(|| self.shrunk.options.cluster.founding_members())
     }
 
     /// Returns the number of steps, or the number of inputs if there is no scenario.

@@ -85,7 +85,7 @@ fn a_report_names_the_faults_without_which_a_run_does_not_fail() {
             panic!("{script} does not fail");
         };
         let cluster = scenario.cluster().cluster_options();
-        let options = RunOptions { programs: Vec::new(), tank: cluster, faults: Budget::default() };
+        let options = RunOptions { programs: Vec::new(), cluster: cluster, faults: Budget::default() };
         let shrunk = Shrunk { options, done: Vec::new(), runs: 0, is_minimal: true };
         let found = Found { shrunk, scenario: Some(scenario), runs: 0, ended_early: false };
         let account = Account::of(violation, trace, events);
@@ -101,7 +101,7 @@ fn a_scenario_keeps_all_settings_of_its_cluster() {
     for seed in 0..200 {
         let options = RunOptions::choose(&*core, &mut Choices::new(Random::new(seed)));
         // A scenario has at most 9 servers.
-        let cluster = ScenarioCluster { spares: 0, ..ScenarioCluster::of(&options.tank) };
+        let cluster = ScenarioCluster { spares: 0, ..ScenarioCluster::of(&options.cluster) };
         let script = Script { cluster: cluster.clone(), steps: vec![Step::Settle] };
         let written = text::scenario("s", None, "Votes", &script, 1);
         let played = written.map(|written| written.cluster().cluster_options());

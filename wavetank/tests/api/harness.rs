@@ -468,7 +468,10 @@ fn an_invalid_test_configuration_is_refused() {
     );
     let model = FaultModel { heartbeat_ticks: Amount::Within(5..=30), ..FaultModel::default() };
     let text = failure(&harness(Wrong::Nothing).faults(model));
-    assert_says(&text, &["invalid run configuration: `tank.raft.heartbeat_ticks` is 30; expected less than"]);
+    assert_says(
+        &text,
+        &["invalid run configuration: `cluster.raft.heartbeat_ticks` is 30; expected less than"],
+    );
 }
 
 #[test]
@@ -483,7 +486,7 @@ fn run_one_uses_and_reports_the_given_configuration() {
     let text = panicking().run_one(&options, 5).expect_err("it must fail").to_string();
     assert_says(&text, &["violates Panic", "steps to reproduce", "scenario       ", "WAVETANK_SCENARIO="]);
     let mut impossible = options;
-    impossible.tank.raft.heartbeat_ticks = 0;
+    impossible.cluster.raft.heartbeat_ticks = 0;
     let text = harness(Wrong::Nothing).run_one(&impossible, 5).expect_err("it cannot run").to_string();
-    assert_says(&text, &["invalid run configuration: `tank.raft.heartbeat_ticks` is 0"]);
+    assert_says(&text, &["invalid run configuration: `cluster.raft.heartbeat_ticks` is 0"]);
 }

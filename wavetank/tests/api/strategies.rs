@@ -41,11 +41,11 @@ fn raft_core_passes_in_every_configuration() {
 #[test]
 fn a_failing_configuration_shrinks_to_what_it_needs() {
     let result = runner(256).run(&run_options(&FaultModel::default()), |options| {
-        prop_assert!(options.faults.partitions < 2 || options.tank.network.loss_permille < 7);
+        prop_assert!(options.faults.partitions < 2 || options.cluster.network.loss_permille < 7);
         Ok(())
     });
     let Err(TestError::Fail(_, options)) = result else { panic!("it must fail: {result:?}") };
-    let RunOptions { programs: _, tank: cluster, faults } = options;
+    let RunOptions { programs: _, cluster, faults } = options;
     assert_eq!((faults.partitions, cluster.network.loss_permille), (2, 7));
     // Everything else is as calm and as small as the model allows.
     assert_eq!((faults.crashes, faults.power_losses, faults.pauses, faults.events), (0, 2, 0, 1_500));

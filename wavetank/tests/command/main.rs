@@ -463,17 +463,17 @@ fn a_file_that_saves_no_run_is_refused_with_the_reason() {
     let run = |programs, cluster| {
         let done = "(event: 0, action: start((1)))";
         format!(
-            "(options: (programs: [{programs}], tank: ({cluster}), faults: (events: 10)), done: [{done}])"
+            "(options: (programs: [{programs}], cluster: ({cluster}), faults: (events: 10)), done: [{done}])"
         )
     };
     let cases = [
         ("empty.ron", String::new(), "empty.ron:1:1"),
         ("half.ron", "(\n  hash: None,\n".to_owned(), "half.ron:1:1"),
         ("misspelt.ron", run("\"raft-core\"", "\n votrs: 3"), "misspelt.ron:2:2"),
-        ("voters.ron", run("\"raft-core\"", "voters: 0"), "`tank.voters` is 0; expected 1 to 100"),
-        ("tick.ron", run("\"raft-core\"", "tick: \"0\""), "`tank.tick` is 0"),
-        ("drift.ron", run("\"raft-core\"", "drift_ppm: [-1000000]"), "`tank.drift_ppm` is -1000000"),
-        ("client.ron", run("\"raft-core\"", "clients: [(keys: 0)]"), "`tank.clients.keys` is 0"),
+        ("voters.ron", run("\"raft-core\"", "voters: 0"), "`cluster.voters` is 0; expected 1 to 100"),
+        ("tick.ron", run("\"raft-core\"", "tick: \"0\""), "`cluster.tick` is 0"),
+        ("drift.ron", run("\"raft-core\"", "drift_ppm: [-1000000]"), "`cluster.drift_ppm` is -1000000"),
+        ("client.ron", run("\"raft-core\"", "clients: [(keys: 0)]"), "`cluster.clients.keys` is 0"),
         (
             "endless.ron",
             run("\"raft-core\"", "").replace("events: 10", "events: 10, crashes: 65536"),

@@ -110,7 +110,10 @@ fn a_model_without_crashes_restarts_no_server_in_its_recovery_phase() {
     let declaring = Redeclared(Arc::clone(core), declaration);
     let draw = |model: &FaultModel| {
         let options = |seed| RunOptions::choose_from(model, &declaring, &mut Choices::new(Random::new(seed)));
-        (0..40).map(options).filter(|run| run.tank.rejoins_empty || run.tank.reports_unreachable).count()
+        (0..40)
+            .map(options)
+            .filter(|run| run.cluster.rejoins_empty || run.cluster.reports_unreachable)
+            .count()
     };
     assert!(0 < draw(&FaultModel::default()));
     assert_eq!(draw(&FaultModel { crashes: Amount::NONE, ..FaultModel::default() }), 0);

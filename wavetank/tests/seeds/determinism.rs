@@ -122,7 +122,7 @@ fn listed(options: &RunOptions, check: Option<Box<dyn Check>>) -> Cluster {
     let checks = checks.into_iter().chain(check).collect();
     Cluster::listed(
         recorder,
-        options.tank.clone(),
+        options.cluster.clone(),
         programs,
         checks,
         Keep { trace: true, recording: true, ..Keep::default() },
@@ -195,7 +195,7 @@ fn a_run_that_was_saved_is_the_same_run() {
 fn a_run_that_an_earlier_version_has_saved_is_the_same_run() {
     let program = implementation::built_in().remove(0);
     let mut options = RunOptions::choose(&*program, &mut Choices::new(Random::new(2)));
-    options.tank.raft.tuning.trusts_second_sync = true;
+    options.cluster.raft.tuning.trusts_second_sync = true;
     let keep = Keep { recording: true, ..Keep::default() };
     let programs = [program];
     let report = run::run(&options, Subject::new(&programs), 2, keep);

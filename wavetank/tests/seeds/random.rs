@@ -29,25 +29,26 @@ fn harness(name: &str) -> Harness {
 #[test]
 fn the_most_extreme_valid_settings_pass() {
     let extremes: [fn(&mut RunOptions); 14] = [
-        |run| run.tank.tick = Span::from_millis(1),
-        |run| run.tank.tick = Span::from_secs(10),
-        |run| run.tank.raft.heartbeat_ticks = 9,
-        |run| (run.tank.raft.heartbeat_ticks, run.tank.raft.election_timeout_ticks) = (1, 2),
-        |run| run.tank.drift_ppm = vec![500_000, -500_000, 0],
-        |run| run.tank.network.latency_min = Span::from_secs(3_600),
-        |run| run.tank.network.latency_mean = Span::from_secs(3_600),
-        |run| run.tank.network.loss_permille = 1_000,
-        |run| run.tank.network.capacity = Some(1),
-        |run| run.tank.disk.latency_min = run.tank.longest_election_timeout(),
-        |run| run.tank.disk.latency_mean = run.tank.longest_election_timeout(),
-        |run| run.tank.clients[0].timeout = Span(1),
+        |run| run.cluster.tick = Span::from_millis(1),
+        |run| run.cluster.tick = Span::from_secs(10),
+        |run| run.cluster.raft.heartbeat_ticks = 9,
+        |run| (run.cluster.raft.heartbeat_ticks, run.cluster.raft.election_timeout_ticks) = (1, 2),
+        |run| run.cluster.drift_ppm = vec![500_000, -500_000, 0],
+        |run| run.cluster.network.latency_min = Span::from_secs(3_600),
+        |run| run.cluster.network.latency_mean = Span::from_secs(3_600),
+        |run| run.cluster.network.loss_permille = 1_000,
+        |run| run.cluster.network.capacity = Some(1),
+        |run| run.cluster.disk.latency_min = run.cluster.longest_election_timeout(),
+        |run| run.cluster.disk.latency_mean = run.cluster.longest_election_timeout(),
+        |run| run.cluster.clients[0].timeout = Span(1),
         |run| run.faults.crashes = 1_000,
-        |run| run.tank.raft.tuning.max_busy_ticks = Some(20),
+        |run| run.cluster.raft.tuning.max_busy_ticks = Some(20),
     ];
     for (place, change) in extremes.into_iter().enumerate() {
-        let tank = ClusterOptions { clients: vec![ClientOptions::default(); 2], ..ClusterOptions::default() };
+        let cluster =
+            ClusterOptions { clients: vec![ClientOptions::default(); 2], ..ClusterOptions::default() };
         let faults = Budget { events: 1_000, crashes: 1, partitions: 1, ..Budget::default() };
-        let mut options = RunOptions { programs: vec!["raft-core".to_owned()], tank, faults };
+        let mut options = RunOptions { programs: vec!["raft-core".to_owned()], cluster, faults };
         change(&mut options);
         harness("raft-core")
             .run_one(&options, 1)
@@ -61,11 +62,11 @@ fn the_core_stays_available_with_a_faulty_minority() {
     for (voters, fault) in
         [3, 4, 5].into_iter().flat_map(|voters| LastingFault::ALL.iter().map(move |fault| (voters, *fault)))
     {
-        let mut tank = ClusterOptions { voters, lasting_fault: Some(fault), ..ClusterOptions::default() };
-        (tank.raft.pre_vote, tank.raft.check_quorum, tank.raft.tuning.max_busy_ticks) =
+        let mut cluster = ClusterOptions { voters, lasting_fault: Some(fault), ..ClusterOptions::default() };
+        (cluster.raft.pre_vote, cluster.raft.check_quorum, cluster.raft.tuning.max_busy_ticks) =
             (true, true, Some(20));
         let faults = Budget { events: 1_000, changes: 1, ..Budget::default() };
-        let options = RunOptions { programs: vec!["raft-core".to_owned()], tank, faults };
+        let options = RunOptions { programs: vec!["raft-core".to_owned()], cluster, faults };
         let report = harness("raft-core").run_one(&options, 1).unwrap();
         assert_eq!(report.faults.get(fault.name()).map(|counters| counters.effective), Some(1), "{fault:?}");
     }
@@ -139,7 +140,7 @@ fn histories_on_strict_disks_pass() {
         let mut lossy_crashes = 0;
         for seed in 0..SEEDS {
             let mut options = RunOptions::choose(&*programs[0], &mut Choices::new(Random::new(seed)));
-            options.tank.disk.strict = Some(strict);
+            options.cluster.disk.strict = Some(strict);
             let report = harness("raft-core").run_one(&options, seed).unwrap();
             lossy_crashes += report.tally.lossy_crashes;
         }

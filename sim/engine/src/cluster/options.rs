@@ -15,6 +15,7 @@ use crate::{
 /// different run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
+// A saved run may spell out the name of this type, and has this one for it.
 #[serde(rename = "TankOptions")]
 pub struct ClusterOptions {
     /// The initial number of voters, which are numbered from n1.

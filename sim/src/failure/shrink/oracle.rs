@@ -155,8 +155,8 @@ impl<'s, 'a> Oracle<'s, 'a> {
         check: &'s str,
         recovery_limit: u64,
     ) -> Self {
-        let has_own_lease =
-            names::is_about_answers(check) && Feature::Leases.is_in(subject(), &options.tank) == Some(true);
+        let has_own_lease = names::is_about_answers(check)
+            && Feature::Leases.is_in(subject(), &options.cluster) == Some(true);
         let recovery_steps = usize::MAX;
         Self {
             subject,
@@ -184,7 +184,7 @@ impl<'s, 'a> Oracle<'s, 'a> {
     /// such as the crash with which an operator switches off a removed server.
     pub(super) fn for_faults_of(self, recording: &[Entry]) -> Self {
         let allows = |kind: FaultKind, is_of_kind: fn(&Action) -> bool| {
-            !self.options.tank.is_without(kind.name())
+            !self.options.cluster.is_without(kind.name())
                 || recording.iter().any(|entry| is_of_kind(&entry.action))
         };
         Self {
@@ -230,7 +230,7 @@ impl<'s, 'a> Oracle<'s, 'a> {
         if self.has_program() {
             return false;
         }
-        let voters = self.options.tank.voters;
+        let voters = self.options.cluster.voters;
         let cluster = ScenarioCluster { voters, by_hand: Some(Vec::new()), ..ScenarioCluster::default() };
         let started = Script { cluster, steps: vec![Step::Settle] };
         played(&started, (self.subject)(), Keep::default()).cluster().fork().is_ok()
@@ -378,7 +378,7 @@ impl Oracle<'_, '_> {
 
     /// With such a fault, a script may show the very bug that the user wants to get past.
     fn has_turned_off_fault(&self, script: &Script) -> bool {
-        let without = &self.options.tank.without;
+        let without = &self.options.cluster.without;
         let is_off = |step: &Step| match step {
             Step::Crash(_) => !self.may_crash,
             Step::LosePower(..) => !self.may_lose_power,
@@ -410,7 +410,7 @@ impl Oracle<'_, '_> {
     /// The inputs of a recording that are carried out until it violates the check; `None` if it does not.
     pub(super) fn failing_inputs(&self, options: &RunOptions, recording: &[Entry]) -> Option<Shrunk> {
         let keep = Keep { recording: true, ..Keep::default() };
-        let mut player = Player::for_recording(&options.tank, (self.subject)().brief(), keep);
+        let mut player = Player::for_recording(&options.cluster, (self.subject)().brief(), keep);
         player.stop_sooner();
         let report = run::play_on(player, options, recording, self.recovery_limit);
         if !self.accepts(&report.verdict) {
@@ -421,8 +421,8 @@ impl Oracle<'_, '_> {
 
     /// The script that goes as a recording did. `None` if the time is over.
     pub(super) fn script_of(&self, options: &RunOptions, recording: &[Entry]) -> Option<Script> {
-        let equal_clocks = self.needs_equal_clocks(&options.tank);
-        let write = || transcript(&options.tank, recording, (self.subject)().brief(), equal_clocks);
+        let equal_clocks = self.needs_equal_clocks(&options.cluster);
+        let write = || transcript(&options.cluster, recording, (self.subject)().brief(), equal_clocks);
         Cutoff::current().apply(write)
     }
 

@@ -114,7 +114,7 @@ impl Gaps {
 /// Describes the clusters of the first runs.
 pub(super) fn cluster_sizes(summary: &Summary, tested: &Tested) -> Option<String> {
     let seeds = (summary.first_seed..=u64::MAX).take(summary.runs().min(SAMPLED_SEEDS) as usize);
-    let sizes = Vec::from_iter(seeds.map(|seed| tested.options(seed).tank.voters));
+    let sizes = Vec::from_iter(seeds.map(|seed| tested.options(seed).cluster.voters));
     let least = *sizes.iter().min()?;
     let most = *sizes.iter().max()?;
     let from = if least < most { format!("{least} to ") } else { String::new() };

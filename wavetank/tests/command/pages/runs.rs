@@ -171,7 +171,7 @@ fn a_long_run_is_a_small_page_on_which_only_what_is_in_sight_is_drawn() {
     let drawing = Drawing {
         name: "the whole run".to_owned(),
         verdict: report.verdict,
-        members: options.tank.founding_members(),
+        members: options.cluster.founding_members(),
         trace: &report.trace,
         scenario: None,
         command: "wavetank replay 32".to_owned(),

@@ -90,7 +90,7 @@ pub(crate) fn run_with_faults(
 ) -> Cluster {
     let options = options(program, seed);
     let choices = || Choices::new(Random::new(seed));
-    let mut cluster = Cluster::new(options.tank, slice::from_ref(program), checks, choices(), keep);
+    let mut cluster = Cluster::new(options.cluster, slice::from_ref(program), checks, choices(), keep);
     let mut injector = FaultInjector::plan(&options.faults, &cluster, choices());
     while cluster.events() < options.faults.events && injector.step(&mut cluster) {}
     cluster

@@ -119,12 +119,12 @@ impl Run {
     /// Begins the lasting fault of this run, if it has one, and lets clients write. The leader is among the
     /// faulty servers, unless it could lead on with such a fault.
     pub(super) fn begin_lasting_fault(&mut self) -> Option<Stage> {
-        let (fault, leader) = self.options.tank.lasting_fault.zip(self.cluster.leader())?;
+        let (fault, leader) = self.options.cluster.lasting_fault.zip(self.cluster.leader())?;
         self.recovery.has_retried = false;
         let mut servers = self.cluster.ids().collect::<Vec<_>>();
         let leader = servers.remove(leader);
         let leads_on = match fault {
-            LastingFault::HangingDisk => self.options.tank.raft.tuning.apply_before_durable,
+            LastingFault::HangingDisk => self.options.cluster.raft.tuning.apply_before_durable,
             fault => matches!(fault, LastingFault::SlowDisk | LastingFault::BusyStateMachine),
         };
         if !leads_on {
@@ -151,7 +151,7 @@ impl Run {
         let never_stops = fault == LastingFault::Load;
         if never_stops {
             // Otherwise there would be hundreds of operations in an election timeout.
-            let latency = self.options.tank.longest_election_timeout() / 40;
+            let latency = self.options.cluster.longest_election_timeout() / 40;
             let options =
                 NetworkOptions { latency_min: latency, latency_mean: latency, ..NetworkOptions::default() };
             _ = self.cluster.apply(Action::SetNetwork(options));

@@ -28,10 +28,10 @@ impl Run {
         // The options may have been chosen for another implementation.
         let is_allowed = self.cluster.servers().iter().all(|it| it.declared.setup.allows_empty_rejoin);
         let applies =
-            self.options.tank.rejoins_empty && is_allowed && self.injector.operator.members_change();
+            self.options.cluster.rejoins_empty && is_allowed && self.injector.operator.members_change();
         let leader = self.cluster.leading_server().filter(|_| applies && self.can_restart())?;
         // With an empty disk, the only founder would elect itself.
-        let founding = self.options.tank.founding_members();
+        let founding = self.options.cluster.founding_members();
         let is_needed = |id| id == leader.id || !leader.members().is_quorum(|other| other != id);
         let mut members = self.members(leader.members()).into_iter();
         let server = members.rfind(|id| !is_needed(*id) && !founding.is_only_voter(*id))?;
@@ -41,7 +41,7 @@ impl Run {
             let interceptor = self.cluster.interceptor_mut().get_or_insert_default();
             interceptor.add_rule(sent_by(server), Treatment::Hold, 0);
         }
-        let heartbeat = self.options.tank.tick * self.options.tank.raft.heartbeat_ticks;
+        let heartbeat = self.options.cluster.tick * self.options.cluster.raft.heartbeat_ticks;
         Some(Stage::Rest { demand: None, until: self.cluster.now() + heartbeat * 2 })
     }
 

@@ -59,7 +59,7 @@ pub(super) fn choose(
     // all other faults and stop the clocks.
     let short_terms = std::mem::take(&mut chosen.short_terms);
     let mut options = RunOptions::supported(chosen, &model, program, choices);
-    let can_fail_over = LEAST_WITH_MINORITY <= options.tank.voters;
+    let can_fail_over = LEAST_WITH_MINORITY <= options.cluster.voters;
     if can_fail_over && model.partitions.bounds() != Some((0, 0)) {
         options.faults.short_terms = short_terms;
     } else {
@@ -71,15 +71,15 @@ pub(super) fn choose(
     }
     let must_fail_over = program.offers(Capability::Failover) && model.lost_servers.bounds() != Some((0, 0));
     if can_fail_over && must_fail_over {
-        options.tank.final_loss = Some(choose_victim(options.tank.voters, choices));
+        options.cluster.final_loss = Some(choose_victim(options.cluster.voters, choices));
     }
-    options.tank.final_restart &= model.crashes.bounds() != Some((0, 0));
+    options.cluster.final_restart &= model.crashes.bounds() != Some((0, 0));
     for (name, values) in &service.settings {
         // A new setting leaves the choices for the others unchanged.
         let site = Site::of(labels::SERVICE_SETTING, xxh3_64(name.as_bytes()) >> u32::BITS);
-        options.tank.settings.insert(name.clone(), choices.pick(site, values).clone());
+        options.cluster.settings.insert(name.clone(), choices.pick(site, values).clone());
     }
-    adapt(&mut options.tank, service);
+    adapt(&mut options.cluster, service);
     options
 }
 

@@ -50,7 +50,7 @@ pub(super) fn script_of_seed(run: &FailingRun<'_, '_>, seed: u64) -> Option<Scri
     })
 }
 
-fn cluster_of(RunOptions { tank: options, .. }: &RunOptions, seed: u64) -> ScenarioCluster {
+fn cluster_of(RunOptions { cluster: options, .. }: &RunOptions, seed: u64) -> ScenarioCluster {
     let usual = ScenarioCluster::default();
     let mut cluster = ScenarioCluster {
         latency: options.network.latency_min,

@@ -32,13 +32,13 @@ fn a_manually_scheduled_script_replays_the_run_exactly() {
         let done = run::run(&options, subject(), seed, keep).recording;
         let recovery = done.iter().position(|entry| entry.action == Action::StopClients);
         let done = &done[..recovery.unwrap_or(done.len())];
-        let mut run = Player::for_recording(&options.tank, subject(), Keep::default()).into_cluster();
+        let mut run = Player::for_recording(&options.cluster, subject(), Keep::default()).into_cluster();
         // If a run names a server twice in a change of members, it may go on otherwise.
         if done.iter().any(|entry| run.play(&as_scripted(&run, entry)).is_err()) {
             skipped.push(seed);
             continue;
         }
-        let Script { cluster, steps } = transcript(&options.tank, done, subject(), false);
+        let Script { cluster, steps } = transcript(&options.cluster, done, subject(), false);
         let mut player = Player::new(&cluster, &[], subject(), Keep::default());
         assert!(steps.iter().all(|step| player.take(step).is_ok()), "seed {seed}");
         let states = |cluster: &Cluster| {
