@@ -14,6 +14,8 @@
 //! - A new member can only use a snapshot that lists it as a member. Only the implementation knows
 //!   when a follower is waiting for such a snapshot, so it is responsible for requesting one.
 
+mod internals;
+
 use std::{collections::BTreeSet, mem};
 
 use bytes::Bytes;
@@ -28,12 +30,13 @@ use crate::{
     fs,
     observation::{Description, Observation},
     options::{RaftOptions, Setup},
-    preemption::Preemption,
     process::{RequestId, part_behind},
     semantics::{LastingFault, Semantics},
-    service::Thread,
     state_hasher::StateHasher,
 };
+
+pub use internals::Internals;
+use internals::NoInternals;
 
 /// The parameters passed to an implementation when its process starts.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -253,22 +256,6 @@ impl Outputs {
 /// timeouts](Self::wants_election_timeout) from the replica, or [generate its own](Self::DRAWS)
 /// with a random number generator seeded from [`Boot::seed`].
 ///
-/// # New versions of messages
-///
-/// A cluster is upgraded one server at a time, so a new version of an implementation must also be
-/// able to read the previous message format. It keeps sending the old format until all members can
-/// read the new one:
-///
-/// 1. Accept both formats, but send only the old one.
-/// 2. Increase [`StateMachine::FORMAT`](crate::StateMachine::FORMAT), for example to 3, even if the
-///    commands are unchanged. A member that announces format 3 can read the new messages.
-/// 3. Start sending the new format once [`use_format`](Self::use_format) is called with 3 or
-///    higher. If the implementation is used with several state machines, make this number
-///    configurable.
-///
-/// To test an upgrade, call `Harness::upgraded_to` with a [`Replica`](crate::Replica) that
-/// [announces](crate::Replica::announcing) its formats.
-///
 /// # Example
 ///
 /// The following adapter can be tested in single-voter clusters with
@@ -377,25 +364,6 @@ pub trait Adapter: Sized + 'static {
     /// Returns an error if the message is invalid. The state is left unchanged in that case.
     fn step(&mut self, from: NodeId, bytes: &[u8]) -> Result<(), String>;
 
-    /// Returns `true` if the most recently [refused](Self::step) message could have come from a
-    /// correct peer. If so, the message is treated as lost. Otherwise the simulator reports a
-    /// violation.
-    fn excuses_peer(&self) -> bool {
-        true
-    }
-
-    /// Returns `true` if the most recently [refused](Self::step) message proves that this server
-    /// has lost entries it had acknowledged.
-    fn has_lost_entries(&self) -> bool {
-        false
-    }
-
-    /// Notifies the implementation that all members can read the given state machine format, and
-    /// therefore also the [messages](Adapter#new-versions-of-messages) introduced with it. A
-    /// replica that [announces](crate::Replica::announcing) its formats calls this method
-    /// repeatedly. The format starts at 1 and never decreases while the process is running.
-    fn use_format(&mut self, _format: u8) {}
-
     // Client requests.
 
     /// Appends a command to the log. The command is applied if it is committed, but it may also be
@@ -404,16 +372,6 @@ pub trait Adapter: Sized + 'static {
     /// # Errors
     /// Returns an error if the command was not appended and never will be.
     fn propose(&mut self, command: Bytes) -> Result<(), Refusal>;
-
-    /// [Proposes](Self::propose) a command, forwarding it to the leader if necessary. The command
-    /// may be lost or appended twice.
-    ///
-    /// # Errors
-    /// Returns an error if no leader is known, or if the command would have to be forwarded and the
-    /// implementation does not support that.
-    fn pass_on(&mut self, command: Bytes) -> Result<(), Refusal> {
-        self.propose(command)
-    }
 
     /// Requests an index at which a linearizable read can be served. If this method is not
     /// implemented, reads go [through the log](Refusal::ThroughLog) like commands.
@@ -443,17 +401,6 @@ pub trait Adapter: Sized + 'static {
     /// Returns an error if this server is not the leader, or if the target cannot take over.
     fn transfer(&mut self, _to: NodeId) -> Result<(), Refusal> {
         Err(Refusal::Other(format!("{} cannot hand its leadership over", Self::NAME)))
-    }
-
-    /// Forgets the current leader while remaining in the same term. An operator requests this when
-    /// the leader is believed to be dead, so that a quorum of servers can elect a new one
-    /// immediately. The leader may still be alive, so refuse the request if it might hold a lease.
-    ///
-    /// # Errors
-    /// Returns an error if this server is the leader, has no known leader, or is not allowed to
-    /// forget it.
-    fn forget_leader(&mut self) -> Result<(), Refusal> {
-        Err(Refusal::Other(format!("{} cannot forget its leader", Self::NAME)))
     }
 
     /// Reports to a leader that `peer` is unreachable. The most recent messages to `peer` were
@@ -489,12 +436,6 @@ pub trait Adapter: Sized + 'static {
         Ok(false)
     }
 
-    /// Returns the [`context`](ConfChange::context) of the most recently
-    /// [applied](Self::apply_change) change. The replica passes it to the state machine.
-    fn change_context(&self) -> Bytes {
-        Bytes::new()
-    }
-
     // Outputs and their completion.
 
     /// Moves all pending outputs to the end of `outputs`.
@@ -508,12 +449,6 @@ pub trait Adapter: Sized + 'static {
     /// Notifies the implementation that the state machine has applied all entries up to `index`.
     /// This is not called when the state is restored from a snapshot.
     fn applied(&mut self, _index: LogIndex) {}
-
-    /// Like [`APPLIES_LATER`](Self::APPLIES_LATER), for an adapter that only knows it after the start.
-    #[doc(hidden)] // Internal.
-    fn applies_later(&self) -> bool {
-        Self::APPLIES_LATER
-    }
 
     // Snapshots.
 
@@ -529,12 +464,6 @@ pub trait Adapter: Sized + 'static {
     /// left unchanged in that case.
     fn install_snapshot(&mut self, _from: NodeId, last: EntryId, _message: &[u8]) -> Result<(), String> {
         Err(format!("a snapshot of {last}, but {} does not support snapshots", Self::NAME))
-    }
-
-    /// Returns `true` if a later write may still install the [offered](Self::install_snapshot)
-    /// snapshot. The replica keeps the snapshot data for as long as this returns `true`.
-    fn may_install_snapshot(&self) -> bool {
-        false
     }
 
     /// Returns the cluster configuration as of the last applied entry, which is the one that a
@@ -554,18 +483,6 @@ pub trait Adapter: Sized + 'static {
     /// See [`Process::progress`](crate::Process::progress).
     fn progress(&self) -> Vec<crate::FollowerProgress> {
         Vec::new()
-    }
-
-    /// Returns a reason if the replica must not take snapshots even though a
-    /// [`configuration`](Self::configuration) is available.
-    fn lacks_snapshots(&self) -> Option<&'static str> {
-        None
-    }
-
-    /// Handles an operator's snapshot request, for implementations that take their own snapshots.
-    /// Return `None` to let the replica take the snapshot.
-    fn take_own_snapshot(&mut self) -> Option<Result<(), Refusal>> {
-        None
     }
 
     /// Returns `true` if a follower needs a snapshot but cannot use the latest one, for example
@@ -596,13 +513,6 @@ pub trait Adapter: Sized + 'static {
     /// here as soon as it is issued. `commit` is the implementation's own commit index, even if it
     /// covers entries that are not yet durable on this server.
     fn observe(&self) -> Observation;
-
-    /// Returns a digest of the implementation's own state machine, if it keeps one in addition to
-    /// the replica's, and 0 otherwise. The digest reflects the state as of the last
-    /// [applied](Self::applied) entry.
-    fn own_state(&self) -> u128 {
-        0
-    }
 
     /// Returns a copy for [`Process::fork`](crate::Process::fork), or `None` if copying is not
     /// supported.
@@ -640,19 +550,6 @@ pub trait Adapter: Sized + 'static {
         self.log().map(|log| part_behind(&log, index))
     }
 
-    /// See [`Process::preemption`](crate::Process::preemption). Preemption requests are executed in
-    /// [`drain`](Self::drain).
-    #[doc(hidden)] // Internal.
-    fn preemption(&mut self) -> Option<&mut Preemption> {
-        None
-    }
-
-    /// See [`Process::threads`](crate::Process::threads).
-    #[doc(hidden)] // Internal.
-    fn threads(&mut self) -> Vec<Thread> {
-        Vec::new()
-    }
-
     // How messages are shown.
 
     /// Describes a message, or returns `None` if the bytes are not a valid message. This function
@@ -669,5 +566,18 @@ pub trait Adapter: Sized + 'static {
             Some(Description { kind, term, promise: _ }) => format!("{kind} {term}"),
             None => format!("({} bytes)", bytes.len()),
         }
+    }
+
+    // What only wavetank's own adapters do.
+
+    #[doc(hidden)]
+    fn internals(&self) -> &dyn Internals {
+        &NoInternals
+    }
+
+    #[doc(hidden)]
+    fn internals_mut(&mut self) -> &mut dyn Internals {
+        // It has no size, so this allocates nothing.
+        Box::leak(Box::new(NoInternals))
     }
 }

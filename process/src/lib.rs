@@ -17,6 +17,8 @@
 //!
 //! The interface uses no threads, futures or clocks. A process is called, does its work and
 //! returns, so the same inputs produce the same outputs on every machine.
+//!
+//! Hidden items are internal to wavetank, and change without notice.
 
 pub mod logging;
 #[doc(hidden)] // Internal.
@@ -31,6 +33,7 @@ pub mod service_branches;
 pub mod counter;
 #[doc(hidden)] // Internal.
 pub mod service;
+mod threads;
 mod state_hasher;
 mod message_kind;
 mod observation;
@@ -58,8 +61,6 @@ pub use adapter::{
 pub use bytes::Bytes;
 pub use database::{Database, OnDisk};
 pub use declaration::{Declaration, DeclarationSyntax, Vocabulary};
-#[doc(hidden)] // Internal.
-pub use declaration::{DeclaredFields, Integration};
 pub use log_store::{DiskQueue, LogStore, StoreError, StoreEvent};
 pub use message_kind::MessageKind;
 pub use observation::{Description, FollowerProgress, Observation, Promise, Role};
@@ -69,7 +70,7 @@ pub use process::{
     RequestId, Unsupported, handle,
 };
 #[doc(hidden)] // Internal.
-pub use process::{CrashCause, CrashInfo, LastError, StaleSnapshot};
+pub use process::{CrashCause, CrashInfo, StaleSnapshot};
 pub use raft_core;
 pub use raft_wal::{Values, disk};
 pub use replica::{LOST_ENTRIES, Replica, WRITE_UNDER_WAY, branches, frame_command, unframe_command};
@@ -83,4 +84,10 @@ pub use storage::{Blocking, NoStorage, Storage};
 pub use wal_store::WalStore;
 pub use wavetank_fs as fs;
 #[doc(hidden)] // Internal.
-pub use {server::BlackBox, service::Service};
+pub use {
+    adapter::Internals,
+    declaration::{DeclaredFields, Integration},
+    server::BlackBox,
+    service::{LastError, Service, ServiceProcess},
+    threads::Threads,
+};

@@ -95,7 +95,6 @@ pub fn configuration(voters: &[u64], learners: &[u64]) -> Configuration {
 }
 
 /// Like [`payload`], but returns an error if no payload leads from `before` to `after`.
-#[doc(hidden)] // Internal.
 pub fn exact_payload(before: &Configuration, after: &Configuration) -> Result<Payload, Unsupported> {
     let payload = payload(before, after);
     if let Payload::ConfChange(change) = &payload

@@ -129,7 +129,6 @@ impl MessageKind {
 
     /// Returns `true` if a follower's message of this kind may be a pre-vote request under another name.
     /// Some Rafts send a vote request with a flag.
-    #[doc(hidden)] // Internal.
     pub fn may_hide_pre_vote(self) -> bool {
         matches!(self, Self::Other | Self::RequestVote)
     }

@@ -58,7 +58,6 @@ pub struct Observation {
 impl Observation {
     /// A placeholder digest for a process that has started but whose state machine has not yet been
     /// restored up to `applied`. The process must not respond to clients in this state.
-    #[doc(hidden)] // Internal.
     pub const NOT_RESTORED: u128 = u128::from_be_bytes(*b"not restored yet");
 }
 
@@ -101,7 +100,6 @@ impl Promise {
     pub const VOTE_FOR_SENDER: Self = Self::Vote { candidate: NodeId::new(u64::MAX - 1).unwrap() };
 
     /// Replaces the two constants above by the vote of a message between these servers.
-    #[doc(hidden)] // Internal.
     #[inline]
     #[must_use]
     pub fn between(self, from: NodeId, to: NodeId) -> Self {
@@ -133,7 +131,6 @@ impl Description {
     }
 
     /// Returns `true` if the message has the name of this kind. This is faster than [`Self::known_kind`].
-    #[doc(hidden)] // Internal.
     #[inline]
     pub fn is_named(&self, kind: MessageKind) -> bool {
         self.kind == kind.name()

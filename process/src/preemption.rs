@@ -44,7 +44,6 @@ pub struct Preempted {
 }
 
 impl Preempted {
-    #[doc(hidden)] // Internal.
     pub fn new(place: String, before: String) -> Self {
         Self { place, before }
     }
@@ -52,7 +51,6 @@ impl Preempted {
 
 /// A set of places from which a service chooses one itself. `preempt.Class` in Go has the same order.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-#[doc(hidden)] // Internal.
 pub enum PlaceClass {
     /// The frequent places of threads that change files.
     Storage,
@@ -77,7 +75,6 @@ const CLASS_NAMES: [(PlaceClass, &str); 5] = [
 
 /// Where the next thread is held.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[doc(hidden)] // Internal.
 pub enum Hold {
     At(String),
     /// The seed chooses one of the places.

@@ -12,9 +12,9 @@ use serde::{Deserialize, Serialize};
 use crate::{
     fs::{self, disk::Operation, simulated::disk::Files},
     observation::{FollowerProgress, Observation},
-    preemption::Preemption,
-    service::{Instruction, Notice, Pending, Remains, Status},
+    service::{Pending, ServiceProcess},
     state_hasher::StateHasher,
+    threads::Threads,
 };
 
 /// The entry before the first one of `log`, and the entries of `log` after `index`.
@@ -280,7 +280,7 @@ impl<'a> Context<'a> {
     }
 
     /// Returns a notice or a log line that takes effect after the file operations so far.
-    #[doc(hidden)] // Internal.
+    #[doc(hidden)] // For services.
     pub fn pending<T>(&mut self, report: T) -> Pending<T> {
         self.file_operations(u64::MAX);
         let new = self.outputs[self.counted.outputs..].iter();
@@ -399,16 +399,6 @@ pub enum CrashCause {
     Host,
 }
 
-/// Something that does not fail a run, but may explain why a service does not recover.
-#[doc(hidden)] // Internal.
-#[derive(Clone, Debug)]
-pub enum LastError {
-    /// The process has exited as expected, after this log line.
-    Exit(String),
-    /// A function in the user's file has returned an error.
-    Call(String),
-}
-
 /// The panic payload for a feature that wavetank cannot simulate. The message states which feature
 /// the process used, where, and what to use instead. Reports present this as a limitation of
 /// wavetank rather than a bug in the process.
@@ -521,70 +511,22 @@ pub trait Process {
 
     /// Returns `true` if this incoming message will be dropped before it reaches the Raft. This
     /// happens to the response to an RPC that has timed out.
-    #[doc(hidden)] // Internal.
     fn discards(&self, _message: &[u8]) -> bool {
         false
     }
 
-    /// Returns the preemption state if the process's threads can be preempted. The process receives
-    /// an [`Input::Timer`] after new requests are added.
-    #[doc(hidden)] // Internal.
-    fn preemption(&mut self) -> Option<&mut Preemption> {
+    /// Returns the threads of a process that runs a subprocess. A process in Rust has none.
+    fn threads(&mut self) -> Option<&mut dyn Threads> {
         None
     }
 
-    /// Returns the last status that a service has reported.
-    #[doc(hidden)] // Internal.
-    fn service_status(&self) -> Option<Status> {
+    /// Returns the process as that of a service, if it is one. A process in Rust is not.
+    fn as_service(&self) -> Option<&dyn ServiceProcess> {
         None
     }
 
-    /// Returns the threads of the process, or those at its end. This may affect how the process would continue.
-    #[doc(hidden)] // Internal.
-    fn threads(&mut self) -> Vec<crate::service::Thread> {
-        Vec::new()
-    }
-
-    /// Gives an instruction to the process of a service.
-    #[doc(hidden)] // Internal.
-    fn instruct(&mut self, _instruction: Instruction) {}
-
-    /// Returns the [notices](Context::pending) that a service has given during the last input.
-    #[doc(hidden)] // Internal.
-    fn take_notices(&mut self) -> Vec<Pending<Notice>> {
-        Vec::new()
-    }
-
-    /// Takes the lines that a service has logged during the last input.
-    #[doc(hidden)] // Internal.
-    fn take_log(&mut self) -> Vec<Pending<crate::logging::Line>> {
-        Vec::new()
-    }
-
-    /// Returns `true` if a sync blocks neither the process nor its later outputs. The n-th sync of the
-    /// process, counted from 1, is then answered by an [`Input::Disk`] with the id n.
-    #[doc(hidden)] // Internal.
-    fn syncs_in_background(&self) -> bool {
-        false
-    }
-
-    /// Returns `true` if a process with background syncs blocks on its `nth` sync nevertheless. It
-    /// then gets no input for that sync.
-    #[doc(hidden)] // Internal.
-    fn waits_for_sync(&self, _nth: u64) -> bool {
-        false
-    }
-
-    /// Returns what the peers notice of the end of this process. This is called when it is killed, is
-    /// stopped or halts, but not at a power loss.
-    #[doc(hidden)] // Internal.
-    fn remains(&self) -> Option<Remains> {
-        None
-    }
-
-    /// Returns what has gone wrong in a service since it last answered a request.
-    #[doc(hidden)] // Internal.
-    fn last_error(&self) -> Option<&LastError> {
+    /// Like [`as_service`](Self::as_service), for changes.
+    fn as_service_mut(&mut self) -> Option<&mut dyn ServiceProcess> {
         None
     }
 }

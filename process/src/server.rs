@@ -60,7 +60,6 @@ pub trait Server: Process + Sized + 'static {
 }
 
 /// Starts the processes of a [service](crate::service). The simulator adds the clients and the checks.
-#[doc(hidden)] // Internal.
 pub trait BlackBox: Send + Sync {
     /// Returns the name used in reports and on the command line.
     fn name(&self) -> &str;

@@ -4,6 +4,7 @@ mod calls;
 mod declaration;
 mod facts;
 mod threads;
+mod process;
 
 use std::{net::SocketAddrV4, sync::Arc};
 
@@ -12,6 +13,7 @@ use raft_core::{LogIndex, MemberChange, NodeId};
 pub use calls::*;
 pub use declaration::*;
 pub use facts::*;
+pub use process::{LastError, ServiceProcess};
 pub use threads::*;
 
 /// The targets of the log lines that a server, and the client of a binary, have printed.

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 use wavetank_process::{
-    Adapter, Boot, Choose, ClientId, Committed, Context, Control, Description, DiskQueue, Input,
+    Adapter, Boot, Choose, ClientId, Committed, Context, Control, Description, DiskQueue, Input, Internals,
     LOST_ENTRIES, Label, LocalTime, LogStore, Observation, Outcome, Output, Outputs, Persist, Process,
     RaftOptions, ReadOutcome, Recovered, Refusal, Replica, RequestId, RestoreError, Role, SnapshotOptions,
     SnapshotSend, StateMachine, StoreError, StoreEvent, StoredSnapshot, Tuning, branches,
@@ -73,10 +73,6 @@ impl Adapter for Alone {
 
     fn step(&mut self, _from: NodeId, _bytes: &[u8]) -> Result<(), String> {
         Err("it has no peers".to_owned())
-    }
-
-    fn has_lost_entries(&self) -> bool {
-        true
     }
 
     fn propose(&mut self, command: Bytes) -> Result<(), Refusal> {
@@ -151,6 +147,20 @@ impl Adapter for Alone {
 
     fn render(_bytes: &[u8], _command: &dyn Fn(&[u8]) -> String) -> String {
         String::new()
+    }
+
+    fn internals(&self) -> &dyn Internals {
+        self
+    }
+
+    fn internals_mut(&mut self) -> &mut dyn Internals {
+        self
+    }
+}
+
+impl Internals for Alone {
+    fn has_lost_entries(&self) -> bool {
+        true
     }
 }
 

@@ -9,8 +9,8 @@ use raft_core::{
     SnapshotOutcome,
 };
 use wavetank_process::{
-    Adapter, Boot, Declaration, Description, FollowerProgress, LastingFault, Observation, Outputs,
-    ProgramMistake, Recovered, Refusal, RequestId, Role, Semantics, Setup, Values,
+    Adapter, Boot, Declaration, Description, FollowerProgress, Internals, LastingFault, Observation, Outputs,
+    ProgramMistake, Recovered, Refusal, RequestId, Role, Semantics, Setup, Threads, Values,
     preemption::{Preemption, PreemptionOrder},
     service::Thread,
 };
@@ -201,10 +201,6 @@ impl Adapter for Piped {
         taken
     }
 
-    fn may_install_snapshot(&self) -> bool {
-        !self.mirror.snapshots.offered.is_empty()
-    }
-
     fn propose(&mut self, command: Bytes) -> Result<(), Refusal> {
         let refusal = self.do_or_refuse(&ProgramInput::Propose(&to_text(&command)));
         refusal.map_err(|_| self.not_leader())
@@ -258,15 +254,6 @@ impl Adapter for Piped {
         self.do_or_refuse(&ProgramInput::Transfer(to))
     }
 
-    fn forget_leader(&mut self) -> Result<(), Refusal> {
-        self.require_support(Extra::ForgetLeader)?;
-        // A program may rely on this request meaning that another server has failed.
-        if self.mirror.state.role == Role::Leader && !self.supports(Extra::AnyRole) {
-            return Err(Refusal::Other("it is the leader itself".into()));
-        }
-        self.do_or_refuse(&ProgramInput::ForgetLeader(true))
-    }
-
     fn report_unreachable(&mut self, peer: NodeId) -> Result<(), Refusal> {
         self.require_support(Extra::Unreachable)?;
         self.require_leadership()?;
@@ -285,21 +272,6 @@ impl Adapter for Piped {
         self.mirror.drain(outputs);
     }
 
-    fn preemption(&mut self) -> Option<&mut Preemption> {
-        Some(&mut self.mirror.preemption)
-    }
-
-    fn threads(&mut self) -> Vec<Thread> {
-        if self.supports(Extra::Threads) {
-            self.ask(&ProgramInput::Threads(true));
-        }
-        mem::take(&mut self.mirror.threads)
-    }
-
-    fn applies_later(&self) -> bool {
-        self.supports(Extra::ApplyLater)
-    }
-
     fn applied(&mut self, index: LogIndex) {
         if self.applies_later() && self.mirror.applied.index < index.0 {
             self.mirror.applied.index = index.0;
@@ -314,10 +286,6 @@ impl Adapter for Piped {
                 ));
             }
         }
-    }
-
-    fn own_state(&self) -> u128 {
-        self.mirror.applied.own_digest
     }
 
     fn persisted(&mut self) {
@@ -340,19 +308,6 @@ impl Adapter for Piped {
 
     fn progress(&self) -> Vec<FollowerProgress> {
         self.mirror.progress.clone()
-    }
-
-    fn lacks_snapshots(&self) -> Option<&'static str> {
-        if self.mirror.declaration.own_snapshots {
-            return Some("it takes snapshots only by itself");
-        }
-        (!self.mirror.declaration.takes_snapshots())
-            .then_some("its program does not list \"snapshots\" in `supports`")
-    }
-
-    fn take_own_snapshot(&mut self) -> Option<Result<(), Refusal>> {
-        let is_asked = self.mirror.declaration.own_snapshots && self.supports(Extra::TakeSnapshot);
-        is_asked.then(|| self.do_or_refuse(&ProgramInput::TakeSnapshot(true)))
     }
 
     fn wants_snapshot(&self) -> bool {
@@ -402,5 +357,68 @@ impl Adapter for Piped {
 
     fn render(bytes: &[u8], command: &dyn Fn(&[u8]) -> String) -> String {
         rendering::message(bytes, command)
+    }
+
+    fn internals(&self) -> &dyn Internals {
+        self
+    }
+
+    fn internals_mut(&mut self) -> &mut dyn Internals {
+        self
+    }
+}
+
+impl Internals for Piped {
+    fn forget_leader(&mut self) -> Option<Result<(), Refusal>> {
+        if let Err(refusal) = self.require_support(Extra::ForgetLeader) {
+            return Some(Err(refusal));
+        }
+        // A program may rely on this request meaning that another server has failed.
+        if self.mirror.state.role == Role::Leader && !self.supports(Extra::AnyRole) {
+            return Some(Err(Refusal::Other("it is the leader itself".into())));
+        }
+        Some(self.do_or_refuse(&ProgramInput::ForgetLeader(true)))
+    }
+
+    fn applies_later(&self) -> bool {
+        self.supports(Extra::ApplyLater)
+    }
+
+    fn may_install_snapshot(&self) -> bool {
+        !self.mirror.snapshots.offered.is_empty()
+    }
+
+    fn lacks_snapshots(&self) -> Option<&'static str> {
+        if self.mirror.declaration.own_snapshots {
+            return Some("it takes snapshots only by itself");
+        }
+        (!self.mirror.declaration.takes_snapshots())
+            .then_some("its program does not list \"snapshots\" in `supports`")
+    }
+
+    fn take_own_snapshot(&mut self) -> Option<Result<(), Refusal>> {
+        let is_asked = self.mirror.declaration.own_snapshots && self.supports(Extra::TakeSnapshot);
+        is_asked.then(|| self.do_or_refuse(&ProgramInput::TakeSnapshot(true)))
+    }
+
+    fn own_state(&self) -> u128 {
+        self.mirror.applied.own_digest
+    }
+
+    fn threads(&mut self) -> Option<&mut dyn Threads> {
+        Some(self)
+    }
+}
+
+impl Threads for Piped {
+    fn preemption(&mut self) -> &mut Preemption {
+        &mut self.mirror.preemption
+    }
+
+    fn stacks(&mut self) -> Vec<Thread> {
+        if self.supports(Extra::Threads) {
+            self.ask(&ProgramInput::Threads(true));
+        }
+        mem::take(&mut self.mirror.threads)
     }
 }

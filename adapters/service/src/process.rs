@@ -7,7 +7,7 @@ use std::{collections::BTreeMap, fmt::Display, mem, panic::panic_any, rc::Rc, ti
 
 use wavetank_process::{
     Boot, Context, Control, CrashCause, CrashInfo, Input, Label, LastError, LocalTime, Observation, Output,
-    Process, Service, Unsupported,
+    Process, Service, ServiceProcess, Threads, Unsupported,
     counter::Counter,
     log_line::{level_of, template_of, without_colours},
     logging::{self, Level, Line},
@@ -588,17 +588,35 @@ impl Process for Supervisor {
         None
     }
 
-    fn service_status(&self) -> Option<Status> {
+    fn digest(&self) -> u128 {
+        self.linux.as_ref().map_or(0, Linux::digest).into()
+    }
+
+    fn contents(&self) -> BTreeMap<String, String> {
+        self.status.as_ref().and_then(|status| status.state.as_ref()).map(State::entries).unwrap_or_default()
+    }
+
+    fn threads(&mut self) -> Option<&mut dyn Threads> {
+        Some(self)
+    }
+
+    fn as_service(&self) -> Option<&dyn ServiceProcess> {
+        Some(self)
+    }
+
+    fn as_service_mut(&mut self) -> Option<&mut dyn ServiceProcess> {
+        Some(self)
+    }
+}
+
+impl ServiceProcess for Supervisor {
+    fn status(&self) -> Option<Status> {
         let Sample { is_leader, applied, state } = self.status.as_ref()?;
         Some(Status {
             is_leader: *is_leader && self.child.is_some(),
             applied: LogIndex(*applied),
             state: state.as_ref().map(State::digest),
         })
-    }
-
-    fn threads(&mut self) -> Vec<Thread> {
-        self.child.as_mut().map_or_else(|| self.last_threads.clone(), |child| child.threads())
     }
 
     fn instruct(&mut self, instruction: Instruction) {
@@ -622,18 +640,6 @@ impl Process for Supervisor {
         mem::take(&mut self.logged)
     }
 
-    fn digest(&self) -> u128 {
-        self.linux.as_ref().map_or(0, Linux::digest).into()
-    }
-
-    fn contents(&self) -> BTreeMap<String, String> {
-        self.status.as_ref().and_then(|status| status.state.as_ref()).map(State::entries).unwrap_or_default()
-    }
-
-    fn preemption(&mut self) -> Option<&mut Preemption> {
-        Some(&mut self.preemption)
-    }
-
     fn syncs_in_background(&self) -> bool {
         true
     }
@@ -648,5 +654,15 @@ impl Process for Supervisor {
 
     fn last_error(&self) -> Option<&LastError> {
         self.last_error.as_ref()
+    }
+}
+
+impl Threads for Supervisor {
+    fn preemption(&mut self) -> &mut Preemption {
+        &mut self.preemption
+    }
+
+    fn stacks(&mut self) -> Vec<Thread> {
+        self.child.as_mut().map_or_else(|| self.last_threads.clone(), |child| child.threads())
     }
 }

@@ -26,9 +26,14 @@ pub(super) struct Backlog {
     has_waited: bool,
 }
 
+/// Whether this implementation lets the replica delay applying its entries.
+pub(super) fn applies_later<A: Adapter>(raft: &A) -> bool {
+    A::APPLIES_LATER || raft.internals().applies_later()
+}
+
 impl Backlog {
     pub(super) fn new(raft: &impl Adapter, boot: &Boot, tick: u64) -> Self {
-        let max_busy_ticks = boot.options.tuning.max_busy_ticks.filter(|_| raft.applies_later()).unwrap_or(0);
+        let max_busy_ticks = boot.options.tuning.max_busy_ticks.filter(|_| applies_later(raft)).unwrap_or(0);
         Self { entries: VecDeque::new(), max_busy_ticks, tick, busy_until: LocalTime(0), has_waited: false }
     }
 

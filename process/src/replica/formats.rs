@@ -80,12 +80,15 @@ impl<A: Adapter, S: StateMachine> Running<A, S> {
         }
         let common = self.common_format();
         self.raise_format(common, context);
-        self.raft.use_format(common);
+        self.raft.internals_mut().use_format(common);
         let pause = boot.options.election_timeout_ticks.saturating_mul(2 * tick);
         let is_known = S::FORMAT <= self.machine.read_by(self.id);
         let announcement = if is_known { None } else { S::announcement(self.id, boot.incarnation) };
-        let is_done = announcement
-            .is_none_or(|(request, command)| self.raft.pass_on(frame_command(request, &command)).is_ok());
+        let is_done = announcement.is_none_or(|(request, command)| {
+            let command = frame_command(request, &command);
+            let passed_on = self.raft.internals_mut().pass_on(&command);
+            passed_on.unwrap_or_else(|| self.raft.propose(command)).is_ok()
+        });
         if is_done {
             self.announce_at = context.now().after(pause);
         }

@@ -53,7 +53,7 @@ impl<A: Adapter, S: StateMachine> Running<A, S> {
         if self.backlog.has_waited() {
             context.emit(Output::Reached { branch: branches::CHANGE_APPLIED_LATER });
         }
-        self.machine.members_changed(&self.raft.change_context());
+        self.machine.members_changed(&self.raft.internals().change_context());
         let Some((before, after)) = before.zip(self.raft.configuration()) else { return Ok(()) };
         for branch in reached(&before, &after) {
             context.emit(Output::Reached { branch });

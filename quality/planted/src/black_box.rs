@@ -7,7 +7,7 @@ use std::{collections::BTreeMap, io::Write as _, sync::Arc};
 
 use wavetank_process::{
     BlackBox, Boot, Choose, Context, Control, Declaration, Input, Label, LocalTime, Observation, Outcome,
-    Output, Process, Role, Service, branches, fs,
+    Output, Process, Role, Service, ServiceProcess, branches, fs,
     raft_core::{LogIndex, MemberChange},
     service::{Instruction, Notice, Pending, Status},
     service_branches,
@@ -256,7 +256,21 @@ impl Process for HiddenProcess {
         None
     }
 
-    fn service_status(&self) -> Option<Status> {
+    fn contents(&self) -> BTreeMap<String, String> {
+        [("stray".to_owned(), self.stray_number().to_string())].into()
+    }
+
+    fn as_service(&self) -> Option<&dyn ServiceProcess> {
+        Some(self)
+    }
+
+    fn as_service_mut(&mut self) -> Option<&mut dyn ServiceProcess> {
+        Some(self)
+    }
+}
+
+impl ServiceProcess for HiddenProcess {
+    fn status(&self) -> Option<Status> {
         if self.has(Bug::ConstantStatus) {
             return Some(Status { is_leader: false, applied: LogIndex(1), state: Some(0) });
         }
@@ -272,9 +286,5 @@ impl Process for HiddenProcess {
 
     fn take_notices(&mut self) -> Vec<Pending<Notice>> {
         std::mem::take(&mut self.notices)
-    }
-
-    fn contents(&self) -> BTreeMap<String, String> {
-        [("stray".to_owned(), self.stray_number().to_string())].into()
     }
 }

@@ -12,7 +12,7 @@ use std::{
 
 use wavetank_process::{
     BlackBox, Boot, Context, Declaration, Input, LocalTime, Observation, Outcome, Output, Process, Service,
-    fs, raft_core::NodeId, service::Remains,
+    ServiceProcess, fs, raft_core::NodeId, service::Remains,
 };
 use wavetank_sim::{
     black_box,
@@ -157,6 +157,16 @@ impl Process for Store {
         None
     }
 
+    fn as_service(&self) -> Option<&dyn ServiceProcess> {
+        Some(self)
+    }
+
+    fn as_service_mut(&mut self) -> Option<&mut dyn ServiceProcess> {
+        Some(self)
+    }
+}
+
+impl ServiceProcess for Store {
     fn syncs_in_background(&self) -> bool {
         true
     }

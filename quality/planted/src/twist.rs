@@ -7,8 +7,8 @@ use raft_core::{
     ConfChange, Configuration, EntryId, Envelope, LogIndex, LogSlice, NodeId, SnapshotMeta, SnapshotOutcome,
 };
 use wavetank_process::{
-    Adapter, Boot, Description, Observation, Outputs, Recovered, Refusal, RequestId, Semantics, StateHasher,
-    raft_core,
+    Adapter, Boot, Description, Internals, Observation, Outputs, Recovered, Refusal, RequestId, Semantics,
+    StateHasher, raft_core,
 };
 use wavetank_raft_core::RaftCore;
 
@@ -194,10 +194,6 @@ impl Adapter for Twisted {
         self.core.step(from, &raft_wire::encode(&envelope))
     }
 
-    fn excuses_peer(&self) -> bool {
-        !self.twist.accuses() || self.core.excuses_peer()
-    }
-
     fn install_snapshot(&mut self, from: NodeId, last: EntryId, bytes: &[u8]) -> Result<(), String> {
         let mut envelope =
             raft_wire::decode(self.twist.unpacked(bytes)).map_err(|error| error.to_string())?;
@@ -225,16 +221,8 @@ impl Adapter for Twisted {
         self.core.report_snapshot(peer, outcome);
     }
 
-    fn use_format(&mut self, format: u8) {
-        self.twist.use_format(format);
-    }
-
     fn propose(&mut self, command: Bytes) -> Result<(), Refusal> {
         self.twist.propose(&mut self.core, command)
-    }
-
-    fn pass_on(&mut self, command: Bytes) -> Result<(), Refusal> {
-        self.core.pass_on(command)
     }
 
     fn read(&mut self, id: RequestId) -> Result<(), Refusal> {
@@ -247,10 +235,6 @@ impl Adapter for Twisted {
 
     fn transfer(&mut self, to: NodeId) -> Result<(), Refusal> {
         self.twist.transfer(&mut self.core, to)
-    }
-
-    fn forget_leader(&mut self) -> Result<(), Refusal> {
-        self.core.forget_leader()
     }
 
     fn report_unreachable(&mut self, peer: NodeId) -> Result<(), Refusal> {
@@ -318,5 +302,31 @@ impl Adapter for Twisted {
 
     fn render(bytes: &[u8], command: &dyn Fn(&[u8]) -> String) -> String {
         RaftCore::render(of_any_version(bytes), command)
+    }
+
+    fn internals(&self) -> &dyn Internals {
+        self
+    }
+
+    fn internals_mut(&mut self) -> &mut dyn Internals {
+        self
+    }
+}
+
+impl Internals for Twisted {
+    fn excuses_peer(&self) -> bool {
+        !self.twist.accuses() || self.core.excuses_peer()
+    }
+
+    fn use_format(&mut self, format: u8) {
+        self.twist.use_format(format);
+    }
+
+    fn pass_on(&mut self, command: &Bytes) -> Option<Result<(), Refusal>> {
+        self.core.pass_on(command)
+    }
+
+    fn forget_leader(&mut self) -> Option<Result<(), Refusal>> {
+        self.core.forget_leader()
     }
 }

@@ -219,8 +219,8 @@ impl SimulatedServer {
     }
 
     pub(super) fn instruct(&mut self, instruction: Instruction) {
-        if let Some(process) = self.process_mut() {
-            process.instruct(instruction);
+        if let Some(service) = self.process_mut().and_then(|process| process.as_service_mut()) {
+            service.instruct(instruction);
         }
     }
 

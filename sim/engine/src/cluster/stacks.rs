@@ -22,7 +22,8 @@ pub(super) fn stacks(server: &mut SimulatedServer, now: Time) -> Stacks {
     let now = server.clock.read(now).0;
     let mut stacks = Stacks::new();
     // A subprocess that fails now must not cost the report.
-    let threads = server.process_mut().and_then(|process| panics::catch(|| process.threads()).ok());
+    let threads = server.process_mut().and_then(|process| process.threads());
+    let threads = threads.and_then(|threads| panics::catch(|| threads.stacks()).ok());
     for thread in threads.unwrap_or_default() {
         let waited = Span::from_nanos(now.saturating_sub(thread.since));
         stacks.push((thread, waited));

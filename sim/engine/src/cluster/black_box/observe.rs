@@ -166,7 +166,8 @@ fn take_notice(notice: &Notice, service: &Service, server: &mut SimulatedServer,
 }
 
 fn read_status(server: &SimulatedServer, world: &mut World) {
-    let shown = server.inspect(|process| Some((process.digest(), process.service_status())));
+    let shown =
+        server.inspect(|process| Some((process.digest(), process.as_service().and_then(|it| it.status()))));
     let Some((digest, status)) = shown.filter(|_| server.status().hears()) else { return };
     world.journal.absorb(halves(digest));
     if let Some(status) = status {

@@ -212,7 +212,7 @@ fn own_error(cluster: &Cluster, kind: &str, blamed: &[NodeId], rules: Rules) -> 
 }
 
 fn last_error(cluster: &Cluster, server: NodeId) -> Option<LastError> {
-    cluster.simulated[server].inspect(|process| process.last_error().cloned())
+    cluster.simulated[server].inspect(|process| process.as_service()?.last_error().cloned())
 }
 
 /// Passes the history to the user's check.

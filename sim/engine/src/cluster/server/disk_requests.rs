@@ -82,7 +82,7 @@ impl SimulatedServer {
     /// Tells the disk how the process uses it. A process may not know this before its first input.
     pub(super) fn adapt_disk(&mut self) {
         if let Some(process) = self.process() {
-            self.disk.syncs_in_background = process.syncs_in_background();
+            self.disk.syncs_in_background = process.as_service().is_some_and(|it| it.syncs_in_background());
             self.disk.has_holes = self.files().is_some_and(|files| files.allows_large_files());
         }
     }

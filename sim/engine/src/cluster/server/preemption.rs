@@ -74,7 +74,10 @@ impl SimulatedServer {
     }
 
     fn preemption(&mut self) -> Option<&mut Preemption> {
-        if self.software.declared().is_preemptible { self.process_mut()?.preemption() } else { None }
+        if !self.software.declared().is_preemptible {
+            return None;
+        }
+        Some(self.process_mut()?.threads()?.preemption())
     }
 
     /// Tells the process whether it can stop looking for threads to hold.

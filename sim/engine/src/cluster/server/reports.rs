@@ -27,7 +27,7 @@ pub(super) struct Reports {
 impl Reports {
     /// Takes the notices of an input.
     pub(super) fn collect_notices(&mut self, process: &mut dyn Process) {
-        let notices = process.take_notices();
+        let notices = process.as_service_mut().map(|it| it.take_notices()).unwrap_or_default();
         // Only a service has any.
         if !notices.is_empty() || !self.notices.is_empty() {
             self.notices = notices.into();
@@ -37,7 +37,7 @@ impl Reports {
 
     /// Takes the log lines of an input. After a panic all are due, since the run ends before the file operations.
     pub(super) fn collect_log(&mut self, process: &mut dyn Process, has_panicked: bool) {
-        self.log_lines = process.take_log().into();
+        self.log_lines = process.as_service_mut().map(|it| it.take_log()).unwrap_or_default().into();
         if has_panicked {
             self.log_lines.iter_mut().for_each(|line| line.file_operations = 0);
         }

@@ -12,7 +12,7 @@ impl SimulatedServer {
     /// when it halted.
     pub(super) fn orphan_sockets(&mut self) {
         if self.status().hears() && self.process().is_some() {
-            self.orphaned_sockets = self.inspect(|process| process.remains());
+            self.orphaned_sockets = self.inspect(|process| process.as_service()?.remains());
         }
     }
 

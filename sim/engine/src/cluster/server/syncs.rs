@@ -1,4 +1,4 @@
-//! Tracks the syncs of a process that [does not wait](wavetank_process::Process::syncs_in_background) for them.
+//! Tracks the syncs of a process that [does not wait](wavetank_process::ServiceProcess::syncs_in_background) for them.
 
 use wavetank_process::{
     disk::RequestId,
@@ -51,7 +51,8 @@ impl SimulatedServer {
     /// Counts a sync, and returns whether the process waits for it.
     pub(super) fn begins_blocking_sync(&mut self) -> bool {
         self.running().syncs.begun += 1;
-        let waits = self.process().is_some_and(|process| process.waits_for_sync(self.begun_syncs()));
+        let service = self.process().and_then(|process| process.as_service());
+        let waits = service.is_some_and(|service| service.waits_for_sync(self.begun_syncs()));
         let is_blocking = waits || !self.disk.syncs_in_background;
         self.running().syncs.is_blocking = is_blocking;
         is_blocking
