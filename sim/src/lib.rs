@@ -16,7 +16,7 @@
 //! 1. Running many [`random`] simulations.
 //! 2. Explaining a [`failure`]: summarising the run, shrinking it, and finding its turning point.
 
-#![allow(missing_docs, reason = "the crate is internal, and obvious names need none")]
+#![expect(missing_docs, reason = "the crate is internal, and obvious names need none")]
 
 pub mod cluster;
 pub mod signature;

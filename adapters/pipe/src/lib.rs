@@ -7,7 +7,7 @@
 //! persists it, and passes it back to the program when a server restarts. Entries that the program
 //! reports as committed only count as committed once they are durable on this server.
 
-#![allow(missing_docs, reason = "the crate is internal, and obvious names need none")]
+#![expect(missing_docs, reason = "the crate is internal, and obvious names need none")]
 
 // The lines.
 mod text;

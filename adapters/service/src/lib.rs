@@ -9,7 +9,7 @@
 //!
 //! Only the `wavetank` command uses this crate, and its interface may change in any version.
 
-#![allow(missing_docs, reason = "the crate is internal, and obvious names need none")]
+#![expect(missing_docs, reason = "the crate is internal, and obvious names need none")]
 
 mod parts;
 mod cores;

@@ -20,7 +20,7 @@
 //! 8. [Model checking](exhaustive), which explores every possible run within a small scope.
 //! 9. `black_box`, which turns a service into an implementation, and brings its clients.
 
-#![allow(missing_docs, reason = "the crate is internal, and obvious names need none")]
+#![expect(missing_docs, reason = "the crate is internal, and obvious names need none")]
 
 pub mod environment;
 pub mod checking;
