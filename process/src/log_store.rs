@@ -8,10 +8,7 @@ use raft_wal::{
     disk::{DiskResult, Request, RequestId},
 };
 
-use crate::{
-    adapter::{Persist, Recovered},
-    options::Tuning,
-};
+use crate::adapter::{Persist, Recovered};
 
 /// A log store's handle to the disk. It assigns ids to requests and queues them until the replica
 /// submits them.
@@ -71,9 +68,6 @@ pub struct StoreError(pub String);
 /// installed by a write, recorded in the log by [`name_snapshot`](Self::name_snapshot), or
 /// discarded.
 pub trait LogStore: Default + 'static {
-    /// Applies the server's settings. This is called before the store is opened.
-    fn configure(&mut self, _tuning: &Tuning) {}
-
     /// Starts reading the data written by earlier incarnations. The store reports
     /// [`StoreEvent::Recovered`] when it has finished.
     fn open(&mut self, disk: &mut DiskQueue);

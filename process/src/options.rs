@@ -77,16 +77,13 @@ pub struct Tuning {
     /// it. Like `max_busy_ticks`, this is meant for simulations, and only affects implementations
     /// that [allow it](crate::Adapter::APPLIES_LATER).
     pub snapshots_at_term_end: bool,
-    /// Leave this disabled. It exists only so that old saved runs, which lack this field, replay
-    /// unchanged. If enabled, the built-in log syncs its file on opening but does not rewrite the
-    /// unsynced data, which can lose data after a failed sync.
-    #[serde(default = "saved_before")]
-    pub trusts_second_sync: bool,
+    /// Has no effect. Old saved runs have this setting, so it is read and ignored.
+    #[serde(skip_serializing, deserialize_with = "ignore_flag")]
+    pub trusts_second_sync: (),
 }
 
-/// The value of [`Tuning::trusts_second_sync`] for files that do not have it.
-fn saved_before() -> bool {
-    true
+fn ignore_flag<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<(), D::Error> {
+    <bool as serde::Deserialize>::deserialize(deserializer).map(drop)
 }
 
 /// Controls when a [`Replica`](crate::Replica) takes snapshots, how many entries it retains after

@@ -12,7 +12,6 @@ use raft_wal::{
 use crate::{
     adapter::{Persist, Recovered, StoredSnapshot},
     log_store::{DiskQueue, LogStore, StoreError, StoreEvent},
-    options::Tuning,
 };
 
 /// A log store backed by `raft-wal`. Each [`Persist`] is written as one record, and therefore as
@@ -20,8 +19,6 @@ use crate::{
 #[derive(Clone, Debug, Default)]
 pub struct WalStore {
     state: State,
-    /// See [`Tuning::trusts_second_sync`].
-    trusts_second_sync: bool,
     /// The values that were recovered, until they are taken.
     recovered_values: Values,
     /// Changes of values, each with the number of the write that is to make it.
@@ -54,14 +51,8 @@ impl LogStore for WalStore {
         Some(self.clone())
     }
 
-    fn configure(&mut self, tuning: &Tuning) {
-        self.trusts_second_sync = tuning.trusts_second_sync;
-    }
-
     fn open(&mut self, disk: &mut DiskQueue) {
-        let opening = Opening::start(|request| disk.submit(request));
-        let opening = if self.trusts_second_sync { opening.trusting_second_sync() } else { opening };
-        self.state = State::Opening(opening);
+        self.state = State::Opening(Opening::start(|request| disk.submit(request)));
     }
 
     /// # Panics

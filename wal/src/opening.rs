@@ -24,8 +24,6 @@ pub struct Opening {
     /// The open request.
     id: RequestId,
     step: Step,
-    /// Whether nothing is written again: see [`trusting_second_sync`](Self::trusting_second_sync).
-    trusts_second_sync: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -105,15 +103,7 @@ impl Opening {
     /// Starts opening a log by submitting a request to read the first file.
     pub fn start(submit: impl FnOnce(Request) -> RequestId) -> Self {
         let id = submit(read(LogFile::First.name()));
-        Self { id, step: Step::ReadingFirst, trusts_second_sync: false }
-    }
-
-    /// Syncs the recovered data without rewriting it first, as earlier versions did. This can lose
-    /// data after a failed sync. Only use it to replay simulated runs that were recorded with those
-    /// versions.
-    #[must_use]
-    pub fn trusting_second_sync(self) -> Self {
-        Self { trusts_second_sync: true, ..self }
+        Self { id, step: Step::ReadingFirst }
     }
 
     /// Handles a response from the disk.
@@ -131,9 +121,6 @@ impl Opening {
         if id != self.id {
             return Err(WalError::UnexpectedAnswer { id });
         }
-        let trusts_second_sync = self.trusts_second_sync;
-        let pending =
-            |request, step| Ok(Progress::Pending(Self { id: submit(request), step, trusts_second_sync }));
         let (request, step) = match (self.step, response) {
             (Step::ReadingFirst, Response::Read(first)) => {
                 (read(LogFile::Second.name()), Step::ReadingSecond { first })
@@ -141,7 +128,7 @@ impl Opening {
             (Step::ReadingSecond { first }, Response::Read(second)) => {
                 let found = Found::new(recover([&first, &second])?, [&first, &second]);
                 match found.contents.snapshot() {
-                    None => found.make_durable(trusts_second_sync),
+                    None => found.make_durable(),
                     Some(named) => {
                         let file = snapshot_file(named.place.slot);
                         read_on(found, file, BytesMut::new())
@@ -152,7 +139,7 @@ impl Opening {
                 let is_last = (piece.len() as u64) < snapshot_file::piece_at(read.len() as u64);
                 read.extend_from_slice(&piece);
                 if is_last {
-                    found.with_snapshot(&read.freeze())?.make_durable(trusts_second_sync)
+                    found.with_snapshot(&read.freeze())?.make_durable()
                 } else {
                     read_on(found, file, read)
                 }
@@ -162,14 +149,13 @@ impl Opening {
             (Step::Rewriting(found), Response::Written) => (found.sync_log(), Step::Syncing(found)),
             (Step::Syncing(found), Response::Synced) => match found.contents.other {
                 Beginning::Sound => return Ok(found.open()),
-                Beginning::Cleared if trusts_second_sync => found.sync_move(),
                 Beginning::Torn | Beginning::Cleared => found.clear_move(),
             },
             (Step::ClearingMove(found), Response::Written) => found.sync_move(),
             (Step::SyncingMove(found), Response::Synced) => return Ok(found.open()),
             _ => return Err(WalError::UnexpectedAnswer { id }),
         };
-        pending(request, step)
+        Ok(Progress::Pending(Self { id: submit(request), step }))
     }
 }
 
@@ -192,15 +178,8 @@ impl Found {
         Ok(Self { snapshot: Some(snapshot), ..self })
     }
 
-    fn make_durable(self, trusts_second_sync: bool) -> (Request, Step) {
+    fn make_durable(self) -> (Request, Step) {
         let Contents { end, torn_len, .. } = self.contents;
-        if trusts_second_sync {
-            let zeros = Bytes::from(vec![0; torn_len as usize]);
-            return match torn_len {
-                0 => (self.sync_log(), Step::Syncing(self)),
-                _ => (Request::Write { file: self.log(), offset: end, bytes: zeros }, Step::Rewriting(self)),
-            };
-        }
         if torn_len == 0 {
             return self.rewrite();
         }

@@ -7,8 +7,7 @@
 //! occur.
 //!
 //! New versions of wavetank only add settings, so every version can read files from earlier
-//! versions. A setting that is missing from a file takes its default, or the value that was in
-//! effect before the setting was introduced. Unknown settings are rejected.
+//! versions. A setting that is missing from a file takes its default. Unknown settings are rejected.
 
 use ron::ser::PrettyConfig;
 use serde::{Deserialize, Serialize};

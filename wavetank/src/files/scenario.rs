@@ -355,8 +355,6 @@ pub(crate) fn parse_script(path: &str, source: &str) -> Result<Scenario, Mistake
     let may_title = "cannot parse the `may` section";
     let may = file.may.map(|raw| parse_part::<May>(path, source, raw, may_title)).transpose()?;
     let mut cluster = file.cluster;
-    // Only old saved runs need this.
-    cluster.tuning.trusts_second_sync = false;
     cluster.clients = cluster.clients.saturating_add(may.as_ref().map_or(0, |(may, _)| may.clients()));
     let (seed, seed_place) = file.seed.map(|raw| parse_part(path, source, raw, title)).transpose()?.unzip();
     let mut scenario = Scenario {

@@ -189,24 +189,22 @@ fn a_run_that_was_saved_is_the_same_run() {
     }
 }
 
-/// Since a log writes again what it reads, a server that starts asks its disk for more than the list
-/// answers.
 #[test]
-fn a_run_that_an_earlier_version_has_saved_is_the_same_run() {
+fn a_saved_run_with_the_settings_of_an_earlier_version_is_the_same_run() {
     let program = implementation::built_in().remove(0);
-    let mut options = RunOptions::choose(&*program, &mut Choices::new(Random::new(2)));
-    options.cluster.raft.tuning.trusts_second_sync = true;
+    let options = RunOptions::choose(&*program, &mut Choices::new(Random::new(2)));
     let keep = Keep { recording: true, ..Keep::default() };
     let programs = [program];
     let report = run::run(&options, Subject::new(&programs), 2, keep);
+    // Only a server that starts again opens a log with data.
     assert!(report.recording.iter().any(|entry| matches!(entry.action, Action::Start { .. })));
     let text = SavedRun::of(options, &report).to_text();
-    let is_same = |text: &str| {
-        let saved = SavedRun::parse("run.ron", text).unwrap();
-        saved.is(&saved.replay(Subject::new(&programs), Keep::default()).unwrap())
-    };
-    assert!(is_same(&text.replace("trusts_second_sync: true,", "")));
-    assert!(!is_same(&text.replace("trusts_second_sync: true", "trusts_second_sync: false")));
+    for (present, earlier) in [("tuning: (", "tuning: (trusts_second_sync: true,"), ("cluster: (", "tank: (")]
+    {
+        assert!(text.contains(present), "{text}");
+        let saved = SavedRun::parse("run.ron", &text.replace(present, earlier)).unwrap();
+        assert!(saved.is(&saved.replay(Subject::new(&programs), Keep::default()).unwrap()), "{earlier}");
+    }
 }
 
 /// One thing of each kind is left out. It may make no difference (a timer that would have been set anew), but not each of

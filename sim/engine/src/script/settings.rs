@@ -126,9 +126,7 @@ impl Default for ScenarioCluster {
 impl ScenarioCluster {
     /// Creates the settings that correspond to a run's cluster options.
     pub fn of(cluster: &ClusterOptions) -> Self {
-        let mut raft = cluster.raft.clone();
-        // Only old saved runs need this.
-        raft.tuning.trusts_second_sync = false;
+        let raft = cluster.raft.clone();
         Self {
             voters: cluster.voters,
             learners: cluster.learners,
