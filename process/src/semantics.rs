@@ -116,20 +116,15 @@ pub enum LastingFault {
     /// despite the load (paper, §5.3 and §7).
     Load,
     /// Some links between servers stay cut in both directions, including one of the leader's. The
-    /// cluster must serve clients if some server reaches a majority that would vote for it. This
-    /// fault is not in [`ALL`](Self::ALL).
+    /// cluster must serve clients if some server reaches a majority that would vote for it.
     CutLinks,
 }
 
 impl LastingFault {
-    /// All lasting faults of whole servers. Adapters declare their faults with this list, so it
-    /// never grows.
-    pub const ALL: &[Self] = Self::DRAWN.split_at(Self::CutLinks as usize).0;
-
     /// All lasting faults. Seeds select a fault by its position, so new ones must be added at the
     /// end.
     #[doc(hidden)] // Internal.
-    pub const DRAWN: &[Self] = &[
+    pub const ALL: &[Self] = &[
         Self::HangingDisk,
         Self::SlowDisk,
         Self::Deaf,

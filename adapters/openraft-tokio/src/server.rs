@@ -170,7 +170,8 @@ impl<A: Application> wavetank_tokio::Application for Server<A> {
 
     /// By default, a leader that hears no other server does not step down.
     fn endures() -> BTreeSet<LastingFault> {
-        LastingFault::ALL.iter().copied().filter(|fault| *fault != LastingFault::Deaf).collect()
+        use LastingFault::{BadLink, BusyStateMachine, HangingDisk, Load, Mute, Pauses, SlowDisk};
+        [HangingDisk, SlowDisk, Mute, BadLink, Pauses, BusyStateMachine, Load].into()
     }
 
     fn declare(declaration: &mut Declaration) {

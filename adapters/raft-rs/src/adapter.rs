@@ -70,7 +70,8 @@ impl Adapter for RaftRs {
 
     /// A leader whose disk hangs leads on, and applies nothing.
     fn endures(_program: &str) -> BTreeSet<LastingFault> {
-        LastingFault::ALL.iter().copied().filter(|fault| *fault != LastingFault::HangingDisk).collect()
+        use LastingFault::{BadLink, BusyStateMachine, Deaf, Load, Mute, Pauses, SlowDisk};
+        [SlowDisk, Deaf, Mute, BadLink, Pauses, BusyStateMachine, Load].into()
     }
 
     fn start(boot: &Boot, recovered: Recovered) -> Result<Self, String> {

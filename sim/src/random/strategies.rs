@@ -53,7 +53,7 @@ pub fn run_options(model: &FaultModel) -> impl Strategy<Value = RunOptions> + us
         }
         // These need a declaration or a feature, which the implementation may lack.
         (chosen.empty_rejoins, chosen.unreachable_reports) = (0, 0);
-        if (wavetank_process::LastingFault::ALL.len() as u64) < chosen.lasting_fault {
+        if chosen.lasting_fault() == Some(wavetank_process::LastingFault::CutLinks) {
             chosen.lasting_fault = 0;
         }
         RunOptions {

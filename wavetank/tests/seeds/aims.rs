@@ -7,9 +7,9 @@ use wavetank::{
     implementation::{self, Audit, Implementation},
 };
 use wavetank_process::{Boot, Declaration, Description, Process};
-use wavetank_sim::failure::story::Stall;
 use wavetank_sim::{
     choices::{Choices, Random},
+    failure::story::Stall,
     run::{self, Keep, Report, Verdict},
     swarm::RunOptions,
     time::Span,
@@ -121,6 +121,6 @@ fn a_model_without_crashes_restarts_no_server_in_its_recovery_phase() {
 
 #[test]
 fn every_lasting_fault_can_be_drawn() {
-    let all = 1..=wavetank_process::LastingFault::DRAWN.len() as u64;
+    let all = 1..=wavetank_process::LastingFault::ALL.len() as u64;
     assert_eq!(FaultModel::default().lasting_fault, Amount::Sometimes(all));
 }

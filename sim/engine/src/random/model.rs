@@ -227,7 +227,7 @@ macro_rules! table {
                     $($name => Some(FaultKind::$kind.applies_to(program)),)+
                     $($rate_name => Some(offers_all(program, &[$(Capability::$rate_need),*])),)+
                     _ => {
-                        let lasting = LastingFault::DRAWN.iter().find(|lasting| lasting.name() == fault)?;
+                        let lasting = LastingFault::ALL.iter().find(|lasting| lasting.name() == fault)?;
                         Some(program.declaration().endures.contains(lasting))
                     }
                 }
@@ -270,6 +270,12 @@ macro_rules! table {
                 $(if !FaultKind::$kind.applies_to(program) {
                     self.$fault = 0;
                 })+
+            }
+
+            /// Returns the lasting fault that these amounts select, if any.
+            pub fn lasting_fault(&self) -> Option<LastingFault> {
+                let place = self.lasting_fault.checked_sub(1)?;
+                LastingFault::ALL.get(place as usize).copied()
             }
 
             /// The faults among these amounts.
@@ -356,13 +362,13 @@ impl FaultModel {
     /// Returns every name that reports use for a fault.
     pub fn reported_names() -> Vec<&'static str> {
         let listed = Self::FAULT_NAMES.iter().map(|(name, _)| *name);
-        let lasting = LastingFault::DRAWN.iter().map(|fault| fault.name());
+        let lasting = LastingFault::ALL.iter().map(|fault| fault.name());
         listed.chain(unlisted::ALL.map(|(name, _)| name)).chain(lasting).collect()
     }
 
     /// Describes the fault with this name in reports, by the first sentence of its documentation.
     pub fn describe(fault: &str) -> Option<&'static str> {
-        let is_lasting = LastingFault::DRAWN.iter().any(|lasting| lasting.name() == fault);
+        let is_lasting = LastingFault::ALL.iter().any(|lasting| lasting.name() == fault);
         let fault = if is_lasting { "lasting_fault" } else { fault };
         let (_, text) = Self::DOCUMENTED.iter().chain(&unlisted::ALL).find(|(name, _)| *name == fault)?;
         text.trim().split('.').next()
