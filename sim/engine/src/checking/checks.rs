@@ -66,7 +66,7 @@ use std::{
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use wavetank_process::{
-    Description, Observation, RequestId, Role, StateHasher,
+    ClientId, Description, Observation, RequestId, Role, StateHasher,
     raft_core::{LogIndex, LogSlice, NodeId, Term},
 };
 
@@ -135,6 +135,7 @@ fn leader_of(term: Term, cluster: &[ObservedServer]) -> Option<NodeId> {
 
 /// Something that just happened on a server.
 #[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
 pub enum Fact<'a> {
     /// The state of the process before and after an event. Both states belong to the same
     /// incarnation.
@@ -174,11 +175,14 @@ pub enum Fact<'a> {
     Persisted,
     /// The server crashed, and the surviving contents of its disk are known.
     Crashed,
+    /// The process responded to a client's latest request. Refusals are not passed to checks.
+    Answered(&'a Answer<'a>),
 }
 
 /// The kind of a [`Fact`]. Observations are split into two kinds, depending on whether the state
 /// changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum FactKind {
     /// A [`Fact::Observed`] in which the state changed.
     Changed,
@@ -196,10 +200,12 @@ pub enum FactKind {
     Persisted,
     /// [`Fact::Crashed`].
     Crashed,
+    /// [`Fact::Answered`].
+    Answered,
 }
 
 impl FactKind {
-    const ALL: [Self; 8] = [
+    const ALL: [Self; 9] = [
         Self::Changed,
         Self::Unchanged,
         Self::Recovered,
@@ -208,6 +214,7 @@ impl FactKind {
         Self::Wrote,
         Self::Persisted,
         Self::Crashed,
+        Self::Answered,
     ];
 }
 
@@ -320,6 +327,7 @@ impl Fact<'_> {
             Self::Wrote { .. } => FactKind::Wrote,
             Self::Persisted => FactKind::Persisted,
             Self::Crashed => FactKind::Crashed,
+            Self::Answered(_) => FactKind::Answered,
         }
     }
 
@@ -328,8 +336,13 @@ impl Fact<'_> {
         match self {
             Self::Observed { now, .. } | Self::Recovered { now, .. } => Some(now.term),
             Self::Received { message, .. } | Self::Sent { message, .. } => Some(message.term),
-            Self::Wrote { .. } | Self::Persisted | Self::Crashed => None,
+            Self::Wrote { .. } | Self::Persisted | Self::Crashed | Self::Answered(_) => None,
         }
+    }
+
+    /// The client that gets the response.
+    fn client(&self) -> Option<ClientId> {
+        if let Self::Answered(answer) = self { Some(answer.id.client) } else { None }
     }
 
     /// The server at the other end of the message.
@@ -375,12 +388,6 @@ pub trait Check: Send {
     /// that are not [members](ObservedServer::members).
     fn check(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) -> Finding;
 
-    /// Checks a response that the server at `position` in `cluster` sent to a client.
-    fn check_answer(&mut self, answer: &Answer<'_>, position: usize, cluster: &[ObservedServer]) -> Finding {
-        _ = (answer, position, cluster);
-        Finding::Unconcerned
-    }
-
     /// Returns a copy of this check with the same state, or `None` if it cannot be copied. Copying
     /// speeds up shrinking, because a prefix shared by many runs only has to be executed once.
     fn fork(&self) -> Option<Box<dyn Check>> {
@@ -395,7 +402,7 @@ pub trait Check: Send {
     }
 }
 
-/// A server's response to a client's latest request. Rejections are not passed to checks.
+/// A server's response to a client's latest request.
 #[non_exhaustive]
 pub struct Answer<'a> {
     /// The request ID, which is the same for all attempts.
@@ -463,10 +470,6 @@ pub trait BuiltIn: Clone + Hash + Send + 'static {
     const WANTS_IDLE_SERVERS: bool = false;
 
     fn check(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) -> Finding;
-
-    fn check_answer(&mut self, _: &Answer<'_>, _: usize, _: &[ObservedServer]) -> Finding {
-        Finding::Unconcerned
-    }
 }
 
 impl<C: BuiltIn> Check for C {
@@ -488,10 +491,6 @@ impl<C: BuiltIn> Check for C {
 
     fn check(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) -> Finding {
         BuiltIn::check(self, fact, position, cluster)
-    }
-
-    fn check_answer(&mut self, answer: &Answer<'_>, position: usize, cluster: &[ObservedServer]) -> Finding {
-        BuiltIn::check_answer(self, answer, position, cluster)
     }
 
     fn fork(&self) -> Option<Box<dyn Check>> {

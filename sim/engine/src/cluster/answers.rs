@@ -17,7 +17,7 @@ use wavetank_process::{
 use super::per_server::{PerServer, position};
 use crate::{
     checking::{
-        checks::{self, Answer, CheckSet, Found, ObservedServer, Unhashed},
+        checks::{self, Answer, CheckSet, Fact, Found, ObservedServer, Unhashed},
         members::Members,
     },
     environment::time::{Span, Time},
@@ -220,7 +220,8 @@ impl Answers {
                 has_heard_lately: &has_heard_lately,
                 now,
             };
-            found = checks.check_answer(&answer, position(server), observed);
+            // No fault excuses a wrong response.
+            found = checks.check(&Fact::Answered(&answer), position(server), observed, &|_| false);
         }
         found
     }

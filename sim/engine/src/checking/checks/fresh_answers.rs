@@ -40,13 +40,10 @@ impl BuiltIn for FreshAnswers {
     const NAME: &str = names::FRESH_ANSWERS;
     const INVARIANT: &str = "a response reflects every entry that was committed when the client sent the \
         request, and the server has heard from a majority since then (dissertation, §6.4).";
-    const WANTS: &[FactKind] = &[];
+    const WANTS: &[FactKind] = &[FactKind::Answered];
 
-    fn check(&mut self, _fact: &Fact<'_>, _subject: usize, _cluster: &[ObservedServer]) -> Finding {
-        Finding::Unconcerned
-    }
-
-    fn check_answer(&mut self, answer: &Answer<'_>, position: usize, cluster: &[ObservedServer]) -> Finding {
+    fn check(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) -> Finding {
+        let Fact::Answered(answer) = fact else { return Finding::Unconcerned };
         let server = &cluster[position];
         let client = answer.id.client;
         let finding = match missing_index(answer, server, cluster) {
@@ -188,7 +185,7 @@ mod tests {
             has_heard_lately: &|_| true,
             now: &now,
         };
-        FreshAnswers.check_answer(&answer, 0, &cluster)
+        FreshAnswers.check(&Fact::Answered(&answer), 0, &cluster)
     }
 
     #[test]

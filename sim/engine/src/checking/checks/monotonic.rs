@@ -126,9 +126,10 @@ impl BuiltIn for Monotonic {
                 }
                 Finding::Unconcerned
             }
-            Fact::Recovered { .. } | Fact::Received { .. } | Fact::Wrote { kept: None } => {
-                Finding::Unconcerned
-            }
+            Fact::Recovered { .. }
+            | Fact::Received { .. }
+            | Fact::Wrote { kept: None }
+            | Fact::Answered(_) => Finding::Unconcerned,
         }
     }
 }

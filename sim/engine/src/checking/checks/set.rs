@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use wavetank_process::StateHasher;
 
 use super::{
-    Answer, Check, CheckCounters, Fact, FactKind, Finding, ObservedServer, RuleWarning, ViolationDetails,
-    Warnings, built_in,
+    Check, CheckCounters, Fact, FactKind, Finding, ObservedServer, RuleWarning, ViolationDetails, Warnings,
+    built_in,
 };
 use crate::{
     checking::{design::Design, rules::Consequence},
@@ -138,31 +138,9 @@ impl CheckSet {
                 && let Some(mut found) = self.tolerated.count(&**check, details, counters, &cluster[server])
             {
                 found.details.about = found.details.about.servers(fact.peer()).terms(fact.terms());
+                found.details.about.client = fact.client().or(found.details.about.client);
                 keep_first(&mut first, found);
             }
-        }
-        first
-    }
-
-    /// Shows an answer to every check, in the same way.
-    pub(crate) fn check_answer(
-        &mut self,
-        answer: &Answer<'_>,
-        server: usize,
-        cluster: &[ObservedServer],
-    ) -> Option<Found> {
-        let mut first = None;
-        for (check, counters) in &mut self.checks {
-            let finding = check.check_answer(answer, server, cluster);
-            if matches!(finding, Finding::Unconcerned) {
-                continue;
-            }
-            let Some(details) = counters.count_unless_violated(finding) else { continue };
-            let Some(mut found) = self.tolerated.count(&**check, details, counters, &cluster[server]) else {
-                continue;
-            };
-            found.details.about.client = Some(answer.id.client);
-            keep_first(&mut first, found);
         }
         first
     }
