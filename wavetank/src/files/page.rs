@@ -99,6 +99,8 @@ struct Facts<'a> {
     message: Option<&'a str>,
     /// The servers and indexes that the violation is about, and its rule.
     about: Option<&'a About>,
+    /// How a server breaks that rule, if it does so by doing nothing.
+    omission: Option<invariants::Omission>,
     /// What happened to a service, in plain words.
     headline: Option<String>,
     promise: Option<String>,
@@ -168,6 +170,8 @@ impl<'a> From<&'a Drawing<'a>> for DrawnRun<'a, Event> {
                 facts.check = Some(&violation.check);
                 facts.message = Some(violation.message.trim_end());
                 facts.about = Some(&violation.about);
+                let rule = violation.about.rule.as_deref().and_then(|rule| invariants::find(rule).ok());
+                facts.omission = rule.and_then(|rule| rule.omission);
                 facts.headline = service_report::headline(violation, trace);
                 facts.promise = service_report::invariant(violation, trace)
                     .or_else(|| invariants::of(&violation.check).map(str::to_owned));

@@ -5,7 +5,9 @@
 
 pub use super::checks::{RuleWarning, Warnings};
 use super::checks::{Violation, built_in};
-pub use super::rules::{Level, RULES, Rule, declaration, depends_on_design, find, is_for_scenarios};
+pub use super::rules::{
+    Level, Omission, RULES, Rule, declaration, depends_on_design, find, is_for_scenarios,
+};
 use crate::checking::names;
 
 /// The invariants that the simulator itself checks, without a [`Check`](crate::checks::Check).

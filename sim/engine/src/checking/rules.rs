@@ -11,6 +11,7 @@
 
 use std::collections::BTreeSet;
 
+use serde::Serialize;
 use wavetank_process::Semantics;
 
 use crate::checking::{
@@ -57,12 +58,38 @@ pub struct Rule {
     pub twin: Option<&'static str>,
     /// The declaration with which the checks apply a stricter form of the rule.
     field: Option<Field>,
+    /// Whether a violation fails a run of an implementation that sends snapshots in the chunks of `Replica`,
+    /// although the rule only warns.
+    pub(crate) fails_with_chunks: bool,
+    /// Whether a random run can break this rule although its check is `Liveness`. Only scenarios state the
+    /// other rules of that check.
+    is_liveness_of_runs: bool,
+    /// What the checks no longer notice if the rule may be broken, where that does not follow from its check.
+    cost: Option<&'static str>,
+    /// How a server breaks the rule, if it does so by doing nothing.
+    pub omission: Option<Omission>,
 }
+
+/// What a server fails to do while it breaks a rule of progress.
+#[derive(Clone, Copy, Debug, Serialize)]
+pub struct Omission {
+    /// The words that follow the server's name, such as `does not commit`.
+    pub words: &'static str,
+    /// Whether the other servers that the violation names have done their part.
+    pub is_alone: bool,
+}
+
+const NO_COMMIT: Omission = Omission { words: "does not commit", is_alone: true };
+const NO_ANSWER: Omission = Omission { words: "does not answer", is_alone: false };
+const NO_CAMPAIGN: Omission = Omission { words: "does not campaign", is_alone: false };
+const NO_STEP_DOWN: Omission = Omission { words: "does not step down", is_alone: false };
+
+const LOST_REQUESTS: &str = "A request that is lost is then only noticed if its retries are lost too.";
 
 impl Rule {
     /// Says in a sentence what the checks no longer notice if this rule may be broken.
     pub fn cost_of_allowing(&self) -> &'static str {
-        match self.check {
+        self.cost.unwrap_or(match self.check {
             names::MONOTONIC | names::VOTES | names::PROMISES => {
                 "A server that forgets its promise is then only found if a run leads to a second vote in a \
                  term or to a lost entry, which is much rarer."
@@ -71,12 +98,9 @@ impl Rule {
                 "An unsafe commit is then only found if a run later loses that entry, which is much rarer."
             }
             names::FRESH_ANSWERS => "A stale read is then only found if a client sees an outdated value.",
-            _ if ["stable-leader-answers", "request-answered"].contains(&self.name) => {
-                "A request that is lost is then only noticed if its retries are lost too."
-            }
             names::LINEARIZABILITY => "Clients then cannot take a refusal to mean that nothing has happened.",
             _ => "Delays and needless elections of this kind are then no longer reported.",
-        }
+        })
     }
 
     /// The rule as a part of a sentence.
@@ -107,10 +131,38 @@ impl Rule {
     const fn stricter_with(self, field: Field) -> Self {
         Self { field: Some(field), ..self }
     }
+
+    const fn failing_with_chunks(self) -> Self {
+        Self { fails_with_chunks: true, ..self }
+    }
+
+    const fn also_in_random_runs(self) -> Self {
+        Self { is_liveness_of_runs: true, ..self }
+    }
+
+    const fn costing(self, cost: &'static str) -> Self {
+        Self { cost: Some(cost), ..self }
+    }
+
+    const fn broken_by(self, omission: Omission) -> Self {
+        Self { omission: Some(omission), ..self }
+    }
 }
 
 const fn fails(name: &'static str, check: &'static str, text: &'static str) -> Rule {
-    Rule { name, check, text, level: Level::Fails, condition: None, twin: None, field: None }
+    Rule {
+        name,
+        check,
+        text,
+        level: Level::Fails,
+        condition: None,
+        twin: None,
+        field: None,
+        fails_with_chunks: false,
+        is_liveness_of_runs: false,
+        cost: None,
+        omission: None,
+    }
 }
 
 const fn warns(name: &'static str, check: &'static str, text: &'static str) -> Rule {
@@ -160,7 +212,7 @@ pub const RULES: [Rule; 49] = [
         "deaf-leader-steps-down",
         names::STEP_DOWN,
         "With CheckQuorum, a leader steps down when it loses contact with a quorum.",
-    )
+    ).broken_by(NO_STEP_DOWN)
     .only_with(CheckQuorum)
     .stricter_with(STEPS_DOWN_AS_ETCD),
     fails(
@@ -241,12 +293,12 @@ pub const RULES: [Rule; 49] = [
         "snapshot-needed",
         names::CATCH_UP,
         "A leader does not keep sending snapshots to a follower that does not need one.",
-    ),
+    ).failing_with_chunks(),
     fails(
         "request-answered",
         names::LIVENESS,
         "In the absence of faults, a leader either answers or rejects every request.",
-    )
+    ).also_in_random_runs().costing(LOST_REQUESTS).broken_by(NO_ANSWER)
     .stricter_with(ANSWERS_EVERY_REQUEST),
     // Some designs leave this to the operator's timeout.
     warns(
@@ -254,7 +306,7 @@ pub const RULES: [Rule; 49] = [
         names::LIVENESS,
         "A server that is not the leader completes or refuses an operator request within two election \
          timeouts.",
-    ),
+    ).also_in_random_runs(),
     fails("refusal-final", names::LINEARIZABILITY, "A write that a server has refused never takes effect."),
     // The state machine may have ignored the command.
     warns(
@@ -267,30 +319,30 @@ pub const RULES: [Rule; 49] = [
         "isolated-leader-steps-down",
         names::STEP_DOWN,
         "With CheckQuorum, a leader without a quorum steps down, whatever its heartbeat interval.",
-    )
+    ).broken_by(NO_STEP_DOWN)
     .only_with(CheckQuorum)
     .twin_of("deaf-leader-steps-down"),
     fails(
         "acknowledged-committed",
         names::PROGRESS,
         "A leader commits an entry of its term that a quorum has acknowledged, even if it waits for its next heartbeat.",
-    ),
+    ).broken_by(NO_COMMIT),
     // Some leaders commit in batches, at their heartbeats.
     warns(
         "commit-prompt",
         names::PROGRESS,
         "A leader commits an entry of its term as soon as a quorum has acknowledged it.",
-    )
+    ).broken_by(NO_COMMIT)
     .twin_of("acknowledged-committed"),
     fails(
         "stable-leader-answers",
         names::PROGRESS,
         "A request or a forwarded read that reaches a stable leader is answered or refused if the messages \
          arrive.",
-    )
+    ).costing(LOST_REQUESTS).broken_by(NO_ANSWER)
     .twin_of("request-answered"),
     // Witnesses never campaign, and voters of low priority wait.
-    warns("voter-campaigns", names::PROGRESS, "A voter that hears from no leader campaigns.")
+    warns("voter-campaigns", names::PROGRESS, "A voter that hears from no leader campaigns.").broken_by(NO_CAMPAIGN)
         .only_with(PromptElections)
         .twin_of("leader-replaced"),
     warns(
@@ -392,8 +444,7 @@ pub fn find(name: &str) -> Result<&'static Rule, String> {
 
 /// Whether only scenarios check this rule.
 pub fn is_for_scenarios(name: &str) -> bool {
-    let is_in_runs = matches!(name, "request-answered" | "operator-answered");
-    !is_in_runs && find(name).is_ok_and(|rule| rule.check == names::LIVENESS)
+    find(name).is_ok_and(|rule| rule.check == names::LIVENESS && !rule.is_liveness_of_runs)
 }
 
 /// Returns the name of the [`Semantics`] field with which a stricter form of this rule applies, if there is one.

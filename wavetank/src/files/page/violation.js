@@ -3,24 +3,13 @@
 /** The checks that the facts of a service can violate. */
 const CHECKS_OF_FACTS = new Set(["ElectionSafety", "LogMatching", "LeaderCompleteness", "StateMachineSafety", "Promises", "Monotonic"]);
 
-/** What a server fails to do while it breaks a rule of progress. */
-const OMISSIONS = {
-  "acknowledged-committed": "does not commit",
-  "commit-prompt": "does not commit",
-  "stable-leader-answers": "does not answer",
-  "request-answered": "does not answer",
-  "voter-campaigns": "does not campaign",
-  "isolated-leader-steps-down": "does not step down",
-  "deaf-leader-steps-down": "does not step down",
-};
-
 /** The interval of an overdue obligation. */
 function findStall({ run, moments }, until) {
   if (!run.about?.overdue) { return null; }
   const { server, since_event: event } = run.about.overdue;
   const from = moments.find(moment => event <= moment.event) ?? until;
   const milliseconds = Math.round((until.time - from.time) / 1e6);
-  const words = `n${server} ${OMISSIONS[run.about.rule] ?? "makes no progress"} for ${milliseconds}ms`;
+  const words = `n${server} ${run.omission?.words ?? "makes no progress"} for ${milliseconds}ms`;
   return { server, event, from, until, words };
 }
 
@@ -38,7 +27,7 @@ function namedEntries(message, servers) {
 
 /** The violation of a run, or null. `group` is undefined unless a fact of a service has caused it. */
 function findViolation(history) {
-  const { trace, about } = history.run;
+  const { trace, about, omission } = history.run;
   const place = trace.findIndex(({ kind }) => kind === "violation");
   if (place < 0) { return null; }
   const { moment, check, message } = trace[place];
@@ -53,7 +42,6 @@ function findViolation(history) {
   const concerns = (server, index) => indexes.has(index)
     && (servers.has(server) || named.some(entry => entry[0] === server && entry[1] === index));
   const stall = findStall(history, moment);
-  // The servers that have acknowledged an entry have done their part.
-  const blamed = stall && ["acknowledged-committed", "commit-prompt"].includes(about?.rule) ? new Set([stall.server]) : servers;
+  const blamed = stall && omission?.is_alone ? new Set([stall.server]) : servers;
   return { moment, group, servers: blamed, indexes, concerns, stall };
 }

@@ -17,7 +17,7 @@ use crate::{
         audit::{Auditor, DurableState},
         design::Feature,
         members::Members,
-        rules::Consequence,
+        rules::{self, Consequence},
     },
     environment::{shared::Shared, time::Span},
 };
@@ -134,9 +134,9 @@ impl ObservedServer {
 
     /// Returns what follows if this server breaks the rule. `has` tells the features of its implementation.
     pub(super) fn consequence(&self, rule: &str, has: impl Fn(Feature) -> Option<bool>) -> Consequence {
+        let fails_with_chunks = || rules::find(rule).is_ok_and(|rule| rule.fails_with_chunks);
         match Consequence::of(rule, &self.semantics, &self.declared.enforces, has) {
-            // The limit of this rule was measured with the chunks of `Replica`.
-            Consequence::Warning if rule == "snapshot-needed" && self.sends_chunks => Consequence::Failure,
+            Consequence::Warning if self.sends_chunks && fails_with_chunks() => Consequence::Failure,
             consequence => consequence,
         }
     }
