@@ -16,8 +16,8 @@ use std::{
 use raft_wal::disk::Disk;
 use rustix::time::{ClockId, clock_gettime};
 use wavetank_process::{
-    Choose, Context, Input, Label, LocalTime, Outcome, Output, Process, RequestId, disk::Request,
-    raft_core::NodeId,
+    Choose, Context, HaltReason, Input, Label, LocalTime, Outcome, Output, Process, Refusal, RequestId,
+    disk::Request, raft_core::NodeId,
 };
 
 use crate::{
@@ -35,11 +35,11 @@ pub trait Service: Send + Sync + 'static {
     fn reached(&self, _branch: &'static str) {}
 
     /// Called when the process rejects an operator's request.
-    fn refused(&self, reason: String);
+    fn refused(&self, reason: Refusal);
 
     /// Called when the process terminates, for example after a disk failure or a panic. The member
     /// must then shut down.
-    fn ended(&self, reason: String);
+    fn ended(&self, reason: HaltReason);
 }
 
 /// A handle to a running process.
@@ -93,7 +93,8 @@ impl<P: Process + 'static> Node<P> {
             let ending = Arc::clone(&service);
             let world = World { disk, network, service, messages, choices: System, refused: BTreeMap::new() };
             let run = std::panic::AssertUnwindSafe(|| world.run(make(), &events));
-            let end = std::panic::catch_unwind(run).unwrap_or_else(|_| "the process panicked".to_owned());
+            let end = std::panic::catch_unwind(run)
+                .unwrap_or_else(|_| HaltReason::Other("the process panicked".to_owned()));
             ending.ended(end);
         };
         thread::Builder::new().name("process".to_owned()).spawn(run)?;
@@ -161,7 +162,7 @@ fn since_boot() -> Duration {
 
 impl World {
     /// Runs a process until it halts. Returns the reason.
-    fn run<P: Process>(mut self, mut process: P, events: &Receiver<Event<P>>) -> String {
+    fn run<P: Process>(mut self, mut process: P, events: &Receiver<Event<P>>) -> HaltReason {
         let start = since_boot();
         let now = || LocalTime(u64::try_from((since_boot() - start).as_nanos()).unwrap_or(u64::MAX));
         let mut outputs = Vec::new();
@@ -194,18 +195,20 @@ impl World {
                     process.deadline().is_some_and(|deadline| deadline <= now()).then_some(Input::Timer)
                 }
                 Err(RecvTimeoutError::Timeout) => Some(Input::Timer),
-                Err(RecvTimeoutError::Disconnected) => return "the process was stopped".to_owned(),
+                Err(RecvTimeoutError::Disconnected) => {
+                    return HaltReason::Other("the process was stopped".to_owned());
+                }
             };
         }
     }
 
     /// Carries out an output of the process. If the process halts, returns the reason.
-    fn carry_out(&mut self, output: Output) -> Option<String> {
+    fn carry_out(&mut self, output: Output) -> Option<HaltReason> {
         match output {
             Output::Send { to, bytes } => self.network.send(to, For::Process, bytes),
             Output::Disk { id, request } => {
                 if self.disk.send((id, request)).is_err() {
-                    return Some("the disk thread exited".to_owned());
+                    return Some(HaltReason::Other("the disk thread exited".to_owned()));
                 }
             }
             Output::Reply { id, outcome } => self.service.answered(id, outcome),

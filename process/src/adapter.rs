@@ -31,6 +31,7 @@ use crate::{
     observation::{Description, Observation},
     options::{RaftOptions, Setup},
     process::{RequestId, part_behind},
+    reasons::Refusal,
     semantics::{LastingFault, Semantics},
     state_hasher::StateHasher,
 };
@@ -141,23 +142,6 @@ pub enum ReadOutcome {
     At(LogIndex),
     /// The read will never be served. The client may retry it.
     Lost,
-}
-
-/// The reason an implementation refused a request. A refused request has no effect.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Refusal {
-    /// Only the leader can serve the request.
-    NotLeader {
-        /// The leader, if known.
-        leader: Option<NodeId>,
-    },
-    /// Another membership change may be in progress.
-    ChangePending,
-    /// The implementation only serves reads through the log. The replica proposes the read as a
-    /// command and responds once the command has been applied.
-    ThroughLog,
-    /// Any other reason, as a human-readable string.
-    Other(String),
 }
 
 /// The pending work that an implementation passes to its replica. The caller owns the buffers and

@@ -37,6 +37,7 @@ mod threads;
 mod state_hasher;
 mod message_kind;
 mod observation;
+mod reasons;
 mod process;
 mod recent;
 pub mod message;
@@ -56,7 +57,7 @@ mod wal_store;
 mod storage;
 
 pub use adapter::{
-    Adapter, Boot, Committed, Outputs, Persist, ReadOutcome, Recovered, Refusal, SnapshotSend, StoredSnapshot,
+    Adapter, Boot, Committed, Outputs, Persist, ReadOutcome, Recovered, SnapshotSend, StoredSnapshot,
 };
 pub use bytes::Bytes;
 pub use database::{Database, OnDisk};
@@ -73,7 +74,8 @@ pub use process::{
 pub use process::{CrashCause, CrashInfo, StaleSnapshot};
 pub use raft_core;
 pub use raft_wal::{Values, disk};
-pub use replica::{LOST_ENTRIES, Replica, WRITE_UNDER_WAY, branches, frame_command, unframe_command};
+pub use reasons::{HaltReason, Refusal};
+pub use replica::{Replica, branches, frame_command, unframe_command};
 pub use semantics::{
     Acknowledgement, InForce, LastingFault, Links, OperatorMistake, RemovedServer, Semantics, Writes,
 };

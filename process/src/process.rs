@@ -9,6 +9,7 @@ use raft_core::{ConfChange, Configuration, EntryId, LogIndex, LogSlice, NodeId, 
 use raft_wal::disk;
 use serde::{Deserialize, Serialize};
 
+use crate::reasons::{HaltReason, Refusal};
 use crate::{
     fs::{self, disk::Operation, simulated::disk::Files},
     observation::{FollowerProgress, Observation},
@@ -158,9 +159,9 @@ pub enum Output {
     },
     /// An operator's request was refused.
     ControlRefused {
-        /// A human-readable reason. The condition `refuses` in scenarios compares it exactly, so
+        /// The reason. The condition `refuses` in scenarios compares its text exactly, so
         /// rewording a reason breaks the scenarios that quote it.
-        reason: String,
+        reason: Refusal,
     },
     /// A message from a peer was refused and had no effect.
     MessageRefused {
@@ -181,7 +182,7 @@ pub enum Output {
     /// handles no further inputs until it is restarted.
     Halt {
         /// A human-readable reason.
-        reason: String,
+        reason: HaltReason,
     },
 }
 

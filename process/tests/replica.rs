@@ -5,8 +5,8 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 use wavetank_process::{
-    Adapter, Boot, Choose, ClientId, Committed, Context, Control, Description, DiskQueue, Input, Internals,
-    LOST_ENTRIES, Label, LocalTime, LogStore, Observation, Outcome, Output, Outputs, Persist, Process,
+    Adapter, Boot, Choose, ClientId, Committed, Context, Control, Description, DiskQueue, HaltReason, Input,
+    Internals, Label, LocalTime, LogStore, Observation, Outcome, Output, Outputs, Persist, Process,
     RaftOptions, ReadOutcome, Recovered, Refusal, Replica, RequestId, RestoreError, Role, SnapshotOptions,
     SnapshotSend, StateMachine, StoreError, StoreEvent, StoredSnapshot, Tuning, branches,
     disk::{DiskError, DiskResult, Request, Response},
@@ -399,7 +399,7 @@ fn a_failed_disk_halts_the_replica_for_good() {
     driver.request(1, b"+");
     let error = DiskError { operation: "sync", file: "log".into(), reason: "broken".to_owned() };
     assert!(
-        matches!(&driver.disk(2, Err(error))[..], [Output::Halt { reason }] if reason.contains("broken"))
+        matches!(&driver.disk(2, Err(error))[..], [Output::Halt { reason }] if reason.to_string().contains("broken"))
     );
     assert_eq!(driver.request(2, b"+"), []);
     assert_eq!(driver.replica.observe(), None);
@@ -410,16 +410,19 @@ fn an_unusable_recovered_state_halts_the_replica() {
     let mut driver = Driver::new();
     driver.input(Input::Start);
     let outputs = driver.disk(1, Ok(Response::Read(Bytes::from_static(&[0; 13]))));
-    assert_eq!(outputs, [Output::Halt { reason: "an unlucky term".to_owned() }]);
+    assert_eq!(outputs, [Output::Halt { reason: HaltReason::Other("an unlucky term".to_owned()) }]);
 }
 
 #[test]
 fn refusals_are_reported_as_text() {
     let mut driver = Driver::running();
-    let refused = |reason: &str| vec![Output::ControlRefused { reason: reason.to_owned() }];
-    assert_eq!(driver.input(Input::Control(Control::Campaign)), refused("not the leader; n2 is"));
+    let mut refusal_of = |request| match &driver.input(Input::Control(request))[..] {
+        [Output::ControlRefused { reason }] => reason.to_string(),
+        outputs => panic!("{outputs:?}"),
+    };
+    assert_eq!(refusal_of(Control::Campaign), "not the leader; n2 is");
     let to = NodeId::new(1).unwrap();
-    assert_eq!(driver.input(Input::Control(Control::Transfer(to))), refused("there is no snapshot to send"));
+    assert_eq!(refusal_of(Control::Transfer(to)), "there is no snapshot to send");
     let newer = "the frame has format 4, but this version reads at most 2: start a newer version";
     for (bytes, reason) in [(&[0][..], "it has no peers"), (&[], "an empty frame"), (&[9], newer)] {
         let message = Input::Message { from: to, bytes: Bytes::copy_from_slice(bytes) };
@@ -447,7 +450,7 @@ fn time_is_passed_on_in_whole_ticks_and_none_is_lost() {
 fn a_change_of_members_that_is_refused_is_counted() {
     let mut driver = Driver::running();
     let outputs = driver.input(Input::Control(Control::Change(ConfChange::default())));
-    let reason = "the members of alone never change".to_owned();
+    let reason = Refusal::Other("the members of alone never change".to_owned());
     let expected = [Output::Reached { branch: branches::CHANGE_REFUSED }, Output::ControlRefused { reason }];
     assert_eq!(outputs, expected);
 }
@@ -465,7 +468,10 @@ fn a_change_that_does_not_fit_is_skipped() {
 fn a_change_that_cannot_be_applied_halts_the_replica() {
     let mut driver = Driver::running();
     driver.request(1, b"lost");
-    assert_eq!(driver.disk(2, Ok(Response::Synced)), [Output::Halt { reason: "1@1 is lost".to_owned() }]);
+    assert_eq!(
+        driver.disk(2, Ok(Response::Synced)),
+        [Output::Halt { reason: HaltReason::Other("1@1 is lost".to_owned()) }]
+    );
     assert_eq!(driver.replica.observe(), None);
 }
 
@@ -519,9 +525,9 @@ fn a_replica_that_has_lost_entries_halts_on_request() {
         let outputs = driver.input(message);
         assert!(matches!(outputs[0], Output::MessageRefused { .. }), "{outputs:?}");
         let reason = outputs.iter().find_map(|output| match output {
-            Output::Halt { reason } => Some(reason.as_str()),
+            Output::Halt { reason } => Some(reason.clone()),
             _ => None,
         });
-        assert_eq!(reason, halts.then_some(LOST_ENTRIES));
+        assert_eq!(reason, halts.then_some(HaltReason::LostEntries));
     }
 }

@@ -26,7 +26,7 @@ use tokio::{
 };
 use wavetank_driver::{Network, Node, Service, network::For};
 use wavetank_process::{
-    ClientId, Input, LOST_ENTRIES, Observation, Outcome, Process as _, Replica, RequestId, Role,
+    ClientId, HaltReason, Input, Observation, Outcome, Process as _, Refusal, Replica, RequestId, Role,
     StateMachine as _, WalStore, branches,
     raft_core::{ConfChange, Configuration, EntryId, LogIndex, MemberChange, NodeId},
 };
@@ -557,12 +557,15 @@ impl Service for Gateway {
         log::info!("{what}");
     }
 
-    fn refused(&self, reason: String) {
-        *locked(&self.refusal) = Some(reason);
+    fn refused(&self, reason: Refusal) {
+        *locked(&self.refusal) = Some(reason.to_string());
     }
 
-    fn ended(&self, reason: String) {
-        let reason = if reason == LOST_ENTRIES { self.lost_entries() } else { reason };
+    fn ended(&self, reason: HaltReason) {
+        let reason = match reason {
+            HaltReason::LostEntries => self.lost_entries(),
+            HaltReason::Other(reason) => reason,
+        };
         eprintln!("n{} is stopping: {reason}", self.id.number());
         std::process::exit(1);
     }

@@ -6,8 +6,8 @@ mod calls;
 use std::{collections::BTreeMap, fmt::Display, mem, panic::panic_any, rc::Rc, time::Duration};
 
 use wavetank_process::{
-    Boot, Context, Control, CrashCause, CrashInfo, Input, Label, LastError, LocalTime, Observation, Output,
-    Process, Service, ServiceProcess, Threads, Unsupported,
+    Boot, Context, Control, CrashCause, CrashInfo, HaltReason, Input, Label, LastError, LocalTime,
+    Observation, Output, Process, Service, ServiceProcess, Threads, Unsupported,
     counter::Counter,
     log_line::{level_of, template_of, without_colours},
     logging::{self, Level, Line},
@@ -422,7 +422,9 @@ impl Supervisor {
                 self.count_shutdown(service_branches::SHUT_DOWN, context);
                 self.log.survive();
                 self.timer = None;
-                context.emit(Output::Halt { reason: format!("it exits with the code {code} after SIGTERM") });
+                context.emit(Output::Halt {
+                    reason: HaltReason::Other(format!("it exits with the code {code} after SIGTERM")),
+                });
             }
             _ if is_excused => {
                 self.log.excuse_panic();
@@ -482,7 +484,8 @@ impl Supervisor {
             self.deliver(ServiceInput::Terminate, context);
         } else {
             self.timer = None;
-            context.emit(Output::Halt { reason: "its supervisor gets SIGTERM".to_owned() });
+            context
+                .emit(Output::Halt { reason: HaltReason::Other("its supervisor gets SIGTERM".to_owned()) });
         }
     }
 

@@ -4,7 +4,7 @@
 use std::{fmt, marker::PhantomData, sync::Arc};
 
 use serde::{Serialize, de::DeserializeOwned};
-use wavetank_process::{Output, Promise, message, raft_core::NodeId};
+use wavetank_process::{HaltReason, Output, Promise, message, raft_core::NodeId};
 
 use crate::{
     message::{Message, MessageType, Protocol, Signal, Tag},
@@ -70,7 +70,7 @@ impl<C> Network<C> {
 
     /// Halts the process because of an external problem, such as a disk failure.
     pub fn halt(&self, reason: impl fmt::Display) {
-        self.wire.emit(Output::Halt { reason: reason.to_string() });
+        self.wire.emit(Output::Halt { reason: HaltReason::Other(reason.to_string()) });
     }
 
     /// Reports that the server reached a coverage point. List your coverage points under `moments`

@@ -10,8 +10,8 @@ use std::{
 
 use tokio::runtime::{Builder, Runtime};
 use wavetank_process::{
-    Boot, Context, Declaration, Description, FollowerProgress, Input, Label, LastingFault, LocalTime,
-    Observation, Output, Process, Role, Semantics, Server, Setup, branches, message,
+    Boot, Context, Declaration, Description, FollowerProgress, HaltReason, Input, Label, LastingFault,
+    LocalTime, Observation, Output, Process, Refusal, Role, Semantics, Server, Setup, branches, message,
     raft_core::{Configuration, Entry, EntryId, LogIndex, LogSlice, SnapshotMeta, Term},
 };
 
@@ -184,7 +184,7 @@ impl<A: Application> Process for Tokio<A> {
             fatal::require_flags();
             match open_for_checks::<A>(&self.boot, self.now.0) {
                 Ok(storage) => self.phase = Phase::Opened(storage),
-                Err(error) => context.emit(Output::Halt { reason: error.to_string() }),
+                Err(error) => context.emit(Output::Halt { reason: HaltReason::Other(error.to_string()) }),
             }
             return;
         }
@@ -210,7 +210,7 @@ impl<A: Application> Process for Tokio<A> {
         // The simulator considers an operator request accepted unless it is refused immediately,
         // before any file operation.
         if let Some(Err(reason)) = reply.as_deref().and_then(OnceLock::get) {
-            context.emit_after(0, Output::ControlRefused { reason: reason.clone() });
+            context.emit_after(0, Output::ControlRefused { reason: Refusal::Other(reason.clone()) });
         }
         for (operations, output) in parts.wire.take_outputs() {
             if matches!(output, Output::Halt { .. }) {

@@ -7,10 +7,11 @@ use raft_core::{ConfChange, Configuration, EntryId, Leave};
 
 use super::{Replica, Running, branches};
 use crate::{
-    adapter::{Adapter, Refusal},
+    adapter::Adapter,
     log_store::LogStore,
     observation::Role,
     process::{Context, Output},
+    reasons::Refusal,
     state_machine::StateMachine,
 };
 
@@ -35,7 +36,9 @@ impl<A: Adapter, S: StateMachine> Running<A, S> {
         let branch = match &taken {
             Ok(()) | Err(Refusal::NotLeader { .. }) => return taken,
             Err(Refusal::ChangePending) => branches::CHANGE_PENDING,
-            Err(Refusal::ThroughLog | Refusal::Other(_)) => branches::CHANGE_REFUSED,
+            Err(Refusal::ThroughLog | Refusal::WriteInProgress | Refusal::Other(_)) => {
+                branches::CHANGE_REFUSED
+            }
         };
         context.emit(Output::Reached { branch });
         taken

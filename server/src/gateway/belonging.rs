@@ -14,7 +14,7 @@ use std::{
 use serde::{Deserialize, Serialize};
 use wavetank_driver::{GreetingPolicy, Service as _};
 use wavetank_process::{
-    LOST_ENTRIES, StateMachine as _,
+    HaltReason, StateMachine as _,
     raft_core::{EntryId, NodeId},
 };
 use wavetank_store::{Kv, Registered, registration};
@@ -144,7 +144,7 @@ impl Gateway {
             _ => Ok(()),
         };
         if let Err(error) = written.and_then(|()| self.data.expect_log()) {
-            self.ended(format!("failed to write to the data folder: {error}"));
+            self.ended(HaltReason::Other(format!("failed to write to the data folder: {error}")));
         }
     }
 
@@ -182,7 +182,7 @@ impl Gateway {
             log::warn!("failed to mark the data folder as incomplete: {error}");
         }
         let causes = "its data folder is an older copy, or its disk lost data that had been synced";
-        format!("{LOST_ENTRIES}: {causes}. {}", how_to_replace(self.id))
+        format!("{}: {causes}. {}", HaltReason::LostEntries, how_to_replace(self.id))
     }
 }
 
@@ -247,10 +247,10 @@ impl GreetingPolicy for Gateway {
         let own = self.cluster();
         let is_same_cluster = [own, 0].contains(&introduction.cluster) || own == 0;
         if introduction.outdated_start == self.start {
-            self.ended(LOST_ENTRIES.to_owned());
+            self.ended(HaltReason::LostEntries);
         } else if !is_same_cluster && introduction.receiver_is_member && self.may_have_wrong_folder(from, own)
         {
-            self.ended(self.wrong_folder_reason(from));
+            self.ended(HaltReason::Other(self.wrong_folder_reason(from)));
         }
         let (incarnation, start) = introduction.start;
         let is_later = move |store: &Kv| store.knows_later_start(from, incarnation, start);

@@ -15,7 +15,7 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use wavetank_process::{
-    ClientId, Control, LastingFault,
+    ClientId, Control, LastingFault, Refusal,
     raft_core::{LogIndex, NodeId, Term},
 };
 
@@ -399,7 +399,7 @@ pub enum Effect {
         waited: u64,
     },
     /// The process rejected the operator request for the given reason.
-    Refused(String),
+    Refused(Refusal),
 }
 
 /// The reason why an action could not be performed. A failed action leaves the cluster unchanged,

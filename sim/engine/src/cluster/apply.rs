@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use wavetank_process::{Control, Role, branches, raft_core::NodeId};
+use wavetank_process::{Control, Refusal, Role, branches, raft_core::NodeId};
 
 use super::{Cluster, backdrop::Detail, server::SimulatedServer, statistics::InputKind, world::World};
 use crate::{
@@ -187,13 +187,14 @@ impl Cluster {
         if let Action::Order { control: Control::Change(change), .. } = &action
             && let Some(retired) = self.retired_server_added_by(change)
         {
-            return Ok(Effect::Refused(format!("{retired} was removed, and ids are never reused")));
+            let reason = format!("{retired} was removed, and ids are never reused");
+            return Ok(Effect::Refused(Refusal::Other(reason)));
         }
         if let Action::Order { control, .. } = &action
             && let Err(reason) =
                 Rc::clone(&self.world.view).admit(control, &self.simulated[id], &mut self.world)
         {
-            return Ok(Effect::Refused(reason));
+            return Ok(Effect::Refused(Refusal::Other(reason)));
         }
         let (server, world) = self.server_mut(id)?;
         match action {

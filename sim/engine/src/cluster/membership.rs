@@ -5,14 +5,11 @@ use wavetank_process::{
     raft_core::{ConfChange, EntryId, MemberChange, NodeId},
 };
 
-use super::{
-    Cluster, Status,
-    server::{Activity, SimulatedServer},
-};
+use super::{Cluster, Status, server::Activity};
 use crate::{
     checking::{
         checks::{self, ObservedServer},
-        members::{Members, listed},
+        members::Members,
     },
     cluster::action::{Impossible, possible},
 };
@@ -111,34 +108,41 @@ impl Cluster {
         self.ids().find(|id| self.is_lost(*id) && members.contains(*id))
     }
 
-    /// The voters that are permanently lost or have halted because of their disks, if the others are
-    /// no quorum. A change may be in effect before it is committed, so the most recent log counts too,
-    /// unless its server does not lead and another can be elected.
-    pub(crate) fn lost_quorum(&self) -> Option<String> {
-        let is_lost = |server: &SimulatedServer| match server.status() {
+    /// The voters that are [gone](Self::is_gone), if the others are no quorum.
+    pub(crate) fn lost_quorum(&self) -> Option<Vec<NodeId>> {
+        self.needed_and_gone(self.latest_members())
+            .or_else(|| self.needed_and_gone(self.uncommitted_members()?))
+    }
+
+    /// Whether a server does not exist, is permanently lost, or has halted because of its disk.
+    fn is_gone(&self, id: NodeId) -> bool {
+        self.simulated.of(id).is_none_or(|server| match server.status() {
             Status::Halted { .. } => !server.disk.is_sound(),
             _ => server.is_lost,
+        })
+    }
+
+    /// The voters among these members that are gone, if the others are no quorum.
+    fn needed_and_gone(&self, members: &Members) -> Option<Vec<NodeId>> {
+        let gone = Vec::from_iter(self.ids().filter(|id| members.votes(*id) && self.is_gone(*id)));
+        let has_quorum = members.is_quorum(|id| !self.is_gone(id));
+        (!gone.is_empty() && !has_quorum).then_some(gone)
+    }
+
+    /// The members in the most recent log, since a change may be in effect before it is committed. They do
+    /// not count if the server of that log does not lead, and another can be elected.
+    fn uncommitted_members(&self) -> Option<&Members> {
+        let remaining = self.servers().iter().filter(|server| !self.is_gone(server.id));
+        let logs = Vec::from_iter(remaining.filter_map(|server| Some((server.written()?.last(), server))));
+        let can_win = |(last, candidate): &(EntryId, &ObservedServer)| {
+            let grants = |id| logs.iter().any(|(own, voter)| voter.id == id && own <= last);
+            candidate.members().votes(candidate.id) && candidate.members().is_quorum(grants)
         };
-        let is_well = |id| self.simulated.of(id).is_some_and(|server| !is_lost(server));
-        let lost_among = |members: &Members| {
-            let lost = self.ids().filter(|id| members.votes(*id) && !is_well(*id)).collect::<Vec<_>>();
-            (!lost.is_empty() && !members.is_quorum(is_well)).then(|| listed(&lost))
-        };
-        let by_logs = || {
-            let remaining = self.servers().iter().filter(|server| is_well(server.id));
-            let logs =
-                Vec::from_iter(remaining.filter_map(|server| Some((server.written()?.last(), server))));
-            let can_win = |(last, candidate): &(EntryId, &ObservedServer)| {
-                let grants = |id| logs.iter().any(|(own, voter)| voter.id == id && own <= last);
-                candidate.members().votes(candidate.id) && candidate.members().is_quorum(grants)
-            };
-            let (_, latest) =
-                logs.iter().max_by_key(|(last, server)| (*last, self.believes_to_lead(server.id)))?;
-            let decides = self.believes_to_lead(latest.id) || !logs.iter().any(can_win);
-            lost_among(latest.members())
-                .filter(|_| decides && latest.semantics.configuration == InForce::WhenAppended)
-        };
-        lost_among(self.latest_members()).or_else(by_logs)
+        let (_, latest) =
+            logs.iter().max_by_key(|(last, server)| (*last, self.believes_to_lead(server.id)))?;
+        let decides = self.believes_to_lead(latest.id) || !logs.iter().any(can_win);
+        let is_in_force = latest.semantics.configuration == InForce::WhenAppended;
+        (decides && is_in_force).then(|| latest.members())
     }
 
     /// Whether a change would leave members that can never decide anything again, because too many

@@ -1,6 +1,6 @@
 //! Delivers and drops in-flight messages, and applies actions to them.
 
-use wavetank_process::{Control, Input, WRITE_UNDER_WAY, raft_core::NodeId};
+use wavetank_process::{Control, Input, Refusal, raft_core::NodeId};
 
 use super::{
     Cluster, Packet, Parcel,
@@ -37,7 +37,7 @@ impl Cluster {
             match self.apply(Action::Order { server, control: Control::Unreachable(peer) }) {
                 Ok(Effect::Done) => self.count(UNREACHABLE_REPORTED),
                 // Further refusals would only fill the trace. A former member is no reason to stop.
-                Ok(Effect::Refused(reason)) if reason != WRITE_UNDER_WAY => {
+                Ok(Effect::Refused(reason)) if reason != Refusal::WriteInProgress => {
                     let is_member = self.world.observed[server].members().contains(peer);
                     self.simulated[server].heeds_unreachable = !is_member;
                 }

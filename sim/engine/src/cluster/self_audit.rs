@@ -177,7 +177,7 @@ fn start(process: &mut dyn Process, disk: &mut SectorDisk, files: &Rc<RefCell<Fi
                     disk.submit(Time::ZERO, id, request, 0, &mut Choices::quiet());
                     inputs.push_back(Input::Disk { id, result: disk.complete(id) });
                 }
-                Output::Halt { reason } => return Err(Unread::Illegible(reason)),
+                Output::Halt { reason } => return Err(Unread::Illegible(reason.to_string())),
                 _ => (),
             }
         }

@@ -203,7 +203,7 @@ impl Position {
         };
         match self.cluster.act(action.clone()) {
             Err(impossible) => return Err(impossible.to_string()),
-            Ok(Effect::Refused(reason)) => return Err(reason),
+            Ok(Effect::Refused(reason)) => return Err(reason.to_string()),
             Ok(_) => (),
         }
         match action {

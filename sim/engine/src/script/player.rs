@@ -279,7 +279,7 @@ impl Player {
     fn note_late_refusal(&mut self) {
         let Some(AwaitedRequest { step, server, is_to_leader }) = self.awaited_request else { return };
         let Some(reason) = self.cluster.server(server).last_refusal() else { return };
-        self.past.refusal = Some((position(server), reason.to_owned()));
+        self.past.refusal = Some((position(server), reason.to_string()));
         let words = format!("{server} was busy, and has refused later: {reason}");
         self.late_refusals.push((step, LateRefusal { words, is_of_leader: is_to_leader }));
         self.awaited_request = None;
@@ -611,7 +611,7 @@ impl Player {
         }
         let effect = self.apply(action).map_err(|impossible| self.scene().cannot(&impossible))?;
         if let (Some(server), Effect::Refused(reason)) = (ordered, effect) {
-            self.past.refusal = Some((position(server), reason.clone()));
+            self.past.refusal = Some((position(server), reason.to_string()));
             self.was_refused = true;
             self.awaited_request.take_if(|request| request.step == self.number);
             return Err(Failure::Step(format!("{server} refuses: {reason}")));

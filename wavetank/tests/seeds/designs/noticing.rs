@@ -8,8 +8,8 @@ use std::{
 use bytes::Bytes;
 use wavetank::implementation::{self, Audit, Implementation};
 use wavetank_process::{
-    Boot, Context, Declaration, Description, Input, LocalTime, Observation, OperatorMistake, Output, Process,
-    Semantics,
+    Boot, Context, Declaration, Description, HaltReason, Input, LocalTime, Observation, OperatorMistake,
+    Output, Process, Semantics,
     disk::{FileName, Request, RequestId, Response},
     raft_core::LogSlice,
 };
@@ -100,7 +100,7 @@ impl Identified {
             Response::Read(found) if found != self.identity => {
                 let [found, own] = [&found, &self.identity].map(|bytes| String::from_utf8_lossy(bytes));
                 let reason = format!("this is the disk of {found}, and not of {own}: start it with its own");
-                return context.emit(Output::Halt { reason });
+                return context.emit(Output::Halt { reason: HaltReason::Other(reason) });
             }
             // It may have been written and not synced.
             Response::Read(_) | Response::Written => Request::Sync { file: Self::file() },
@@ -118,7 +118,7 @@ impl Process for Identified {
         match input {
             Input::Disk { id: OWN, result: Ok(response) } => self.compare(response, context),
             Input::Disk { id: OWN, result: Err(error) } => {
-                context.emit(Output::Halt { reason: error.to_string() });
+                context.emit(Output::Halt { reason: HaltReason::Other(error.to_string()) });
             }
             input if self.is_known => self.core.handle(input, context),
             input => {

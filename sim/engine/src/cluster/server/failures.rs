@@ -7,7 +7,7 @@
 use std::iter;
 
 use wavetank_process::{
-    Output,
+    HaltReason, Output,
     disk::DiskError,
     fs::{disk::FailedSyncs, simulated},
 };
@@ -113,7 +113,7 @@ impl SimulatedServer {
         _ = sandbox.end_process();
         let last_operations = iter::from_fn(|| simulated::take_operation(u64::MAX));
         sandbox.enter(|| outputs.extend(last_operations.map(Output::File)));
-        outputs.push(Output::Halt { reason: panic.message_for("it") });
+        outputs.push(Output::Halt { reason: HaltReason::Other(panic.message_for("it")) });
         Ok(())
     }
 }

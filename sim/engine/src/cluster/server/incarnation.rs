@@ -6,7 +6,7 @@
 use std::{cell::RefCell, collections::VecDeque, rc::Rc};
 
 use wavetank_process::{
-    LocalTime, Output, Process,
+    LocalTime, Output, Process, Refusal,
     fs::simulated::{self, disk::Files},
 };
 
@@ -59,9 +59,9 @@ pub(super) struct Incarnation {
     /// Whether its last file operation has removed data or a name.
     pub(super) has_just_deleted: bool,
     /// Why it has just refused an operator's request, if it has.
-    pub(super) refusal: Option<String>,
+    pub(super) refusal: Option<Refusal>,
     /// The same for the last transfer or membership change that it has handled, however long that had to wait.
-    pub(super) last_refusal: Option<String>,
+    pub(super) last_refusal: Option<Refusal>,
     /// An empty buffer, reused from input to input. `None` while it is in use.
     pub(super) outputs: Option<Vec<Output>>,
     /// The clock's reading at the last input, and the number of inputs at that reading.

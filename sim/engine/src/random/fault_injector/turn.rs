@@ -1,6 +1,6 @@
 //! One step of the injector: the event loop, and the ways in which faults act on the cluster.
 
-use wavetank_process::{Control, Role, WRITE_UNDER_WAY, raft_core::NodeId};
+use wavetank_process::{Control, Refusal, Role, raft_core::NodeId};
 
 use super::{
     Budget, Counters, Episodes, Fault, FaultCounters, FaultKind, FaultTimer, Faults, Operator, Planned,
@@ -106,7 +106,7 @@ impl Turn<'_> {
         let effect = snapshots::apply(self, action.clone())?;
         match (action, &effect) {
             // The server waits for a write, and can accept the request a little later.
-            (_, Effect::Refused(reason)) if reason == WRITE_UNDER_WAY => return None,
+            (_, Effect::Refused(Refusal::WriteInProgress)) => return None,
             (Action::Order { control: Control::Change(change), .. }, Effect::Done) => {
                 self.operator.note_joining(&change, self.cluster);
             }
