@@ -1,17 +1,18 @@
 //! Counters that carry data, such as the text of a service's warning.
 //!
-//! Public reports and stored explorations have one map for all counters, `branches`, with strings as its
-//! keys. Those keys are a stored format, and only this module writes and reads them.
+//! A coverage point has only a name. JSON reports and stored explorations list both in one map, `branches`,
+//! in which the key of a counter is its text. Only the loading of a stored exploration reads such a key.
+
+use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::service_branches::interned;
-
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Counter {
-    Warning(String),
+    /// See [`Notice::Warning`](crate::service::Notice::Warning).
+    Warning(Caveat),
     /// See [`Notice::Doubt`](crate::service::Notice::Doubt).
-    Doubt(String),
+    Doubt(Caveat),
     Gap(Gap),
     /// The assertion with this name must hold in some run.
     AssertionWanted(String),
@@ -31,11 +32,45 @@ pub enum Counter {
     Input(String),
     /// A client has called this long operation or maintenance task. Some runs leave those out.
     Tried(String),
+    /// One of the service's own operations has succeeded.
+    CallSucceeded(String),
     /// A server had this value of a setting.
     Setting {
         name: String,
         value: String,
     },
+}
+
+/// Something about a service that the user has to know. A search shows one example of each kind.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Caveat {
+    /// The words that are the same in all runs.
+    pub kind: String,
+    pub example: Option<String>,
+}
+
+impl Caveat {
+    pub fn new(kind: impl Into<String>) -> Self {
+        Self { kind: kind.into(), example: None }
+    }
+
+    pub fn with_example(kind: impl Into<String>, example: impl fmt::Display) -> Self {
+        Self { kind: kind.into(), example: Some(example.to_string()) }
+    }
+
+    fn from_stored(text: &str) -> Self {
+        match text.split_once(": ") {
+            Some((kind, example)) => Self::with_example(kind, example),
+            None => Self::new(text),
+        }
+    }
+}
+
+impl fmt::Display for Caveat {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.kind)?;
+        self.example.iter().try_for_each(|example| write!(f, ": {example}"))
+    }
 }
 
 /// Something that a binary has requested, and that is not simulated.
@@ -46,32 +81,35 @@ pub enum Gap {
     Unmounted(String),
 }
 
-impl Counter {
-    /// Returns its key in `branches`.
-    pub fn key(&self) -> &'static str {
-        interned(&match self {
-            Self::Warning(text) => format!("warning: {text}"),
-            Self::Doubt(text) => format!("doubt: {text}"),
-            Self::Gap(Gap::Feature(name)) => format!("refused: {name}"),
-            Self::Gap(Gap::Unmounted(path)) => format!("refused: unmounted {path}"),
-            Self::AssertionWanted(name) => format!("assertion_wanted: {name}"),
-            Self::AssertionHeld(name) => format!("assertion_held: {name}"),
-            Self::LoggedProblem(line) => format!("logged_problem: {line}"),
-            Self::ClientError(error) => format!("client_error: {error}"),
-            Self::Tried(name) => format!("tried: {name}"),
-            Self::Input(input) => format!("input: {input}"),
-            Self::CrashPlace(hash) => format!("crash_place: {hash:x}"),
-            Self::ServedWithout { server, founders } => format!("served_without: n{server} of {founders}"),
-            Self::Setting { name, value } => format!("setting: {name}={value}"),
-        })
+impl fmt::Display for Counter {
+    /// Writes its key in `branches`, which is a stored format.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Warning(text) => write!(f, "warning: {text}"),
+            Self::Doubt(text) => write!(f, "doubt: {text}"),
+            Self::Gap(Gap::Feature(name)) => write!(f, "refused: {name}"),
+            Self::Gap(Gap::Unmounted(path)) => write!(f, "refused: unmounted {path}"),
+            Self::AssertionWanted(name) => write!(f, "assertion_wanted: {name}"),
+            Self::AssertionHeld(name) => write!(f, "assertion_held: {name}"),
+            Self::LoggedProblem(line) => write!(f, "logged_problem: {line}"),
+            Self::ClientError(error) => write!(f, "client_error: {error}"),
+            Self::Tried(name) => write!(f, "tried: {name}"),
+            Self::CallSucceeded(name) => write!(f, "call_succeeded: {name}"),
+            Self::Input(input) => write!(f, "input: {input}"),
+            Self::CrashPlace(hash) => write!(f, "crash_place: {hash:x}"),
+            Self::ServedWithout { server, founders } => write!(f, "served_without: n{server} of {founders}"),
+            Self::Setting { name, value } => write!(f, "setting: {name}={value}"),
+        }
     }
+}
 
-    /// Reads a key of `branches`. Returns `None` for a plain coverage point.
-    pub fn from_key(key: &str) -> Option<Self> {
+impl Counter {
+    /// Reads a key of `branches` in a stored exploration. Returns `None` for a coverage point.
+    pub fn from_stored_key(key: &str) -> Option<Self> {
         let (kind, data) = key.split_once(": ")?;
         Some(match kind {
-            "warning" => Self::Warning(data.into()),
-            "doubt" => Self::Doubt(data.into()),
+            "warning" => Self::Warning(Caveat::from_stored(data)),
+            "doubt" => Self::Doubt(Caveat::from_stored(data)),
             "refused" => Self::Gap(match data.strip_prefix("unmounted ") {
                 Some(path) => Gap::Unmounted(path.into()),
                 None => Gap::Feature(data.into()),
@@ -81,6 +119,7 @@ impl Counter {
             "logged_problem" => Self::LoggedProblem(data.into()),
             "client_error" => Self::ClientError(data.into()),
             "tried" => Self::Tried(data.into()),
+            "call_succeeded" => Self::CallSucceeded(data.into()),
             "input" => Self::Input(data.into()),
             "crash_place" => Self::CrashPlace(u64::from_str_radix(data, 16).ok()?),
             "served_without" => {
@@ -95,11 +134,11 @@ impl Counter {
         })
     }
 
-    pub fn warning(&self) -> Option<&str> {
+    pub fn warning(&self) -> Option<&Caveat> {
         if let Self::Warning(text) = self { Some(text) } else { None }
     }
 
-    pub fn doubt(&self) -> Option<&str> {
+    pub fn doubt(&self) -> Option<&Caveat> {
         if let Self::Doubt(text) = self { Some(text) } else { None }
     }
 
@@ -131,10 +170,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn counters_keep_their_released_keys() {
+    fn counters_keep_their_stored_keys() {
         for (counter, key) in [
-            (Counter::Warning("slow: n1".into()), "warning: slow: n1"),
-            (Counter::Doubt("a".into()), "doubt: a"),
+            (Counter::Warning(Caveat::with_example("slow", "n1")), "warning: slow: n1"),
+            (Counter::Doubt(Caveat::new("a")), "doubt: a"),
             (Counter::Gap(Gap::Feature("fork".into())), "refused: fork"),
             (Counter::Gap(Gap::Unmounted("/etc/a".into())), "refused: unmounted /etc/a"),
             (Counter::AssertionWanted("a".into()), "assertion_wanted: a"),
@@ -142,15 +181,16 @@ mod tests {
             (Counter::LoggedProblem("a".into()), "logged_problem: a"),
             (Counter::ClientError("Get: a".into()), "client_error: Get: a"),
             (Counter::Tried("a".into()), "tried: a"),
+            (Counter::CallSucceeded("Watch".into()), "call_succeeded: Watch"),
             (Counter::CrashPlace(255), "crash_place: ff"),
             (Counter::ServedWithout { server: 2, founders: 3 }, "served_without: n2 of 3"),
             (Counter::Setting { name: "a".into(), value: "b=c".into() }, "setting: a=b=c"),
         ] {
-            assert_eq!(counter.key(), key);
-            assert_eq!(Counter::from_key(key), Some(counter));
+            assert_eq!(counter.to_string(), key);
+            assert_eq!(Counter::from_stored_key(key), Some(counter));
         }
-        for plain in ["final_restart", "call_succeeded: Watch", "crash_place: x", "served_without: n of"] {
-            assert_eq!(Counter::from_key(plain), None);
+        for plain in ["final_restart", "crash_place: x", "served_without: n of"] {
+            assert_eq!(Counter::from_stored_key(plain), None);
         }
     }
 }

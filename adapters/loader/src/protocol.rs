@@ -6,7 +6,10 @@ use std::ffi::OsString;
 
 pub use bytes::Bytes;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
-use wavetank_process::{counter::Gap, preemption::Hold};
+use wavetank_process::{
+    counter::{Caveat, Gap},
+    preemption::Hold,
+};
 
 use crate::mounts::Mounts;
 
@@ -136,7 +139,7 @@ pub enum Report {
     Memory(Option<Bytes>),
     /// A dirty page of a mapped file.
     Stored(u64, Bytes),
-    Warning(String),
+    Warning(Caveat),
     /// Asks for the layout of the executable or library at this path of the host.
     AskLayout(String),
     /// Asks about the code at an offset in such a file.

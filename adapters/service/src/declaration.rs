@@ -135,8 +135,7 @@ fn list_operations(service: &Service) -> Result<Vec<Operation>, Problem> {
                 format!("its operation {name:?} needs a name that is unique, and none of {reserved}");
             ensure(taken.insert(name), name, &message)?;
 
-            let counter = interned(&format!("call_succeeded: {name}"));
-            operations.push(Operation { name: interned(name), kind, counter });
+            operations.push(Operation { name: interned(name), kind });
         }
     }
     Ok(operations)

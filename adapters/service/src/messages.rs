@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, iter};
 
 use wavetank_process::{
+    counter::Caveat,
     preemption::{Hold, Preempted},
     raft_core::NodeId,
     service::{Arguments, Ending, Finding, Objection},
@@ -84,9 +85,9 @@ pub(crate) enum ServiceEvent {
     /// See [`Clue::MissingFile`](wavetank_process::service::Clue::MissingFile).
     MissingFile(String),
     /// See [`Notice::Warning`](wavetank_process::service::Notice::Warning).
-    Warning(String),
+    Warning(Caveat),
     /// See [`Notice::Doubt`](wavetank_process::service::Notice::Doubt).
-    Doubt(String),
+    Doubt(Caveat),
     /// An assertion of the client has failed with this error, outside any call.
     FailedAssertion {
         op: &'static str,

@@ -198,7 +198,7 @@ fn a_coverage_point_is_counted_or_missed() {
     }
     let program = implementation::server::<Tokio<Idle<Names>>>();
     let summary = explore_implementation(&program, 0..1, |_| ControlFlow::Continue(()));
-    assert!(0 < summary.branches["a server starts"]);
+    assert!(0 < summary.branches.count("a server starts"));
     assert!(summary.idle_checks().contains(&"pigs fly"));
     assert!(!summary.idle_checks().contains(&"a server starts"));
 }

@@ -6,7 +6,10 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, value::RawValue};
 
-use crate::{ClientId, RequestId};
+use crate::{
+    ClientId, RequestId,
+    counter::{Caveat, Counter},
+};
 
 /// The names of the calls that prepare a cluster, that follow each start of a server, and that end a run.
 pub const SETUP: &str = "Setup";
@@ -21,8 +24,13 @@ const OWN: u8 = 0xff;
 pub struct Operation {
     pub name: &'static str,
     pub kind: OperationKind,
-    /// The name of the counter of its successes.
-    pub counter: &'static str,
+}
+
+impl Operation {
+    /// Returns the counter of its successes.
+    pub fn successes(&self) -> Counter {
+        Counter::CallSucceeded(self.name.to_owned())
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -195,7 +203,7 @@ pub enum Objection {
     /// It has returned this error.
     Violated(String),
     /// It seems to accept the history, but this warning casts doubt on that.
-    Unclear(String),
+    Unclear(Caveat),
     /// It has panicked, exited or never returned.
     Broken(String),
     /// The real computer could not run it.

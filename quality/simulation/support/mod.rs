@@ -29,7 +29,7 @@ pub(crate) fn assert_rich(summary: &Summary) {
     for role in ["follower", "candidate"] {
         for request in ["to_transfer", "for_change", "for_snapshot"] {
             let branch = format!("{role}_asked_{request}");
-            assert!(summary.branches.contains_key(&*branch), "no run reached {branch}");
+            assert!(summary.branches.points.contains_key(&*branch), "no run reached {branch}");
         }
     }
 }

@@ -70,7 +70,7 @@ mod state;
 
 use std::rc::Rc;
 
-use wavetank_process::{Input, raft_core::NodeId};
+use wavetank_process::{Input, counter::Counter, raft_core::NodeId};
 
 use crate::{
     checking::checks::Violation,
@@ -239,6 +239,10 @@ impl Cluster {
     /// Counts a coverage point.
     pub(crate) fn count(&mut self, name: &'static str) {
         self.world.statistics.count(name);
+    }
+
+    pub(crate) fn increment(&mut self, counter: Counter) {
+        self.world.statistics.increment(counter);
     }
 
     /// Chooses a number below `bound` for the recovery phase, which a scenario can repeat.

@@ -1,6 +1,7 @@
 //! Runs many seeds in parallel on all cores. Each seed runs on a single thread, and the result does
 //! not depend on the number of threads.
 
+mod branches;
 mod figures;
 
 use std::{
@@ -31,6 +32,7 @@ use wavetank_engine::{
 use wavetank_process::{counter::Counter, service_branches};
 
 use crate::signature::Signature;
+pub use branches::Branches;
 pub use figures::Figures;
 
 /// The information that a summary stores about a single run.
@@ -127,8 +129,8 @@ pub struct Summary {
     /// The number of membership changes that took effect.
     #[serde(skip_serializing_if = "is_zero")]
     pub changes: u64,
-    /// The number of times each coverage point was reached.
-    pub branches: BTreeMap<String, u64>,
+    /// The number of times each coverage point was reached, and the sums of the runs' counters.
+    pub branches: Branches,
     /// How often each kind of input has reached a Raft in each state.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub inputs: BTreeMap<String, u64>,
@@ -146,8 +148,8 @@ pub struct Summary {
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub client_errors: BTreeMap<String, Warned>,
     /// The parts of a service's `branches` and `checks` that come from passing runs.
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub passed_branches: BTreeMap<String, u64>,
+    #[serde(skip_serializing_if = "Branches::is_empty")]
+    pub passed_branches: Branches,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub passed_checks: BTreeMap<String, CheckCounters>,
     /// Activity counters for each run.
@@ -231,8 +233,9 @@ impl Summary {
     /// Returns what these runs have tested, if the implementation brings its own checks.
     pub fn evidence(&self, program: &dyn Implementation) -> Option<Evidence> {
         let declared = &program.declaration();
-        let of = |checks, branches| {
-            program.evidence(Counts { declared, runs: self.runs(), passed: self.passed, checks, branches })
+        let of = |checks, Branches { points, counters }: &Branches| {
+            let (runs, passed) = (self.runs(), self.passed);
+            program.evidence(Counts { declared, runs, passed, checks, branches: points, counters })
         };
         let of_all = of(&self.checks, &self.branches)?;
         if self.passed_branches.is_empty() {
@@ -365,7 +368,7 @@ impl Summary {
         self.virtual_nanoseconds += later.virtual_nanoseconds;
         self.changes += later.changes;
         merge(&mut self.client_errors, later.client_errors, Warned::append);
-        totals::add_counts(&mut self.passed_branches, later.passed_branches);
+        self.passed_branches.append(later.passed_branches);
         totals::add_checks(&mut self.passed_checks, later.passed_checks);
         totals::add_faults(&mut self.faults, later.faults);
         totals::add_checks(&mut self.checks, later.checks);
@@ -373,7 +376,7 @@ impl Summary {
         merge(&mut self.warnings, later.warnings, Warned::append);
         merge(&mut self.crash_places, later.crash_places, |any, has_crashed| *any |= has_crashed);
         merge(&mut self.logged_problems, later.logged_problems, Warned::append);
-        totals::add_counts(&mut self.branches, later.branches);
+        self.branches.append(later.branches);
         totals::add_counts(&mut self.inputs, later.inputs);
         totals::keep_first_seeds(&mut self.first_seeds, later.first_seeds);
         self.richness.append(&mut later.richness);
@@ -418,29 +421,33 @@ impl Summary {
             richness: vec![richness],
             ..Self::default()
         };
-        for (branch, count) in report.branches {
-            match Counter::from_key(branch) {
-                Some(Counter::CrashPlace(hash)) => {
-                    _ = summary.crash_places.insert(format!("{hash:x}"), 0 < count);
-                }
-                Some(Counter::LoggedProblem(line)) => {
+        for (point, count) in report.branches {
+            totals::set(&mut summary.branches.points, point, count);
+        }
+        for (counter, count) in report.counters {
+            match counter {
+                Counter::CrashPlace(hash) => _ = summary.crash_places.insert(format!("{hash:x}"), 0 < count),
+                Counter::LoggedProblem(line) => {
                     summary.logged_problems.extend((verdict == Verdict::Pass).then(|| warning(&line)));
                 }
-                Some(Counter::ClientError(error)) => {
+                Counter::ClientError(error) => {
                     summary.client_errors.extend((verdict == Verdict::Pass).then(|| warning(&error)));
                 }
-                Some(Counter::Input(input)) => totals::set(&mut summary.inputs, &input, count),
-                _ => totals::set(&mut summary.branches, branch, count),
+                Counter::Input(input) => totals::set(&mut summary.inputs, &input, count),
+                counter => _ = summary.branches.counters.insert(counter, count),
             }
         }
         let faults = summary.faults.iter().map(|(name, counters)| (name, &counters.effective));
         let checks = summary.checks.iter().map(|(name, counters)| (name, &counters.non_trivial));
-        let counts = faults.chain(checks).chain(&summary.branches).chain(&summary.inputs);
+        let counts = faults.chain(checks).chain(&summary.branches.points).chain(&summary.inputs);
         for (name, _) in counts.filter(|(_, count)| 0 < **count) {
             totals::set(&mut summary.first_seeds, name, seed);
         }
+        for counter in summary.branches.counters.keys() {
+            summary.first_seeds.insert(counter.to_string(), seed);
+        }
         // Every report of a service has this counter.
-        if verdict == Verdict::Pass && summary.branches.contains_key(service_branches::PUT_SUCCEEDED) {
+        if verdict == Verdict::Pass && summary.branches.points.contains_key(service_branches::PUT_SUCCEEDED) {
             summary.passed_branches = summary.branches.clone();
             summary.passed_checks = summary.checks.clone();
         }
@@ -583,6 +590,15 @@ mod tests {
         };
         assert_eq!(hash([1, 2]), hash([2, 1]));
         assert_ne!(hash([1, 2]), hash([1, 3]));
+    }
+
+    #[test]
+    fn a_coverage_point_is_no_counter_whatever_its_name() {
+        let mut report = run::run_seed("raft-core", 1, Keep::default()).expect("it is known");
+        report.branches.insert("input: too long", 2);
+        let summary = Summary::of(1, report);
+        assert_eq!(summary.branches.count("input: too long"), 2);
+        assert_eq!(summary.inputs.get("too long"), None);
     }
 
     #[test]

@@ -44,5 +44,5 @@ fn a_scenario_does_not_pass_with_a_refused_transfer() {
 fn the_recovery_does_not_wait_for_a_refused_transfer() {
     let summary = explore_implementation(&planted::adapter::<Blocks>(), 0..12, |_| ControlFlow::Continue(()));
     assert_eq!(Vec::from_iter(summary.failed.iter().map(|outcome| outcome.verdict.to_string())), [""; 0]);
-    assert_eq!(summary.branches.get("transfer_accepted"), None);
+    assert_eq!(summary.branches.count("transfer_accepted"), 0);
 }

@@ -28,7 +28,7 @@ pub(crate) fn assert_used(listed: &[(&str, Proof)], summary: &Summary, program: 
     };
     for (name, proof) in listed {
         let is_proven = match proof {
-            Proof::Branch(branch) => summary.branches.get(*branch).is_some_and(|times| 0 < *times),
+            Proof::Branch(branch) => 0 < summary.branches.count(branch),
             Proof::Trace(words) => is_traced(words),
         };
         assert!(is_proven, "`{name}` never took effect: there is no {proof:?} in {:?}", summary.branches);

@@ -54,7 +54,11 @@ fn assert_branches_reached(summary: &Summary, lacks: &[&str]) {
         branches::CHANGE_APPLIED_LATER,
     ]);
     for branch in all.filter(|branch| !rare.contains(branch) && !lacks.contains(branch)) {
-        assert!(summary.branches.contains_key(branch), "no run reached {branch}: {:?}", summary.branches);
+        assert!(
+            summary.branches.points.contains_key(branch),
+            "no run reached {branch}: {:?}",
+            summary.branches
+        );
     }
 }
 

@@ -260,7 +260,7 @@ fn etcds_own_raft_passes_with_members_that_change_and_snapshots() {
         "member_updated",
     ];
     for branch in reached {
-        assert!(summary.branches.contains_key(branch), "{branch} is not in {:?}", summary.branches);
+        assert!(summary.branches.points.contains_key(branch), "{branch} is not in {:?}", summary.branches);
     }
     operations::assert_used(OPTIONAL_INPUTS, &summary, &implementation::piped(&program));
 }
@@ -278,7 +278,7 @@ fn snapshots_need_no_changes_of_members() {
     let idle = ["ConfigurationSafety", "transfer", "torn_sector"];
     let summary = idle.into_iter().fold(harness, Harness::allow_idle).run();
     assert_eq!(summary.changes, 0);
-    assert!(summary.branches.contains_key("snapshot_installed"), "{:?}", summary.branches);
+    assert!(summary.branches.points.contains_key("snapshot_installed"), "{:?}", summary.branches);
 }
 
 /// The inputs that a program need not support.

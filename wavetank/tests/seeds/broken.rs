@@ -281,7 +281,7 @@ fn an_unreached_coverage_point_is_reported() {
     let program = adapter::<adapters::NamesMoments>();
     let mut summary = wavetank_sim::explore::Summary::default();
     (0..4).for_each(|seed| summary.add(seed, crate::passing::seed(&program, seed)));
-    assert!(0 < summary.branches["a server leads"]);
+    assert!(0 < summary.branches.count("a server leads"));
     assert!(summary.idle_checks().contains(&"pigs fly"));
     assert!(!summary.idle_checks().contains(&"a server leads"));
 }

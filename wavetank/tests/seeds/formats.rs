@@ -92,7 +92,7 @@ fn restarts(changes: u64) -> FaultModel {
 fn assert_upgrades(old: Harness, new: Arc<dyn Implementation>, upgrade: Upgrade) {
     let summary = old.upgraded_to(&Harness::implementation(new), upgrade).try_run().unwrap();
     assert!(0 < summary.faults["upgrade"].effective, "{:?}", summary.faults);
-    assert!(0 < summary.branches[branches::NEW_FORMAT], "{:?}", summary.branches);
+    assert!(0 < summary.branches.count(branches::NEW_FORMAT), "{:?}", summary.branches);
 }
 
 /// The violations in short runs of an upgrade, one after the other.

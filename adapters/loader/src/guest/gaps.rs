@@ -4,7 +4,7 @@ use std::path::Path;
 
 use linux_raw_sys::{errno::ENOSYS, general::*};
 use wavetank_linux::{GROUP_DATAGRAM, name_of_call};
-use wavetank_process::counter::Gap;
+use wavetank_process::counter::{Caveat, Gap};
 
 use super::{
     Guest,
@@ -148,9 +148,8 @@ impl Guest {
             self.unsupported(&format!("{what}\n  {advice}"));
         }
         if !self.gaps.reported.contains(&Gap::Feature(what.to_owned())) {
-            let warning =
-                format!("{name} failed because it is in `failing_calls`, so this was not tested: {what}");
-            self.link.send(&Report::Warning(warning));
+            let warning = format!("{name} failed because it is in `failing_calls`, so this was not tested");
+            self.link.send(&Report::Warning(Caveat::with_example(warning, what)));
         }
         self.note_refusal(what);
         self.gaps.suspect(format!(

@@ -1,6 +1,7 @@
 //! `exec`, and the child processes that a guest can have: those that never run.
 
 use std::{ffi::OsString, os::unix::ffi::OsStringExt as _};
+use wavetank_process::counter::Caveat;
 
 use linux_raw_sys::{errno::*, general::*};
 
@@ -37,8 +38,11 @@ fn death_of(child: u32, signal: u32) -> Trap {
 
 impl Guest {
     pub(super) fn fork(&mut self) -> Outcome {
-        let warning =
-            |fate| Report::Warning(format!("a server's child process {fate}, so its work was not tested"));
+        let warning = |fate| {
+            Report::Warning(Caveat::new(format!(
+                "a server's child process {fate}, so its work was not tested"
+            )))
+        };
         match self.launch.fork {
             // Client libraries run tools such as `ldconfig` and `uname`, and can do without them.
             _ if self.launch.is_client => self.refuse("another process", ENOSYS),

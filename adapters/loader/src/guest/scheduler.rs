@@ -7,6 +7,7 @@ use std::mem;
 
 use linux_raw_sys::{errno::*, general::*};
 use wavetank_linux::{EPOCH, Random, UPTIME};
+use wavetank_process::counter::Caveat;
 
 use super::{
     Guest,
@@ -377,7 +378,7 @@ impl Guest {
         if self.thread().spins == many && !is_any_delayed {
             let stack = self.stack(1);
             let place = stack.last().map_or("", |frame| &frame.function.name);
-            self.link.send(&Report::Warning(format!("a thread seems to spin for ever: {place}")));
+            self.link.send(&Report::Warning(Caveat::with_example("a thread seems to spin for ever", place)));
         }
         // Many locks may also be real work, so they take only about the time that they would on Linux.
         if !self.thread().is_in_cycle {

@@ -6,6 +6,7 @@ use std::{collections::VecDeque, mem::offset_of};
 
 use linux_raw_sys::{errno::*, general::*};
 use litemap::LiteMap;
+use wavetank_process::counter::Caveat;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::{
@@ -85,7 +86,7 @@ impl Loan {
 impl Transfer {
     fn release_buffers(&mut self, link: &mut Link) {
         if self.loan.take().is_some_and(|loan| hash_of(&loan.buffers) != Ok(loan.hash)) {
-            link.send(&Report::Warning(REUSED_BUFFER.to_owned()));
+            link.send(&Report::Warning(Caveat::new(REUSED_BUFFER)));
         }
     }
 }
@@ -163,7 +164,7 @@ impl Guest {
         if loan.is_some() && outcome.is_ok() {
             unsynced.push(file);
         } else if matches!(call.number, __NR_fsync | __NR_fdatasync) && unsynced.contains(&file) {
-            self.link.send(&Report::Warning(EARLY_SYNC.to_owned()));
+            self.link.send(&Report::Warning(Caveat::new(EARLY_SYNC)));
         }
         ensure(outcome != Err(EBADF.into()), EBADF)?;
         self.count_written(outcome.unwrap_or(0));

@@ -4,7 +4,10 @@ use std::collections::BTreeMap;
 
 use serde_json::{Map, Value, value::RawValue};
 use wavetank_linux::MAX_LINE_BYTES;
-use wavetank_process::service::{Finding, plain_text};
+use wavetank_process::{
+    counter::Caveat,
+    service::{Finding, plain_text},
+};
 
 /// These fields have a meaning, or repeat the request. A client may send others too.
 const KNOWN_FIELDS: [&str; 10] =
@@ -135,7 +138,7 @@ pub(super) fn exact_value(line: &str) -> Option<String> {
 }
 
 /// Returns a warning if an answer has no value, but a text in a field that may be meant as one.
-pub(super) fn misplaced_value(answer: &Value, op: &str) -> Option<String> {
+pub(super) fn misplaced_value(answer: &Value, op: &str) -> Option<Caveat> {
     let fields = answer.as_object()?;
     if fields.keys().any(|name| name.eq_ignore_ascii_case("value")) {
         return None;
@@ -144,9 +147,10 @@ pub(super) fn misplaced_value(answer: &Value, op: &str) -> Option<String> {
         |value: &Value| value.as_str().is_some_and(|text| !text.is_empty()) || value.get(0).is_some();
     let (name, _) =
         fields.iter().find(|(name, value)| !KNOWN_FIELDS.contains(&name.as_str()) && has_content(value))?;
-    Some(format!(
-        "the client's answer to {op} has no \"value\", which counts as null, and this field is ignored: {name:?}"
-    ))
+    let kind = format!(
+        "the client's answer to {op} has no \"value\", which counts as null, and this field is ignored"
+    );
+    Some(Caveat::with_example(kind, format!("{name:?}")))
 }
 
 #[cfg(test)]

@@ -5,10 +5,10 @@ use std::{collections::VecDeque, mem};
 use serde_json::{Value, json};
 use wavetank_process::{
     Service,
+    counter::Caveat,
     log_line::template_of,
     raft_core::NodeId,
-    service::Finding,
-    service::{Arguments, Call, Ending, Function, Objection, SETUP, Settings, plain_text},
+    service::{Arguments, Call, Ending, Finding, Function, Objection, SETUP, Settings, plain_text},
 };
 
 use super::answer::{self, misplaced_value};
@@ -238,10 +238,9 @@ impl Client {
         match (answer::finding_in(line, &answer), &request.purpose) {
             (Ok(None), _) => (),
             // An answer may have further fields of any name.
-            (Err(_), _) if has_result => self.remarks.push(ServiceEvent::Doubt(
-                "a \"fail\" or \"agree\" in the client's answer is ignored. It needs a line of its own"
-                    .to_owned(),
-            )),
+            (Err(_), _) if has_result => self.remarks.push(ServiceEvent::Doubt(Caveat::new(
+                "a \"fail\" or \"agree\" in the client's answer is ignored. It needs a line of its own",
+            ))),
             (finding, Purpose::Call(number, _)) if !has_result && answer["record"].is_null() => {
                 return Ok(finding?.map(|finding| ServiceEvent::Found(*number, finding)));
             }
@@ -257,10 +256,9 @@ impl Client {
             return Err("its \"result\" must be \"ok\", \"refused\" or \"unknown\"");
         };
         if result != "unknown" && request.has_succeeded.replace(result == "ok") == Some(result != "ok") {
-            self.remarks.push(ServiceEvent::Warning(
-                "the client has answered one request with both ok and refused. Only the first counts"
-                    .to_owned(),
-            ));
+            self.remarks.push(ServiceEvent::Warning(Caveat::new(
+                "the client has answered one request with both ok and refused. Only the first counts",
+            )));
         }
         // This also counts if the request has been given up.
         if let Some(error) = answer::failed_assertion(&answer) {

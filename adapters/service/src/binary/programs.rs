@@ -17,7 +17,7 @@ use wavetank_loader::{
 use wavetank_pipe::earlier_hangs;
 use wavetank_process::{
     Context, CrashInfo,
-    counter::{self, Gap},
+    counter::{self, Caveat, Gap},
     preemption::Preempted,
     service::Thread,
 };
@@ -148,7 +148,7 @@ impl Programs {
             for (path, _) in self.plan.files.iter().filter(|(path, _)| is_system_file(path)) {
                 let warning =
                     format!("{path} comes from `files`, so it does not describe the simulated server");
-                self.events.push_back(ServiceEvent::Warning(warning));
+                self.events.push_back(ServiceEvent::Warning(Caveat::new(warning)));
             }
         }
         if self.plan.commands.len() == 1 && mem::take(&mut self.needs_marker) {

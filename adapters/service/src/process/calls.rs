@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, mem, sync::Arc};
 
 use wavetank_process::{
     Context, Outcome, Output, RequestId, Service,
-    counter::Counter,
+    counter::{Caveat, Counter},
     log_line::{names_assertion, template_of},
     service::{
         Arguments, Ending, Finding, Function, Notice, OperationKind, OwnRequest, SETUP, STARTED, encode_own,
@@ -84,7 +84,8 @@ fn label(Arguments { name, key, .. }: &Arguments) -> String {
 /// Returns a notice if an error, which only makes an outcome unknown, looks like a wrong answer.
 fn suspicion(name: &str, error: &str) -> Option<Notice> {
     let words = |what, advice| {
-        format!("{what} in {name}, which only made its outcome unknown: {}. {advice}", template_of(error))
+        let kind = format!("{what} in {name}, which only made its outcome unknown");
+        Caveat::with_example(kind, format!("{}. {advice}", template_of(error)))
     };
     if error.starts_with("UnicodeDecodeError") {
         let advice = "To have it checked, decode it with errors=\"replace\"";

@@ -6,11 +6,9 @@
 //! - as a *doubt*, which makes the search inconclusive, if a request or a check never worked;
 //! - as a warning if a correct service with a correct description may never show it, such as a line in its log.
 
-use std::collections::BTreeSet;
-
 use wavetank_process::{
     Declaration, Service, branches,
-    counter::Counter,
+    counter::{Caveat, Counter},
     service::{Function, OperationKind, SILENT_LOG},
     service_branches as seen,
 };
@@ -34,8 +32,7 @@ pub(super) fn of(service: &'static Service, members_change: bool, counts: Counts
         explained_checks: vec![names::STATE_MACHINE_SAFETY.to_owned(), names::HISTORY.to_owned()],
         ..Evidence::default()
     };
-    let counters = counts.branches.keys().filter_map(|key| Counter::from_key(key)).collect();
-    let mut audit = Audit { service, counts, counters, evidence };
+    let mut audit = Audit { service, counts, evidence };
     // A report has this counter even if it is zero, unless an earlier version has written the report.
     if !counts.branches.contains_key(seen::PUT_SUCCEEDED) {
         audit.evidence.unchecked.push("unknown, since these results have no counters".to_owned());
@@ -76,10 +73,14 @@ pub(super) fn of(service: &'static Service, members_change: bool, counts: Counts
     audit.evidence
 }
 
+/// A few runs may not even try a request.
+fn never_succeeded(request: &str) -> String {
+    format!("{request} never succeeded, so it was not tested. Fix it, or try more seeds")
+}
+
 struct Audit<'a> {
     service: &'static Service,
     counts: Counts<'a>,
-    counters: BTreeSet<Counter>,
     evidence: Evidence,
 }
 
@@ -93,6 +94,10 @@ impl Audit<'_> {
 
     fn has(&self, name: &str) -> bool {
         0 < self.count(name)
+    }
+
+    fn has_counted(&self, counter: &Counter) -> bool {
+        self.counts.counters.contains_key(counter)
     }
 
     /// The same check also compares the commits in facts.
@@ -129,10 +134,8 @@ impl Audit<'_> {
         }
     }
 
-    /// A few runs may not even try a request.
     fn require_success(&mut self, is_described: bool, counter: &str, request: &str) {
-        let doubt = format!("{request} never succeeded, so it was not tested. Fix it, or try more seeds");
-        self.require(is_described, counter, &doubt);
+        self.require(is_described, counter, &never_succeeded(request));
     }
 
     fn recovery(&mut self) {
@@ -177,10 +180,10 @@ impl Audit<'_> {
 
     /// Lists the warnings and doubts of single runs, with one example of each.
     fn noticed(&mut self) {
-        let examples = |text_of: fn(&Counter) -> Option<&str>| {
-            let mut texts = Vec::from_iter(self.counters.iter().filter_map(text_of));
-            texts.dedup_by_key(|text| text.split(": ").next());
-            Vec::from_iter(texts.into_iter().map(str::to_owned))
+        let examples = |caveat_of: fn(&Counter) -> Option<&Caveat>| {
+            let mut caveats = Vec::from_iter(self.counts.counters.keys().filter_map(caveat_of));
+            caveats.dedup_by(|one, other| one.kind == other.kind);
+            Vec::from_iter(caveats.into_iter().map(Caveat::to_string))
         };
         let warnings = examples(Counter::warning);
         let doubts = examples(Counter::doubt);
@@ -192,10 +195,11 @@ impl Audit<'_> {
     fn fault_tolerance(&mut self) {
         let has_minority = (self.has(seen::HAS_MINORITY), "that needs three servers");
         let is_telling = (!self.service.early_writes, "`EarlyWrites`");
-        let lost_any = self.counters.iter().any(|counter| matches!(counter, Counter::ServedWithout { .. }));
+        let lost_any =
+            self.counts.counters.keys().any(|counter| matches!(counter, Counter::ServedWithout { .. }));
         // Without a status, the first server to acknowledge a write may have forwarded it to a fixed primary.
         let lost_each = |founders| {
-            (1..=founders).all(|server| self.counters.contains(&Counter::ServedWithout { server, founders }))
+            (1..=founders).all(|server| self.has_counted(&Counter::ServedWithout { server, founders }))
         };
         let knows_leader = self.has(seen::BECOMES_LEADER) || (1..MAX_NAMED).any(lost_each);
         let lost_leader = knows_leader && self.has(seen::SERVED_WITHOUT_FIRST_LEADER);
@@ -226,7 +230,7 @@ impl Audit<'_> {
         let mut untried = Vec::new();
         for (name, values) in &self.service.settings {
             let counter = |value: &String| Counter::Setting { name: name.clone(), value: value.clone() };
-            let missing = values.iter().filter(|value| !self.has(counter(value).key()));
+            let missing = values.iter().filter(|value| !self.has_counted(&counter(value)));
             untried.extend(missing.map(|value| format!("{name}={value}")));
         }
         // A value may be listed several times, to make it more likely.
@@ -242,12 +246,18 @@ impl Audit<'_> {
         let has_check = self.service.has(Function::Check);
         self.require_success(self.service.has(Function::Setup), seen::SET_UP, "`Setup`");
         for operation in operations {
+            if self.has_counted(&operation.successes()) {
+                continue;
+            }
             let name = format!("the operation {}", operation.name);
             // Runs leave out the other kinds at random, as they do with faults.
             let is_due = operation.kind == OperationKind::Request
-                || self.counters.contains(&Counter::Tried(operation.name.to_owned()));
-            self.require_success(is_due, operation.counter, &name);
-            self.expect(!is_due, operation.counter, &format!("no run has called {name}"));
+                || self.has_counted(&Counter::Tried(operation.name.to_owned()));
+            if is_due {
+                self.evidence.doubts.push(self.service.spell(&never_succeeded(&name)));
+            } else {
+                self.evidence.warnings.push(self.service.spell(&format!("no run has called {name}")));
+            }
         }
         self.require(
             has_check,
@@ -307,10 +317,10 @@ impl Audit<'_> {
                 &[(!self.has(seen::ASSERTION_UNREADABLE), "some cannot be read")],
             );
         }
-        for counter in &self.counters {
+        for counter in self.counts.counters.keys() {
             let Counter::AssertionWanted(name) = counter else { continue };
             let warning = format!("the assertion {name:?} should hold sometimes, but never did");
-            let has_held = self.counters.contains(&Counter::AssertionHeld(name.clone()));
+            let has_held = self.has_counted(&Counter::AssertionHeld(name.clone()));
             self.evidence.warnings.extend((!has_held).then_some(warning));
         }
     }

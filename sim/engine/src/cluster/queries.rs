@@ -3,7 +3,9 @@
 
 use std::{collections::BTreeMap, ops::RangeInclusive};
 
-use wavetank_process::{Observation, RemovedServer, Role, Service, disk::FileName, raft_core::NodeId};
+use wavetank_process::{
+    Observation, RemovedServer, Role, Service, counter::Counter, disk::FileName, raft_core::NodeId,
+};
 
 use super::{
     Cluster, ClusterOptions, Demands, Journal, Packet, Scheduler, Shared, SimulatedServer, Status, Tally,
@@ -165,8 +167,12 @@ impl Cluster {
         self.world.statistics.branches()
     }
 
-    /// How often each kind of input has arrived in each state, by the keys of their counters.
-    pub(crate) fn inputs(&self) -> impl Iterator<Item = (&'static str, u64)> {
+    pub(crate) fn counters(&self) -> &BTreeMap<Counter, u64> {
+        self.world.statistics.counters()
+    }
+
+    /// How often each kind of input has arrived in each state.
+    pub(crate) fn inputs(&self) -> impl Iterator<Item = (Counter, u64)> {
         self.world.statistics.inputs()
     }
 

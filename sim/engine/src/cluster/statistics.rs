@@ -1,6 +1,6 @@
 //! Counts what happens in a run, for its report.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use serde::Serialize;
 use wavetank_process::{Control, MessageKind, Observation, Role, counter::Counter, raft_core::LogIndex};
@@ -124,11 +124,10 @@ impl State {
 
 #[derive(Default)]
 pub(crate) struct Statistics {
-    /// A public type, to whose fields the servers add.
     pub(super) tally: Tally,
-    /// How often each coverage point was reached, and the value of each [`Counter`] under its key.
+    /// How often each coverage point was reached.
     branches: BTreeMap<&'static str, u64>,
-    counters: BTreeSet<Counter>,
+    counters: BTreeMap<Counter, u64>,
     /// The log index up to which membership changes have been counted.
     changes_counted: LogIndex,
     /// What the network did to messages whose receiver was down.
@@ -157,16 +156,14 @@ impl Statistics {
     }
 
     pub(super) fn increment(&mut self, counter: Counter) {
-        self.count(counter.key());
-        self.counters.insert(counter);
+        *self.counters.entry(counter).or_default() += 1;
     }
 
     pub(super) fn branches(&self) -> &BTreeMap<&'static str, u64> {
         &self.branches
     }
 
-    /// The counters that were incremented.
-    pub(super) fn counters(&self) -> &BTreeSet<Counter> {
+    pub(super) fn counters(&self) -> &BTreeMap<Counter, u64> {
         &self.counters
     }
 
@@ -200,8 +197,8 @@ impl Statistics {
         counts[State::of(server, now) as usize] += 1;
     }
 
-    /// The counts of the inputs, by their keys in a report.
-    pub(super) fn inputs(&self) -> impl Iterator<Item = (&'static str, u64)> {
+    /// How often each kind of input has arrived in each state.
+    pub(super) fn inputs(&self) -> impl Iterator<Item = (Counter, u64)> {
         self.inputs.iter().flatten().flat_map(|(kind, counts)| {
             let input = match kind {
                 InputKind::Message { kind, is_old: false } => kind.name().to_owned(),
@@ -209,7 +206,7 @@ impl Statistics {
                 InputKind::Request { step, .. } => (*step).to_owned(),
             };
             let seen = State::NAMES.iter().zip(counts).filter(|(_, count)| 0 < **count);
-            seen.map(move |(state, count)| (Counter::Input(format!("{input} at {state}")).key(), *count))
+            seen.map(move |(state, count)| (Counter::Input(format!("{input} at {state}")), *count))
         })
     }
 

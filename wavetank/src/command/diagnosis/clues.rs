@@ -81,8 +81,7 @@ pub(super) fn lines(trial: &Report, violation: &Violation) -> Vec<String> {
                 if clues.has_failed_since_refusal { MIXED_ANSWERS } else { "every answer is a refusal" };
             (clues.has_refused && !clues.has_served).then(|| finding.to_owned())
         }));
-        let counters = Vec::from_iter(trial.branches.keys().copied().filter_map(Counter::from_key));
-        lines.extend(counter::lines_about_gaps(counters.iter().filter_map(Counter::gap)));
+        lines.extend(counter::lines_about_gaps(trial.counters.keys().filter_map(Counter::gap)));
         let blamed = violation.about.servers.iter().chain(servers.keys()).next();
         if let Some(server) = idle_member(trial).or(blamed.copied()) {
             lines.extend(last_log_lines(&trial.trace, server));

@@ -84,20 +84,24 @@ fn service_operations(summary: &Summary, service: &Service) -> Vec<Counted> {
         (Function::Delete, "delete", seen::DELETE_SUCCEEDED),
         (Function::Append, "append", seen::APPEND_SUCCEEDED),
     ];
-    let row = |name: &str, counter: &str| Counted {
+    let row = |name: &str, successes: u64, key: &str| Counted {
         name: name.to_owned(),
-        counts: vec![summary.branches.get(counter).copied().unwrap_or(0)],
+        counts: vec![successes],
         meaning: None,
-        seed: first_seed(summary, counter),
+        seed: first_seed(summary, key),
     };
     let declared = built_in.into_iter().filter(|(function, ..)| service.has(*function));
-    let own = service.own_operations.iter().map(|operation| row(operation.name, operation.counter));
-    declared.map(|(_, name, counter)| row(name, counter)).chain(own).collect()
+    let own = service.own_operations.iter().map(|operation| {
+        let counter = operation.successes();
+        let successes = summary.branches.counters.get(&counter).copied().unwrap_or(0);
+        row(operation.name, successes, &counter.to_string())
+    });
+    declared.map(|(_, name, point)| row(name, summary.branches.count(point), point)).chain(own).collect()
 }
 
 /// The rare situations that the runs of a Raft have reached, and those that it has declared in vain.
 pub(super) fn coverage_points(summary: &Summary, program: Option<&dyn Implementation>) -> Section {
-    let mut points = summary.branches.clone();
+    let mut points = summary.branches.by_name();
     for declared in program.iter().flat_map(|program| program.declaration().moments) {
         points.entry((*declared).to_owned()).or_default();
     }
@@ -142,7 +146,7 @@ fn depth(summary: &Summary) -> Option<String> {
     let Richness { writes, elections, snapshots, .. } = summary.median()?;
     let most = summary.figures().most().map(|run| run.writes).filter(|most| 0 < *most)?;
     // The simulator cannot tell which of a service's own operations write.
-    let has_own = summary.branches.get(seen::OPERATION_SUCCEEDED).is_some_and(|successes| 0 < *successes);
+    let has_own = 0 < summary.branches.count(seen::OPERATION_SUCCEEDED);
     let noun = if has_own { "operation" } else { "write" };
     let mut parts = vec![count(writes, &format!("acknowledged {noun}"))];
     if 0 < elections {

@@ -2,6 +2,7 @@
 
 use wavetank_process::{
     Service,
+    counter::Caveat,
     raft_core::{EntryId, LogIndex, NodeId},
     service::{GroupFact, RaftFact, ReportedEntry, ReportedPromise},
     service_branches,
@@ -30,7 +31,7 @@ pub(super) fn take(reported: &GroupFact, service: &Service, server: NodeId, worl
     if *fact == (RaftFact::UnnamedGroups {}) {
         world.service.facts.are_ambiguous = true;
         world.statistics.count(service_branches::GROUPS_UNNAMED);
-        findings::doubt(UNNAMED_GROUPS, world);
+        findings::doubt(Caveat::new(UNNAMED_GROUPS), world);
     }
     if world.service.facts.are_ambiguous {
         return;
@@ -91,7 +92,7 @@ fn check(
         return refuse(&format!("it comes before the fact `started` of the group {name:?}"), server, world);
     };
     if conclusions.has_unknown_promise && !group.is_exempt {
-        findings::doubt(UNKNOWN_PROMISE, world);
+        findings::doubt(Caveat::new(UNKNOWN_PROMISE), world);
     }
     for (property, finding) in conclusions.findings {
         match finding {

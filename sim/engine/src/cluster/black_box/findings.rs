@@ -2,7 +2,7 @@
 
 use wavetank_process::{
     Service,
-    counter::Counter,
+    counter::{Caveat, Counter},
     log_line::Rules,
     raft_core::NodeId,
     service::{Call, Finding, plain_text},
@@ -16,16 +16,16 @@ use crate::{
 };
 
 /// An exploration lists the warning in its summary, and a scenario below its verdict.
-pub(super) fn warn(warning: &str, world: &mut World) {
-    world.statistics.increment(Counter::Warning(warning.to_owned()));
+pub(super) fn warn(warning: &Caveat, world: &mut World) {
+    world.statistics.increment(Counter::Warning(warning.clone()));
     if let Some(backdrop) = world.journal.backdrop() {
-        backdrop.warnings.insert(warning.to_owned());
+        backdrop.warnings.insert(warning.to_string());
     }
 }
 
 /// Without a violation, an exploration or a scenario is inconclusive for this reason.
-pub(super) fn doubt(reason: &str, world: &mut World) {
-    world.statistics.increment(Counter::Doubt(reason.to_owned()));
+pub(super) fn doubt(reason: Caveat, world: &mut World) {
+    world.statistics.increment(Counter::Doubt(reason));
 }
 
 /// A signature masks the numbers in a reason. But those in a name that the user has chosen do not vary.

@@ -70,7 +70,7 @@ pub(super) fn record(id @ (server, _): (NodeId, u64), value: &str, service: &Ser
     call.records.extend(Recorded::new(world.scheduler.now().0, value.to_owned()));
     let long = service.operation(&call.arguments.name).filter(|it| it.kind == OperationKind::Long);
     if let Some(operation) = long.filter(|_| call.records.len() == WORKING_RECORDS) {
-        world.statistics.count(operation.counter);
+        world.statistics.increment(operation.successes());
     }
     world.statistics.count(service_branches::VALUE_RECORDED);
 }
@@ -104,7 +104,7 @@ pub(super) fn finish(id @ (server, _): (NodeId, u64), ending: &Ending, service: 
         (STARTED, Ending::Succeeded(_), None) => _ = world.service.starting.remove(&server),
         (SETUP, ..) => world.service.setup = world.service.setup.failed_on(server, world),
         (_, Ending::Succeeded(_), Some(operation)) if !is_counted => {
-            world.statistics.count(operation.counter);
+            world.statistics.increment(operation.successes());
         }
         _ => (),
     }

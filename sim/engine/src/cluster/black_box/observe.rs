@@ -143,7 +143,7 @@ fn take_notice(notice: &Notice, service: &Service, server: &mut SimulatedServer,
         Notice::Found(call, finding) => findings::of_call((id, *call), finding, world),
         Notice::Finished(call, ending) => history::finish((id, *call), ending, service, world),
         Notice::Warning(warning) => findings::warn(warning, world),
-        Notice::Doubt(reason) => findings::doubt(reason, world),
+        Notice::Doubt(reason) => findings::doubt(reason.clone(), world),
         Notice::Printed { lines, bytes, last_line } => {
             world.service.work.log_lines += lines;
             world.service.work.logged_bytes += bytes;

@@ -172,7 +172,7 @@ impl<'a> AsService<'a> {
     }
 
     /// Returns the number of crashes at each place that the run has reached.
-    pub(crate) fn crashes_by_place(self) -> impl Iterator<Item = (&'static str, u64)> {
-        self.state.places.iter().map(|(hash, place)| (Counter::CrashPlace(*hash).key(), place.crashes))
+    pub(crate) fn crashes_by_place(self) -> impl Iterator<Item = (Counter, u64)> {
+        self.state.places.iter().map(|(hash, place)| (Counter::CrashPlace(*hash), place.crashes))
     }
 }

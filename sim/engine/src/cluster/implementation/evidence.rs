@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use wavetank_process::Declaration;
+use wavetank_process::{Declaration, counter::Counter};
 
 use crate::checking::checks::CheckCounters;
 
@@ -19,6 +19,8 @@ pub struct Counts<'a> {
     pub checks: &'a BTreeMap<String, CheckCounters>,
     /// How often each coverage point was reached.
     pub branches: &'a BTreeMap<String, u64>,
+    /// The counters that carry data.
+    pub counters: &'a BTreeMap<Counter, u64>,
 }
 
 /// The properties that the runs have tested, and those that they have not.

@@ -1,6 +1,9 @@
 //! The steps that only a service can take.
 
-use wavetank_process::{counter::Counter, service::Function};
+use wavetank_process::{
+    counter::{Caveat, Counter},
+    service::Function,
+};
 
 use super::{Cluster, Played, Player, Server, Span, Step, possible};
 
@@ -38,7 +41,7 @@ impl Player {
                 "{server} did not begin {name:?} within {within}, so the step after `run_until_disk` interrupted \
                  nothing. Correct the step, or remove it if the service has no such operation"
             );
-            self.cluster.count(Counter::Doubt(doubt).key());
+            self.cluster.increment(Counter::Doubt(Caveat::new(doubt)));
         }
         Ok(())
     }
