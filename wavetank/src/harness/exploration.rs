@@ -9,7 +9,7 @@ use wavetank_sim::{
     limits::cutoff::Cutoff,
     random::{
         explore::{Outcome, Summary},
-        swarm::FaultModel,
+        swarm::{FaultModel, RateKind},
     },
 };
 
@@ -34,7 +34,7 @@ const MESSAGE_LINES: usize = 3;
 
 /// A correct Raft that waits for the response to each request seldom fills a link. So a test only gets
 /// a note if this fault is idle.
-const FULL_QUEUE: &str = "full_queue";
+const FULL_QUEUE: &str = RateKind::FullQueue.name();
 
 /// Prints the progress of a test's search.
 struct Notes<'a> {

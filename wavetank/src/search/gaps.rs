@@ -7,13 +7,17 @@ use serde::Serialize;
 use wavetank_sim::{
     checking::invariants,
     limits::cutoff::Cutoff,
-    random::{explore::Summary, swarm::FaultModel, trial::Feature},
+    random::{
+        explore::Summary,
+        swarm::{FaultModel, RateKind},
+        trial::Feature,
+    },
 };
 
 use crate::{tested::Tested, warning::blind_spot::BlindSpots};
 
 /// A service gets this fault only if it declares `failing_syncs`.
-const FORGOTTEN_WRITE: &str = "forgotten_write";
+const FORGOTTEN_WRITE: &str = RateKind::ForgottenWrite.name();
 
 /// This is a part of the distribution of latencies. It has no counter that could show a gap.
 const SLOW_MESSAGE: &str = "slow_message";

@@ -4,7 +4,7 @@
 
 use wavetank_sim::{
     checking::names,
-    random::{explore::Summary, trial::Feature},
+    random::{explore::Summary, fault_injector::FaultKind, trial::Feature},
 };
 
 use super::{
@@ -68,7 +68,7 @@ impl Search<'_> {
 
     /// A trial misses a Raft that accepts each change at first, and refuses or drops it later.
     fn changes_without_effect(&self, summary: &Summary) -> Option<String> {
-        let requested = summary.faults.get("change")?.fired;
+        let requested = summary.faults.get(FaultKind::Change.name())?.fired;
         let is_untested = summary.changes == 0 && MANY_CHANGES <= requested;
         (is_untested && self.tested.program.declaration().claims_changes()).then(|| {
             format!(

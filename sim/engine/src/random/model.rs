@@ -33,7 +33,10 @@ use wavetank_process::LastingFault;
 
 use crate::{
     cluster::implementation::{Capability, Implementation},
-    environment::choices::{Choices, Site, labels},
+    environment::{
+        choices::{Choices, Site, labels},
+        network::REORDER,
+    },
 };
 
 /// Specifies how the value of a parameter is chosen for each run. For a boolean parameter, 1 means
@@ -119,7 +122,7 @@ macro_rules! table {
     (
         settings { $($(#[$about:meta])+ $setting:ident[$address:expr] = $usual:expr;)+ }
         rates { $($(#[doc = $rate_about:literal])+ $rate:ident[$rate_address:expr] = $rate_usual:expr,
-            $rate_name:literal, needs [$($rate_need:ident),*];)+ }
+            $rate_kind:ident $rate_name:literal, needs [$($rate_need:ident),*];)+ }
         faults { $($(#[doc = $fault_about:literal])+ $fault:ident[$fault_address:expr] = $fault_usual:expr,
             $kind:ident $name:literal, needs [$($fault_need:ident),*],
             by $behaviour:expr $(, $option:ident: $value:expr)*;)+ }
@@ -309,6 +312,21 @@ macro_rules! table {
             }
         }
 
+        /// A kind of fault that has a rate or a setting, and no point in time.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+        pub enum RateKind {
+            $($(#[doc = $rate_about])+ $rate_kind,)+
+        }
+
+        impl RateKind {
+            /// Returns the name used in reports.
+            pub const fn name(self) -> &'static str {
+                match self {
+                    $(Self::$rate_kind => $rate_name,)+
+                }
+            }
+        }
+
         /// The number of faults of each kind in a run, and the number of events they are spread
         /// over.
         #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -328,34 +346,59 @@ macro_rules! table {
     };
 }
 
-/// The names in reports of the faults that have no line in the table.
-pub(crate) mod unlisted {
-    pub(crate) use crate::environment::network::REORDER;
-
-    pub(crate) const REVERTED_WRITE: &str = "reverted_write";
-    /// A restart with another version of the implementation.
-    pub(crate) const UPGRADE: &str = "upgrade";
+/// A kind of fault that reports count, but that has no line in the table.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum UnlistedKind {
+    Reorder,
+    RevertedWrite,
+    Upgrade,
     /// A power loss while a server installs a snapshot. It takes effect if the snapshot is gone
     /// afterwards. Only then does it count as planned, since a few seeds may not have that.
-    pub(crate) const LOST_SNAPSHOT: &str = "lost_snapshot";
+    LostSnapshot,
     /// A request to campaign at the same moment. It takes effect when it reaches the server, since a
     /// refusal is the usual correct answer.
-    pub(crate) const EARLY_CAMPAIGN: &str = "early_campaign";
+    EarlyCampaign,
     /// This takes effect, and counts as planned, if the leader returns.
-    pub(crate) const STALLED_TRANSFER: &str = "stalled_transfer";
+    StalledTransfer,
     /// This takes effect, and counts as planned, if a request is still open when the change begins.
-    pub(crate) const WAITING_REQUEST: &str = "waiting_request";
+    WaitingRequest,
+}
 
-    /// Each with its description.
-    pub(super) const ALL: [(&str, &str); 7] = [
-        (REORDER, "A message overtakes an earlier one"),
-        (REVERTED_WRITE, "A failed sync restores the old data"),
-        (UPGRADE, "A server restarts with another version"),
-        (LOST_SNAPSHOT, "A power loss destroys a snapshot that was just received"),
-        (EARLY_CAMPAIGN, "A server is told to campaign while it installs a snapshot"),
-        (STALLED_TRANSFER, "A leadership transfer stalls until the leader is deposed"),
-        (WAITING_REQUEST, "A voter is removed or demoted while requests wait at the leader"),
+impl UnlistedKind {
+    const ALL: [Self; 7] = [
+        Self::Reorder,
+        Self::RevertedWrite,
+        Self::Upgrade,
+        Self::LostSnapshot,
+        Self::EarlyCampaign,
+        Self::StalledTransfer,
+        Self::WaitingRequest,
     ];
+
+    /// The name in reports, and a description.
+    const fn words(self) -> (&'static str, &'static str) {
+        match self {
+            Self::Reorder => (REORDER, "A message overtakes an earlier one"),
+            Self::RevertedWrite => ("reverted_write", "A failed sync restores the old data"),
+            Self::Upgrade => ("upgrade", "A server restarts with another version"),
+            Self::LostSnapshot => {
+                ("lost_snapshot", "A power loss destroys a snapshot that was just received")
+            }
+            Self::EarlyCampaign => {
+                ("early_campaign", "A server is told to campaign while it installs a snapshot")
+            }
+            Self::StalledTransfer => {
+                ("stalled_transfer", "A leadership transfer stalls until the leader is deposed")
+            }
+            Self::WaitingRequest => {
+                ("waiting_request", "A voter is removed or demoted while requests wait at the leader")
+            }
+        }
+    }
+
+    pub(crate) const fn name(self) -> &'static str {
+        self.words().0
+    }
 }
 
 impl FaultModel {
@@ -363,14 +406,15 @@ impl FaultModel {
     pub fn reported_names() -> Vec<&'static str> {
         let listed = Self::FAULT_NAMES.iter().map(|(name, _)| *name);
         let lasting = LastingFault::ALL.iter().map(|fault| fault.name());
-        listed.chain(unlisted::ALL.map(|(name, _)| name)).chain(lasting).collect()
+        listed.chain(UnlistedKind::ALL.map(UnlistedKind::name)).chain(lasting).collect()
     }
 
     /// Describes the fault with this name in reports, by the first sentence of its documentation.
     pub fn describe(fault: &str) -> Option<&'static str> {
         let is_lasting = LastingFault::ALL.iter().any(|lasting| lasting.name() == fault);
         let fault = if is_lasting { "lasting_fault" } else { fault };
-        let (_, text) = Self::DOCUMENTED.iter().chain(&unlisted::ALL).find(|(name, _)| *name == fault)?;
+        let unlisted = UnlistedKind::ALL.map(UnlistedKind::words);
+        let (_, text) = Self::DOCUMENTED.iter().chain(&unlisted).find(|(name, _)| *name == fault)?;
         text.trim().split('.').next()
     }
 }
@@ -468,54 +512,54 @@ table! {
     }
     rates {
         /// Clocks drift. This is the maximum in either direction, in parts per million.
-        drift_ppm[DRIFT] = Sometimes(1..=50_000), "clock_drift", needs [];
+        drift_ppm[DRIFT] = Sometimes(1..=50_000), ClockDrift "clock_drift", needs [];
         /// A message takes much longer than usual to arrive. This is the number per thousand.
-        tail_permille[11] = Sometimes(1..=10), "slow_message", needs [];
+        tail_permille[11] = Sometimes(1..=10), SlowMessage "slow_message", needs [];
         /// A message is lost. This is the number per thousand.
-        loss_permille[12] = Sometimes(1..=100), "loss", needs [];
+        loss_permille[12] = Sometimes(1..=100), Loss "loss", needs [];
         /// A message is delivered twice. This is the number per thousand.
-        duplicate_permille[13] = Sometimes(1..=200), "duplicate", needs [Datagrams, UnorderedLinks];
+        duplicate_permille[13] = Sometimes(1..=200), Duplicate "duplicate", needs [Datagrams, UnorderedLinks];
         /// A congested link drops a message. It can carry this many at a time, plus four.
         /// 0 means no limit.
-        link_capacity[14] = Sometimes(1..=30), "full_queue", needs [Datagrams];
+        link_capacity[14] = Sometimes(1..=30), FullQueue "full_queue", needs [Datagrams];
         /// A power loss tears a sector.
-        torn_sectors[16] = OneOf(vec![0, 1]), "torn_sector", needs [AnyFileSystem];
+        torn_sectors[16] = OneOf(vec![0, 1]), TornSector "torn_sector", needs [AnyFileSystem];
         /// A disk reorders requests to the same file.
-        reordered_requests[47] = OneOf(vec![0, 1]), "reordered_request", needs [DiskErrors, ConcurrentWrites];
+        reordered_requests[47] = OneOf(vec![0, 1]), ReorderedRequest "reordered_request", needs [DiskErrors, ConcurrentWrites];
         /// A failed sync drops its data. The data is `retried` (0), `forgotten` (1) or
         /// `reverted` (2), as in a scenario's `file_system`.
-        failed_syncs[55] = OneOf(vec![0, 1, 2]), "forgotten_write", needs [];
+        failed_syncs[55] = OneOf(vec![0, 1, 2]), ForgottenWrite "forgotten_write", needs [];
         /// A power loss keeps or loses unsynced data in blocks of 4 KiB.
-        large_blocks[56] = OneOf(vec![0, 1]), "large_block", needs [];
+        large_blocks[56] = OneOf(vec![0, 1]), LargeBlock "large_block", needs [];
         /// Overwriting existing data in a file also fails when the disk is full. In
         /// scenarios, this setting is named `copies_on_write`.
-        copied_writes[57] = OneOf(vec![0, 1]), "copied_write", needs [AnyFileSystem];
+        copied_writes[57] = OneOf(vec![0, 1]), CopiedWrite "copied_write", needs [AnyFileSystem];
         /// In-flight messages are still delivered after their link is cut.
-        spared_messages[48] = OneOf(vec![0, 0, 0, 1]), "spared_message", needs [Datagrams];
+        spared_messages[48] = OneOf(vec![0, 0, 0, 1]), SparedMessage "spared_message", needs [Datagrams];
         /// Some links or messages are much slower than others.
         /// Random [priorities](crate::network::Priorities) multiply latencies by up to 64:
         /// never (0), per link (1) or per message (2).
-        priorities[63] = OneOf(vec![0, 0, 0, 1, 0, 0, 0, 0, 0, 2, 0, 0]), "priority", needs [Datagrams];
+        priorities[63] = OneOf(vec![0, 0, 0, 1, 0, 0, 0, 0, 0, 2, 0, 0]), Priority "priority", needs [Datagrams];
         /// Some TCP segments of a service arrive in two parts, so that a read returns
         /// partial data.
-        short_reads[69] = OneOf(vec![0, 1]), "short_read", needs [Signals];
+        short_reads[69] = OneOf(vec![0, 1]), ShortRead "short_read", needs [Signals];
         /// All members of a service are killed and restarted before the final reads, so
         /// that the data comes from disk. This needs `crashes`.
-        final_restart[70] = OneOf(vec![0, 1, 0]), "final_restart", needs [Signals];
+        final_restart[70] = OneOf(vec![0, 1, 0]), FinalRestart "final_restart", needs [Signals];
         /// A fault stays on a minority of the servers until the run ends.
         /// This selects a [`LastingFault`] by its position, counted from 1. 0
         /// selects none. The implementation must declare that it
         /// [tolerates](wavetank_process::Adapter::endures) the fault.
-        lasting_fault[62] = Sometimes(1..=9), "lasting_fault", needs [VisibleState];
+        lasting_fault[62] = Sometimes(1..=9), LastingFault "lasting_fault", needs [VisibleState];
         /// A leader is told that a server is unreachable whenever a message to it is lost because it
         /// is down. The recovery phase then also restarts the leader of an idle cluster, even if the
         /// implementation refuses such reports. This requires `crashes`, and an `Adapter` or a Raft in another language.
-        unreachable_reports[72] = OneOf(vec![1, 0]), "unreachable_report", needs [AllRequests, Restarts];
+        unreachable_reports[72] = OneOf(vec![1, 0]), UnreachableReport "unreachable_report", needs [AllRequests, Restarts];
         /// A removed server rejoins with an empty disk, and the leader gets its replies from before the
         /// removal. This ends the recovery phase of a run with membership changes. The implementation
         /// must [allow it](wavetank_process::Setup::allows_empty_rejoin), so it is no operator error. This
         /// requires `crashes` and `holds`.
-        empty_rejoins[73] = OneOf(vec![0, 0, 1, 0]), "empty_rejoin", needs [EmptyRejoins, MembershipChanges, Restarts];
+        empty_rejoins[73] = OneOf(vec![0, 0, 1, 0]), EmptyRejoin "empty_rejoin", needs [EmptyRejoins, MembershipChanges, Restarts];
     }
     faults {
         /// A process is killed. Any data it has written remains in the page cache.

@@ -28,6 +28,7 @@ use crate::{
         choices::{Choices, Site, labels},
         odds::{FaultOdds, Percent},
     },
+    random::model::RateKind,
 };
 use progress::Progress;
 
@@ -190,8 +191,8 @@ impl Tactics for BlackBoxTactics {
         };
 
         let seen = |name| cluster.branches().get(name).copied().unwrap_or(0);
-        for name in [SHORT_READ, FINAL_RESTART] {
-            *counters.named(name) = FaultCounters::of_effects(seen(name));
+        for (fault, point) in [(RateKind::ShortRead, SHORT_READ), (RateKind::FinalRestart, FINAL_RESTART)] {
+            *counters.of(fault) = FaultCounters::of_effects(seen(point));
         }
         counters.of(FaultKind::LostServer).add(FaultCounters::of_effects(seen(FINAL_LOSS).min(1)));
         counters.of(FaultKind::RottenDisk).effective =

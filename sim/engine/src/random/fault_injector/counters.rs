@@ -9,7 +9,7 @@ use super::{FaultKind, Spec};
 use crate::{
     cluster::{Cluster, REJOINED_EMPTY, UNREACHABLE_REPORTED},
     environment::{disk::DiskCounters, order::inserted},
-    random::model::unlisted::{LOST_SNAPSHOT, REORDER, REVERTED_WRITE, UPGRADE},
+    random::model::{RateKind, UnlistedKind},
 };
 
 /// Counts how often a fault was planned, was injected, and took effect.
@@ -51,17 +51,49 @@ pub(super) enum Armed {
     IfEffective,
 }
 
-/// The counters of a run, by their names in reports.
+/// A fault that has a counter.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Counted {
+    Planned(FaultKind),
+    Rate(RateKind),
+    Unlisted(UnlistedKind),
+}
+
+impl Counted {
+    fn name(self) -> &'static str {
+        match self {
+            Self::Planned(kind) => kind.name(),
+            Self::Rate(kind) => kind.name(),
+            Self::Unlisted(kind) => kind.name(),
+        }
+    }
+}
+
+impl From<FaultKind> for Counted {
+    fn from(kind: FaultKind) -> Self {
+        Self::Planned(kind)
+    }
+}
+
+impl From<RateKind> for Counted {
+    fn from(kind: RateKind) -> Self {
+        Self::Rate(kind)
+    }
+}
+
+impl From<UnlistedKind> for Counted {
+    fn from(kind: UnlistedKind) -> Self {
+        Self::Unlisted(kind)
+    }
+}
+
+/// The counters of a run.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Counters(LiteMap<&'static str, FaultCounters>);
+pub(super) struct Counters(LiteMap<Counted, FaultCounters>);
 
 impl Counters {
-    pub(super) fn named(&mut self, name: &'static str) -> &mut FaultCounters {
-        self.0.entry(name).or_default()
-    }
-
-    pub(super) fn of(&mut self, kind: FaultKind) -> &mut FaultCounters {
-        self.named(kind.name())
+    pub(super) fn of(&mut self, fault: impl Into<Counted>) -> &mut FaultCounters {
+        self.0.entry(fault.into()).or_default()
     }
 
     pub(super) fn arm(&mut self, spec: &Spec, count: u64) {
@@ -71,12 +103,12 @@ impl Counters {
     }
 
     /// Counts the effect of a fault that counts as planned only when it takes effect.
-    pub(super) fn count_optional(&mut self, name: &'static str) {
-        self.named(name).add(FaultCounters { armed: 1, fired: 0, effective: 1 });
+    pub(super) fn count_optional(&mut self, fault: impl Into<Counted>) {
+        self.of(fault).add(FaultCounters { armed: 1, fired: 0, effective: 1 });
     }
 
     pub(super) fn count_upgrade(&mut self) {
-        self.named(UPGRADE).add(FaultCounters { armed: 0, fired: 1, effective: 1 });
+        self.of(UnlistedKind::Upgrade).add(FaultCounters { armed: 0, fired: 1, effective: 1 });
     }
 
     /// Adds what the network, the disks and the clocks have counted.
@@ -86,46 +118,52 @@ impl Counters {
         let network = cluster.network().counters();
         let noticed = cluster.noticed();
         let spread = options.latency_min < options.latency_mean && !cluster.network().is_ordered();
-        let mut rate = |name, on: bool, struck: u64, effective: u64| {
-            self.named(name).add(FaultCounters { armed: u64::from(on), fired: struck, effective });
+        let mut rate = |fault: Counted, on: bool, struck: u64, effective: u64| {
+            self.of(fault).add(FaultCounters { armed: u64::from(on), fired: struck, effective });
         };
-        rate("loss", 0 < options.loss_permille, network.lost, noticed.lost);
-        rate("duplicate", 0 < options.duplicate_permille, network.duplicated, noticed.duplicated);
-        rate(REORDER, spread, network.reordered, noticed.reordered);
+        rate(RateKind::Loss.into(), 0 < options.loss_permille, network.lost, noticed.lost);
+        rate(
+            RateKind::Duplicate.into(),
+            0 < options.duplicate_permille,
+            network.duplicated,
+            noticed.duplicated,
+        );
+        rate(UnlistedKind::Reorder.into(), spread, network.reordered, noticed.reordered);
         let spared = network.spared_by_cut;
-        rate("spared_message", options.cuts_spare_messages, spared, noticed.spared_by_cut);
-        rate("priority", options.priorities.is_some(), network.slowed, noticed.slowed);
-        rate("full_queue", options.capacity.is_some(), network.queue_full, noticed.queue_full);
-        rate("torn_sector", cluster.options().disk.tear, 0, 0);
+        rate(RateKind::SparedMessage.into(), options.cuts_spare_messages, spared, noticed.spared_by_cut);
+        rate(RateKind::Priority.into(), options.priorities.is_some(), network.slowed, noticed.slowed);
+        rate(RateKind::FullQueue.into(), options.capacity.is_some(), network.queue_full, noticed.queue_full);
+        rate(RateKind::TornSector.into(), cluster.options().disk.tear, 0, 0);
         let disks =
             (0..cluster.servers().len()).map(|place| cluster.disk_counters(place)).collect::<Vec<_>>();
         let overtaking = disks.iter().map(|disk| disk.overtaking).sum();
-        rate("reordered_request", cluster.options().disk.reorder, overtaking, overtaking);
+        rate(RateKind::ReorderedRequest.into(), cluster.options().disk.reorder, overtaking, overtaking);
         let drifting = cluster.options().drift_ppm.iter().filter(|drift| **drift != 0).count() as u64;
-        rate("clock_drift", 0 < drifting, drifting, cluster.clocks_apart());
+        rate(RateKind::ClockDrift.into(), 0 < drifting, drifting, cluster.clocks_apart());
         // These settings have an effect only together with another fault: a failing disk, a full
         // disk or a loss of power. So they do not count as planned by themselves.
         let count = |count: fn(&DiskCounters) -> u64| disks.iter().map(count).sum();
-        for (name, struck) in [
-            ("forgotten_write", count(|disk| disk.forgotten)),
-            (REVERTED_WRITE, count(|disk| disk.reverted)),
-            ("copied_write", count(|disk| disk.copies_failed)),
-            ("large_block", 0),
+        for (fault, struck) in [
+            (RateKind::ForgottenWrite.into(), count(|disk| disk.forgotten)),
+            (Counted::Unlisted(UnlistedKind::RevertedWrite), count(|disk| disk.reverted)),
+            (RateKind::CopiedWrite.into(), count(|disk| disk.copies_failed)),
+            (RateKind::LargeBlock.into(), 0),
         ] {
-            self.named(name).add(FaultCounters::of_effects(struck));
+            self.of(fault).add(FaultCounters::of_effects(struck));
         }
-        for (name, point) in [("unreachable_report", UNREACHABLE_REPORTED), ("empty_rejoin", REJOINED_EMPTY)]
+        for (fault, point) in
+            [(RateKind::UnreachableReport, UNREACHABLE_REPORTED), (RateKind::EmptyRejoin, REJOINED_EMPTY)]
         {
             if let Some(times) = cluster.branches().get(point) {
-                self.named(name).add(FaultCounters::of_effects(*times));
+                self.of(fault).add(FaultCounters::of_effects(*times));
             }
         }
         if cluster.options().is_without(FaultKind::Stop.name()) {
             // The only stops were those of an upgrade, which has its own counter.
-            self.0.remove(FaultKind::Stop.name());
+            self.0.remove(&FaultKind::Stop.into());
         }
         // Reports list this fault even if no snapshot has arrived.
-        self.named(LOST_SNAPSHOT);
-        inserted(self.0.iter().map(|(name, counters)| ((*name).to_owned(), *counters)))
+        self.of(UnlistedKind::LostSnapshot);
+        inserted(self.0.iter().map(|(fault, counters)| (fault.name().to_owned(), *counters)))
     }
 }

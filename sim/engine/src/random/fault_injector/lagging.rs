@@ -39,7 +39,7 @@ fn first_catch_up(turn: &mut Turn<'_>, learner: NodeId) -> Vec<Stage> {
 
 fn second_catch_up(turn: &mut Turn<'_>, learner: NodeId) -> Vec<Stage> {
     catch_up(turn, learner, |turn, _| {
-        turn.counters.count_optional(FaultKind::RepeatedSnapshot.name());
+        turn.counters.count_optional(FaultKind::RepeatedSnapshot);
         Vec::new()
     })
 }

@@ -103,7 +103,7 @@ fn release_if(turn: &mut Turn<'_>, kind: FaultKind, prepare: impl FnOnce(&mut Cl
         return Watch::Idle;
     }
     if prepare(turn.cluster) {
-        turn.counters.count_optional(kind.name());
+        turn.counters.count_optional(kind);
         turn.timers.take(kind).into_iter().for_each(|(_, timer)| turn.end(timer));
     }
     Watch::Active

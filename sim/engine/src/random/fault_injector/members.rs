@@ -92,7 +92,7 @@ fn take_next_vote(turn: &mut Turn<'_>, _: NodeId) -> Vec<Stage> {
     let change = ConfChange { changes: vec![step(voter)], ..ConfChange::default() };
     waiting::ask_before(turn, server, &change);
     if order(turn, server, change) {
-        turn.counters.count_optional(FaultKind::ScaleDown.name());
+        turn.counters.count_optional(FaultKind::ScaleDown);
     }
     pause
 }

@@ -12,7 +12,7 @@ use wavetank_process::{
     raft_core::{ConfChange, LogIndex, MemberChange, NodeId},
 };
 
-use super::{Budget, FaultKind, FaultTimer, Proof, Turn, UPGRADE, members};
+use super::{Budget, FaultKind, FaultTimer, Proof, Turn, UnlistedKind, members};
 use crate::{
     checking::checks::ObservedServer,
     cluster::{
@@ -224,7 +224,7 @@ impl Turn<'_> {
 /// Whether a server can switch to another version of its implementation.
 pub(super) fn has_upgrade(cluster: &Cluster) -> bool {
     let has_versions = |server| 1 < cluster.versions(position(server)).1.count();
-    cluster.ids().any(has_versions) && !cluster.options().is_without(UPGRADE)
+    cluster.ids().any(has_versions) && !cluster.options().is_without(UnlistedKind::Upgrade.name())
 }
 
 /// Whether an operator may change the members at all. A removed server may keep campaigning, in

@@ -125,7 +125,7 @@ impl Ongoing {
         if is_due || self.until <= turn.cluster.now() {
             let progress = |state: Observation| (state.term, state.role, state.last, state.commit);
             if self.state.map(progress) != turn.cluster.shown(server).map(progress) {
-                (0..held_threads).for_each(|_| turn.counters.count_optional(FaultKind::Preemption.name()));
+                (0..held_threads).for_each(|_| turn.counters.count_optional(FaultKind::Preemption));
             }
             // This fails if a violation has ended the run.
             _ = turn.cluster.apply(Action::Resume(server));

@@ -27,7 +27,7 @@ use crate::{
         position,
     },
     environment::choices::{Site, labels},
-    random::model::unlisted::EARLY_CAMPAIGN,
+    random::model::UnlistedKind,
 };
 
 /// Chooses the requests that follow this fault.
@@ -93,7 +93,7 @@ pub(super) fn stray(turn: &mut Turn<'_>, server: NodeId, _: Phase) -> Option<Str
     }
     let control = turn.choices.pick(site, &requests).clone();
     if turn.inject(FaultKind::StrayRequest, Action::Order { server, control })? == Effect::Done {
-        turn.counters.count_optional(FaultKind::StrayRequest.name());
+        turn.counters.count_optional(FaultKind::StrayRequest);
     }
     Some(Strike::Applied)
 }
@@ -104,7 +104,11 @@ pub(super) fn cross_with_campaign(turn: &mut Turn<'_>, _: NodeId, _: Phase) -> O
     // One in this many messages is crossed. Otherwise the more frequent kinds would always come first.
     let odds = match message.payload.known_kind() {
         MessageKind::TimeoutNow => 2,
-        kind if kind.has_snapshot() && !turn.cluster.options().is_without(EARLY_CAMPAIGN) => 8,
+        kind if kind.has_snapshot()
+            && !turn.cluster.options().is_without(UnlistedKind::EarlyCampaign.name()) =>
+        {
+            8
+        }
         MessageKind::ReadIndexReply => 32,
         _ => return None,
     };
@@ -113,7 +117,7 @@ pub(super) fn cross_with_campaign(turn: &mut Turn<'_>, _: NodeId, _: Phase) -> O
     let site = Site::of(labels::FAULT_REQUEST, FaultKind::CrossedCampaign as u64);
     (follows && turn.choices.chance(site, 1, odds)).then_some(())?;
     if turn.cluster.apply(Action::Order { server, control: Control::Campaign }) == Ok(Effect::Done) {
-        turn.counters.count_optional(FaultKind::CrossedCampaign.name());
+        turn.counters.count_optional(FaultKind::CrossedCampaign);
     }
     Some(Strike::Applied)
 }

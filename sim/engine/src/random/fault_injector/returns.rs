@@ -82,7 +82,7 @@ impl Fault for Return {
         let network = turn.cluster.network();
         let releases = |end: &Action| matches!(end, Action::Release(id) if network.message(*id).is_some());
         if matches!(self, Self::Reelected) && timer.actions.iter().any(releases) {
-            turn.counters.count_optional(FaultKind::Return.name());
+            turn.counters.count_optional(FaultKind::Return);
         }
         *self = Self::Idle;
         turn.end(timer);

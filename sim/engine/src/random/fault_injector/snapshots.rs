@@ -22,7 +22,7 @@ use crate::{
         choices::{Site, labels},
         disk::Fate,
     },
-    random::model::unlisted::{EARLY_CAMPAIGN, LOST_SNAPSHOT},
+    random::model::UnlistedKind,
 };
 
 const SITE: Site = Site::global(labels::FAULT_SNAPSHOT);
@@ -70,12 +70,12 @@ fn ask_to_campaign(turn: &mut Turn<'_>, server: NodeId) -> bool {
     let has_struck = turn.cluster.shown(server).is_some_and(|state| state.role == Role::Follower)
         && turn.schedule.has(FaultKind::StrayRequest)
         && turn.choices.chance(SITE, 1, 3)
-        && !turn.cluster.options().is_without(EARLY_CAMPAIGN)
+        && !turn.cluster.options().is_without(UnlistedKind::EarlyCampaign.name())
         && turn.cluster.apply(Action::Order { server, control: Control::Campaign }).is_ok();
     if has_struck {
         turn.schedule.take_last(FaultKind::StrayRequest);
         turn.counters.of(FaultKind::StrayRequest).fired += 1;
-        turn.counters.named(EARLY_CAMPAIGN).add(FaultCounters::of_effects(1));
+        turn.counters.of(UnlistedKind::EarlyCampaign).add(FaultCounters::of_effects(1));
     }
     has_struck
 }
@@ -91,7 +91,7 @@ pub(super) fn apply(turn: &mut Turn<'_>, action: Action) -> Option<Effect> {
         }
         _ => return turn.cluster.apply(action).ok(),
     };
-    if turn.cluster.options().is_without(LOST_SNAPSHOT) {
+    if turn.cluster.options().is_without(UnlistedKind::LostSnapshot.name()) {
         // The power loss stays planned, and strikes at another moment.
         return None;
     }
@@ -99,7 +99,11 @@ pub(super) fn apply(turn: &mut Turn<'_>, action: Action) -> Option<Effect> {
     let installed = base(turn.cluster);
     let effect = turn.cluster.apply(action).ok()?;
     let lost = u64::from(base(turn.cluster) != installed);
-    turn.counters.named(LOST_SNAPSHOT).add(FaultCounters { armed: lost, fired: 1, effective: lost });
+    turn.counters.of(UnlistedKind::LostSnapshot).add(FaultCounters {
+        armed: lost,
+        fired: 1,
+        effective: lost,
+    });
     Some(effect)
 }
 

@@ -18,7 +18,7 @@ use crate::{
         choices::{Site, labels},
         time::Time,
     },
-    random::model::unlisted::STALLED_TRANSFER,
+    random::model::UnlistedKind,
 };
 
 const KIND: FaultKind = FaultKind::Transfer;
@@ -146,7 +146,7 @@ impl Transfers {
         let Some(leader) = turn.cluster.leading_server() else { return };
         let applies = turn.cluster.is_preemptible()
             && 0 < turn.budget.partitions
-            && !turn.cluster.options().is_without(STALLED_TRANSFER)
+            && !turn.cluster.options().is_without(UnlistedKind::StalledTransfer.name())
             && !self.has_stalled
             && leader.members().is_quorum(|id| id != target);
         if !applies {
@@ -160,7 +160,7 @@ impl Transfers {
             next_request: turn.cluster.now(),
         });
         self.has_stalled = true;
-        turn.counters.named(STALLED_TRANSFER).fired += 1;
+        turn.counters.of(UnlistedKind::StalledTransfer).fired += 1;
         turn.heal();
         partition::isolate(turn, target);
     }
@@ -184,7 +184,7 @@ impl StalledTransfer {
                 Stage::Deposing
             }
             Stage::Returning if leads => {
-                turn.counters.count_optional(STALLED_TRANSFER);
+                turn.counters.count_optional(UnlistedKind::StalledTransfer);
                 Stage::Serving(QuietPeriod::beginning(turn.cluster))
             }
             Stage::Deposing | Stage::Returning if is_late => {

@@ -4,7 +4,7 @@ use wavetank_process::{Control, Refusal, Role, raft_core::NodeId};
 
 use super::{
     Budget, Counters, Episodes, Fault, FaultCounters, FaultKind, FaultTimer, Faults, Operator, Planned,
-    Schedule, Strike, Tactics, Timers, UPGRADE, requests, snapshots,
+    Schedule, Strike, Tactics, Timers, UnlistedKind, requests, snapshots,
 };
 use crate::{
     cluster::{
@@ -16,6 +16,7 @@ use crate::{
         choices::{Choices, Site, labels},
         odds::FaultOdds,
     },
+    random::model::RateKind,
 };
 
 /// The cluster and the parts of the injector, borrowed for one step.
@@ -112,9 +113,11 @@ impl Turn<'_> {
             }
             (_, Effect::Crashed(report)) => {
                 self.counters.of(kind).effective += u64::from(is_effective_crash(kind, &effect, ends_role));
-                self.counters.named("torn_sector").fired += report.sectors_torn;
-                self.counters.named("torn_sector").effective += report.sectors_mixed;
-                self.counters.named("large_block").add(FaultCounters::of_effects(report.sectors_together));
+                self.counters.of(RateKind::TornSector).fired += report.sectors_torn;
+                self.counters.of(RateKind::TornSector).effective += report.sectors_mixed;
+                self.counters
+                    .of(RateKind::LargeBlock)
+                    .add(FaultCounters::of_effects(report.sectors_together));
             }
             _ => (),
         }
@@ -132,7 +135,7 @@ impl Turn<'_> {
         if let Action::Start(server) = action
             && !self.cluster.status(position(server)).hears()
             && self.tactics.may_change_version(self.operator)
-            && !self.cluster.options().is_without(UPGRADE)
+            && !self.cluster.options().is_without(UnlistedKind::Upgrade.name())
         {
             let (version, next) = self.cluster.versions(position(server));
             let others = next.filter(|other| *other != version).collect::<Vec<_>>();

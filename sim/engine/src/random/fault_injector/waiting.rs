@@ -20,7 +20,7 @@ use crate::{
     checking::checks::ObservedServer,
     cluster::{Cluster, action::Action},
     environment::choices::{Site, labels},
-    random::model::unlisted::WAITING_REQUEST,
+    random::model::UnlistedKind,
 };
 
 const SITE: Site = Site::of(labels::FAULT_REQUEST, FaultKind::ForwardedRequest as u64);
@@ -73,7 +73,7 @@ pub(super) fn ask_followers(turn: &mut Turn<'_>, leader: NodeId, _: Phase) -> Op
         is_forwarded |= turn.cluster.just_sent().any(|it| FORWARDED.contains(&it.payload.known_kind()));
     }
     if is_forwarded {
-        turn.counters.count_optional(FaultKind::ForwardedRequest.name());
+        turn.counters.count_optional(FaultKind::ForwardedRequest);
     }
     Some(Strike::Applied)
 }
@@ -87,13 +87,13 @@ pub(super) fn ask_before(turn: &mut Turn<'_>, leader: NodeId, change: &ConfChang
     // A change that is impossible now is tried again after each event.
     let now = turn.cluster.now();
     let is_due = (takes_vote || leaves_joint) && turn.operator.next_waiting_requests <= now;
-    if !is_due || turn.cluster.options().is_without(WAITING_REQUEST) {
+    if !is_due || turn.cluster.options().is_without(UnlistedKind::WaitingRequest.name()) {
         return;
     }
     turn.operator.next_waiting_requests = now + turn.timeout() / 2;
     for is_read in [true, false] {
         if ask(turn, leader, is_read).is_some() && !has_just_replied(turn.cluster) {
-            turn.counters.named(WAITING_REQUEST).add(FaultCounters::of_effects(1));
+            turn.counters.of(UnlistedKind::WaitingRequest).add(FaultCounters::of_effects(1));
         }
     }
     turn.episodes.begin(FaultKind::Change, read_while_changing, leader, false, now);
