@@ -230,6 +230,7 @@ pub use failure::{BrokenScenario, FailedRun, Failure, MinimalScenario, Origin, W
 pub use place::Place;
 pub use playable::Playable;
 pub use run::Run;
+pub use wavetank_sim::random::run::{Doubt, Inconclusive};
 #[doc(inline)]
 pub use wavetank_sim::{
     exhaustive::{Ending, Searched},
@@ -255,8 +256,8 @@ pub struct Harness {
     /// Whether the implementation refuses every membership change, once a trial has shown it.
     has_fixed_members: OnceLock<bool>,
     seeds: Range<u64>,
-    /// Accepted reasons for inconclusive runs; a part of the reason is enough.
-    inconclusive: Vec<String>,
+    /// The accepted reasons for inconclusive runs and searches.
+    inconclusive: Vec<Inconclusive>,
     /// Whether the linearizability checker may use up its budget in one of many random runs.
     may_exceed_budget: bool,
     /// Checks that need not be exercised, and faults that need not take effect.
@@ -433,10 +434,10 @@ impl Harness {
         self
     }
 
-    /// Accepts inconclusive runs, and an inconclusive search, if their reason contains the string `words`. At
-    /// least one run must still have a verdict.
-    pub fn allow_inconclusive(mut self, words: &str) -> Self {
-        self.inconclusive.push(words.to_owned());
+    /// Accepts inconclusive runs, and an inconclusive search, if they have this reason. The report of such a
+    /// test names it. At least one run must still have a verdict.
+    pub fn allow_inconclusive(mut self, reason: Inconclusive) -> Self {
+        self.inconclusive.push(reason);
         self
     }
 
@@ -612,7 +613,8 @@ impl Harness {
     }
 
     /// Whether a test of many random runs accepts this one.
-    fn is_accepted_among_many(&self, verdict: &Verdict, is_over_budget: bool) -> bool {
+    fn is_accepted_among_many(&self, verdict: &Verdict) -> bool {
+        let is_over_budget = verdict.inconclusive() == Some(Inconclusive::CheckerBudget);
         self.is_accepted(verdict) || is_over_budget && self.may_exceed_budget
     }
 
@@ -620,7 +622,7 @@ impl Harness {
         match verdict {
             Verdict::Pass => true,
             Verdict::Fail(_) => false,
-            Verdict::Inconclusive(reason) => self.inconclusive.iter().any(|words| reason.contains(words)),
+            Verdict::Inconclusive(doubt) => self.inconclusive.contains(&doubt.reason),
         }
     }
 

@@ -11,16 +11,13 @@ use wavetank_sim::{
         Cluster, Journal, Keep, Subject, Tally,
         event::{Event, Fingerprint, What},
     },
-    random::run::{self, Report, Verdict},
+    random::run::{self, Inconclusive, Report, Verdict},
     script::{Condition, Failure, Instead, Played, Player, Repertoire, RoleName, ScenarioCluster, Step},
 };
 
-use crate::{
-    files::mistake::Place,
-    files::{
-        mistake::{Cause, Mistake},
-        scenario::{Refuser, Scenario, Scripted, given},
-    },
+use crate::files::{
+    mistake::{Cause, Mistake, Place},
+    scenario::{Refuser, Scenario, Scripted, given},
 };
 use situation::Situation;
 
@@ -388,7 +385,9 @@ impl Watched {
     /// A scenario about promises says nothing if no message has said what it promises.
     fn unless_blind(&self, scenario: &Scenario, verdict: Verdict) -> Verdict {
         if verdict == Verdict::Pass && scenario.breaks() == Some(names::PROMISES) && !self.has_promises {
-            return Verdict::Inconclusive("the messages do not report any promises".to_owned());
+            return Verdict::Inconclusive(
+                Inconclusive::NoPromises.because("the messages do not report any promises"),
+            );
         }
         verdict
     }
@@ -499,7 +498,10 @@ impl Scenario {
                 run::conclude(player, self.run_options(Vec::new()), run::RECOVERY_LIMIT)
             }
             Ok(Some(verdict)) => run::end(player.into_cluster(), verdict.clone()),
-            Err(mistake) => run::end(player.into_cluster(), Verdict::Inconclusive(mistake.to_string())),
+            Err(mistake) => run::end(
+                player.into_cluster(),
+                Verdict::Inconclusive(Inconclusive::ImpossibleScenario.because(mistake.to_string())),
+            ),
         };
         // A scenario that fails has shown its bug, even if it has a step too many.
         if let Some(step) = idle.filter(|_| !matches!(report.verdict, Verdict::Fail(_))) {
@@ -528,7 +530,8 @@ impl Scenario {
                 && !report.trace.is_empty()
                 && let Some(unmet) = situation.unmet(&report.trace, &programs[0].declaration())
             {
-                report.verdict = Verdict::Inconclusive(unmet.without_level());
+                report.verdict =
+                    Verdict::Inconclusive(Inconclusive::UnmetPrecondition.because(unmet.without_level()));
             }
         }
         Ok((ended.map(drop), passed_over, report))

@@ -15,6 +15,7 @@ pub(crate) use waits::waits;
 use std::mem;
 
 use wavetank_process::DeclarationSyntax;
+use wavetank_sim::random::run::Inconclusive;
 use wavetank_sim::{
     checking::{checks::Violation, invariants},
     cluster::{
@@ -70,6 +71,13 @@ pub(crate) fn deviations(
         let times = counted(summary.allowed.get(&rule).copied().unwrap_or(0), "time");
         format!("rule {rule} was broken {times}, which is allowed: {reason}")
     })
+}
+
+/// Returns the advice for a test whose result is inconclusive.
+pub(crate) fn how_to_allow(reason: Inconclusive) -> String {
+    format!(
+        "An inconclusive result does not count as a pass. To accept it, use `allow_inconclusive(Inconclusive::{reason:?})`."
+    )
 }
 
 impl ShrunkFailure {
@@ -198,10 +206,9 @@ pub(crate) fn whole(options: &RunOptions, run: &Report) -> Vec<Line> {
     match verdict {
         Verdict::Fail(violation) => complete(cause(violation, trace), violation),
         Verdict::Pass => complete(paragraph("no violation was found"), &at_the_end),
-        Verdict::Inconclusive(reason) => {
-            let advice = "An inconclusive run does not count as a pass. To accept such runs, use \
-                          `allow_inconclusive`.";
-            complete([paragraph(&shortened(reason)), paragraph(advice)].concat(), &at_the_end)
+        Verdict::Inconclusive(doubt) => {
+            let advice = paragraph(&how_to_allow(doubt.reason));
+            complete([paragraph(&shortened(&doubt.message)), advice].concat(), &at_the_end)
         }
     }
 }

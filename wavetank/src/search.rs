@@ -24,7 +24,7 @@ use wavetank_sim::{
     limits::{cutoff::Cutoff, stopwatch::Stopwatch},
     random::{
         explore::{Outcome, Summary},
-        run::Report,
+        run::{Doubt, Report},
     },
 };
 
@@ -123,7 +123,7 @@ pub(crate) struct Findings {
     /// Whether a time limit or a signal has cut off the trials for blind spots and gaps.
     pub(crate) lacks_trials: bool,
     /// Why the search is inconclusive even if nothing has failed. Each is a sentence for the user.
-    pub(crate) doubts: Vec<String>,
+    pub(crate) doubts: Vec<Doubt>,
     /// Whether the user has accepted the reason of every inconclusive run.
     pub(crate) accepts_inconclusive_runs: bool,
     /// A sentence about each feature that the implementation declares, but always refuses.

@@ -64,7 +64,7 @@ use crate::{
     cluster::{Cluster, Entry, Keep, State},
     environment::order::inserted,
     limits::cutoff::Cutoff,
-    random::run::Verdict,
+    random::run::{Doubt, Inconclusive, Verdict},
 };
 use position::SearchTurn;
 use scope::{CAMPAIGN, Interruption};
@@ -104,7 +104,7 @@ pub struct Searched {
     #[serde(skip, default = "Ending::interrupted")]
     pub ending: Ending,
     /// Why the search proves nothing although it is complete.
-    doubt: Option<String>,
+    doubt: Option<Doubt>,
     /// Whether the scope allows campaigns, and no server has become leader yet.
     #[serde(default)]
     lacks_election: bool,
@@ -129,14 +129,13 @@ struct SavedTurn(u16, Option<(Interruption, u8)>);
 
 /// The outcome of a search.
 #[derive(Clone, Debug)]
-#[expect(clippy::large_enum_variant, reason = "a search has one, and its variants are released")]
 pub enum Ending {
     /// Every state was visited and no violation was found.
     Complete,
     /// A check found a violation. The recording is one of the shortest paths to it.
     Violation {
         /// The violation.
-        violation: Violation,
+        violation: Box<Violation>,
         /// All actions since the cluster was started.
         recording: Vec<Entry>,
     },
@@ -178,17 +177,19 @@ impl Searched {
     pub fn verdict(&self) -> Verdict {
         let never = self.kinds.iter().enumerate().skip(1).find(|(_, (_, times))| *times == 0);
         match (&self.ending, &self.doubt, never) {
-            (Ending::Violation { violation, .. }, ..) => Verdict::Fail(violation.clone()),
-            (Ending::Unfinished(reason), ..) => {
-                Verdict::Inconclusive(format!("not every state was visited: {reason}"))
-            }
+            (Ending::Violation { violation, .. }, ..) => Verdict::Fail((**violation).clone()),
+            (Ending::Unfinished(reason), ..) => Verdict::Inconclusive(
+                Inconclusive::Interrupted.because(format!("not every state was visited: {reason}")),
+            ),
             (Ending::Complete, Some(doubt), _) => Verdict::Inconclusive(doubt.clone()),
             (Ending::Complete, None, Some((kind, (name, _)))) => {
                 let reason = self.refused.get(&kind).map(|reason| format!(": {reason}")).unwrap_or_default();
-                Verdict::Inconclusive(format!("`{name}` was never possible{reason}"))
+                Verdict::Inconclusive(
+                    Inconclusive::ImpossibleEvent.because(format!("`{name}` was never possible{reason}")),
+                )
             }
             (Ending::Complete, None, None) if self.lacks_election => {
-                Verdict::Inconclusive(NO_ELECTION.to_owned())
+                Verdict::Inconclusive(Inconclusive::NoElection.because(NO_ELECTION))
             }
             (Ending::Complete, None, None) => Verdict::Pass,
         }

@@ -25,7 +25,7 @@ use wavetank_engine::{
     limits::cutoff::Cutoff,
     random::{
         fault_injector::{FaultCounters, FaultKind},
-        run::{self, Report, Verdict},
+        run::{self, Inconclusive, Report, Verdict},
         totals::{self, merge},
     },
 };
@@ -405,6 +405,7 @@ impl Summary {
             let first = Some((*event, message.clone()));
             ((*rule).to_owned(), Warned { runs: 1, seeds: vec![seed], first })
         };
+        let is_over_budget = verdict.inconclusive() == Some(Inconclusive::CheckerBudget);
         let mut summary = Self {
             first_seed: seed,
             first_hash: hash,
@@ -416,7 +417,7 @@ impl Summary {
             allowed: report.allowed,
             warnings: tally.warnings.all().iter().map(of_rule).collect(),
             changes: tally.changes,
-            over_budget: tally.is_over_budget.then_some(seed).into_iter().collect(),
+            over_budget: is_over_budget.then_some(seed).into_iter().collect(),
             has_state_changed: tally.has_state_changed,
             richness: vec![richness],
             ..Self::default()

@@ -21,7 +21,7 @@ use signal_hook::{consts::SIGABRT, flag};
 
 use wavetank_sim::{
     limits::memory::MemoryLimit,
-    random::run::{self, Verdict},
+    random::run::{self, Inconclusive, Verdict},
 };
 
 use super::{exit::Exit, mistake::Mistake, render::Object};
@@ -72,7 +72,7 @@ fn end(excess: &str, json: bool) {
     let advice = "use a smaller input, or raise the limit with WAVETANK_MEMORY_MIB";
     Mistake::with_advice(format!("{excess}, so there is no verdict"), advice).report();
     if json {
-        let verdict = Verdict::Inconclusive(excess.to_owned());
+        let verdict = Verdict::Inconclusive(Inconclusive::Interrupted.because(excess));
         let line =
             serde_json::to_string(&Object::default().with_verdict(&verdict)).expect("a verdict is data");
         _ = writeln!(io::stdout(), "{line}");

@@ -1,6 +1,7 @@
 //! `wavetank merge`: merges explorations from several machines into one summary.
 
 use std::{mem, path::PathBuf, time::Duration};
+use wavetank_sim::random::run::Inconclusive;
 
 use clap::Args;
 
@@ -115,13 +116,21 @@ pub(super) fn merge(arguments: &Arguments, output: &mut Output) -> Result<Exit, 
     };
     // The program that starts here may be another build than the one that the explorations have judged.
     for status in &merged.statuses {
-        add_new(&mut found.doubts, &status.doubts);
+        for message in &status.doubts {
+            if found.doubts.iter().all(|doubt| doubt.message != *message) {
+                found.doubts.push(Inconclusive::Stored.because(message));
+            }
+        }
         add_new(&mut found.refused_features, &status.refused_features);
     }
     let mut caveats = caveats(implementation, &merged);
     // A failure holds for its build, whatever the others do.
-    let has_failed = found.outcome() == SearchOutcome::Failed;
-    (if has_failed { &mut caveats } else { &mut found.doubts }).extend(merged.obstacles());
+    if found.outcome() == SearchOutcome::Failed {
+        caveats.extend(merged.obstacles());
+    } else {
+        let obstacles = merged.obstacles().into_iter();
+        found.doubts.extend(obstacles.map(|message| Inconclusive::IncompleteResults.because(message)));
+    }
     let shards = merged.shards();
     let stamp = Stamp::of(merged.builds.iter().map(|(build, _)| build));
     let mut exploration = Exploration {

@@ -10,7 +10,7 @@ use serde_json::value::{RawValue, to_raw_value};
 use wavetank_sim::{
     checking::checks::{About, Violation},
     cluster::event::{Event, What},
-    random::run::Verdict,
+    random::run::{Inconclusive, Verdict},
 };
 
 use super::{
@@ -124,7 +124,8 @@ pub(super) fn no_failure(
 
 /// Prints that a run was cut off before it was known whether there is something to `examine`.
 pub(super) fn cut_off(examine: &str, title: &str, reason: &str, json: bool, output: &mut Output) -> Exit {
-    let verdict = Verdict::Inconclusive(format!("{reason} before the run finished"));
+    let verdict =
+        Verdict::Inconclusive(Inconclusive::Interrupted.because(format!("{reason} before the run finished")));
     no_failure(examine, title, &verdict, &[], json, output)
 }
 

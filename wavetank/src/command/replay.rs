@@ -15,7 +15,7 @@ use wavetank_sim::{
     checking::checks::Violation,
     cluster::{Keep, Tally, with_digests},
     limits::debugger::{self, Breakpoint},
-    random::run::{Report, Verdict},
+    random::run::{Inconclusive, Report, Verdict},
 };
 
 use super::{
@@ -207,10 +207,12 @@ pub(super) fn verdict_of(target: &Target, report: &Report, difference: Option<&V
     }
     match (&report.verdict, target.missed_hash(report)) {
         (Verdict::Fail(_), _) | (_, None) => report.verdict.clone(),
-        (verdict, Some(expected)) => Verdict::Inconclusive(format!(
-            "{}. The replay's own result was: {verdict}",
-            another_run(expected, report)
-        )),
+        (verdict, Some(expected)) => {
+            Verdict::Inconclusive(Inconclusive::ReplayDiverged.because(format!(
+                "{}. The replay's own result was: {verdict}",
+                another_run(expected, report)
+            )))
+        }
     }
 }
 
@@ -368,7 +370,7 @@ impl Replayed<'_> {
                     output.styled(OPEN, "note", format_args!(": {}", another_run(expected, &self.report)));
                 }
             }
-            Verdict::Inconclusive(reason) => output.styled_lines(OPEN, reason),
+            Verdict::Inconclusive(reason) => output.styled_lines(OPEN, &reason.message),
         }
     }
 

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rayon::prelude::*;
 use wavetank_process::RemovedServer;
+use wavetank_sim::random::run::Inconclusive;
 use wavetank_sim::{
     checking::{checks::Violation, invariants::Warnings, names},
     cluster::{
@@ -158,7 +159,9 @@ impl Answer {
         match &self.grade {
             Grade::Passed => Verdict::Pass,
             Grade::Failed(violation) | Grade::Known(violation) => Verdict::Fail(violation.clone()),
-            Grade::Open(open, why) => Verdict::Inconclusive(format!("{}: {why}", open.words())),
+            Grade::Open(open, why) => Verdict::Inconclusive(
+                Inconclusive::ImpossibleScenario.because(format!("{}: {why}", open.words())),
+            ),
         }
     }
 
@@ -488,7 +491,7 @@ impl UnderTest<'_> {
         let grade = match verdict {
             Ok(Verdict::Pass) => Grade::Passed,
             Ok(Verdict::Fail(violation)) => Grade::Failed(violation),
-            Ok(Verdict::Inconclusive(why)) => Grade::Open(Open::NotReached, why),
+            Ok(Verdict::Inconclusive(why)) => Grade::Open(Open::NotReached, why.message),
             Err(mistake) => {
                 let open = match mistake.cause {
                     Cause::Endless => Open::Endless,

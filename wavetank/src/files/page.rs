@@ -161,7 +161,7 @@ impl<'a> From<&'a Drawing<'a>> for DrawnRun<'a, Event> {
             Verdict::Pass => (),
             Verdict::Inconclusive(reason) => {
                 facts.verdict = "inconclusive";
-                facts.message = Some(reason);
+                facts.message = Some(&reason.message);
             }
             Verdict::Fail(violation) => {
                 let place = |event: &Event| shown.iter().position(|other| std::ptr::eq(*other, event));

@@ -89,7 +89,7 @@ impl Harness {
         }
         let whole = || {
             let report = play(Keep { trace: true, ..Keep::default() });
-            Account::of(violation, report.trace, report.events)
+            Account::of(*violation, report.trace, report.events)
         };
         let (scenario, account) =
             short.map_or_else(|| (None, whole()), |short| (short.found.scenario, short.account));

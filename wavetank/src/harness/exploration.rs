@@ -116,7 +116,7 @@ impl Harness {
             Shrinking { effort: directions::shrink_effort()?, has_warnings: true, ..Shrinking::default() };
         let search = Search { tested, gate, questions, seeds, shrinking, interrupt: Cutoff::current() };
         let mut found = search.run(None, &mut Notes { harness: self, tested, place, pace: Pace::of(self) });
-        found.doubts.retain(|doubt| !self.inconclusive.iter().any(|words| doubt.contains(words)));
+        found.doubts.retain(|doubt| !self.inconclusive.contains(&doubt.reason));
         found.accepts_inconclusive_runs =
             found.runs.iter().all(|runs| self.first_unjudged(&runs.summary).is_none());
         found.unaccepted.take().map_or(Ok(found), |mistake| Err(Failure::KnownFailures(Box::new(mistake))))
@@ -207,10 +207,7 @@ impl Harness {
 
     /// The first inconclusive run that is not allowed.
     fn first_unjudged<'s>(&self, summary: &'s Summary) -> Option<&'s Outcome> {
-        let is_accepted = |run: &&Outcome| {
-            self.is_accepted_among_many(&run.verdict, summary.over_budget.contains(&run.seed))
-        };
-        summary.inconclusive.iter().find(|run| !is_accepted(run))
+        summary.inconclusive.iter().find(|run| !self.is_accepted_among_many(&run.verdict))
     }
 
     /// Whether a gap fails the test. A check must be exercised even if the test has turned off its fault.

@@ -169,7 +169,7 @@ impl Harness {
             options.cluster.drift_ppm.truncate(options.cluster.voters as usize);
         }
         let report = run::run(&options, self.tested.subject(), seed, Keep::default());
-        if self.is_accepted_among_many(&report.verdict, report.tally.is_over_budget) {
+        if self.is_accepted_among_many(&report.verdict) {
             self.warn_briefly(&report.tally.warnings);
             return Ok(report);
         }

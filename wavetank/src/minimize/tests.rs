@@ -15,7 +15,11 @@ use wavetank_sim::{
     },
     failure::shrink::{Shrunk, Work},
     limits::cutoff::Cutoff,
-    random::{fault_injector::Budget, run::Verdict, swarm::RunOptions},
+    random::{
+        fault_injector::Budget,
+        run::{Inconclusive, Verdict},
+        swarm::RunOptions,
+    },
     script::{ScenarioCluster, Step},
 };
 
@@ -85,7 +89,7 @@ fn a_report_names_the_faults_without_which_a_run_does_not_fail() {
             panic!("{script} does not fail");
         };
         let cluster = scenario.cluster().cluster_options();
-        let options = RunOptions { programs: Vec::new(), cluster: cluster, faults: Budget::default() };
+        let options = RunOptions { programs: Vec::new(), cluster, faults: Budget::default() };
         let shrunk = Shrunk { options, done: Vec::new(), runs: 0, is_minimal: true };
         let found = Found { shrunk, scenario: Some(scenario), runs: 0, ended_early: false };
         let account = Account::of(violation, trace, events);
@@ -137,7 +141,10 @@ fn a_cluster_whose_disks_have_lost_the_quorum_is_not_judged() {
     assert_eq!(script(&lose("n2")), Verdict::Pass);
     let reason =
         "there is no quorum without n2 n3 (permanently lost, or halted by a disk failure)".to_owned();
-    assert_eq!(script(&format!("{}, {}", lose("n2"), lose("n3"))), Verdict::Inconclusive(reason));
+    assert_eq!(
+        script(&format!("{}, {}", lose("n2"), lose("n3"))),
+        Verdict::Inconclusive(Inconclusive::NoQuorum.because(reason))
+    );
 }
 
 /// The reference Raft under a name with a slash.

@@ -4,7 +4,12 @@
 
 use wavetank_sim::{
     checking::names,
-    random::{explore::Summary, fault_injector::FaultKind, trial::Feature},
+    random::{
+        explore::Summary,
+        fault_injector::FaultKind,
+        run::{Doubt, Inconclusive},
+        trial::Feature,
+    },
 };
 
 use super::{
@@ -52,7 +57,7 @@ impl Search<'_> {
     }
 
     /// Returns the reasons why these runs would be inconclusive even without a failure.
-    pub(super) fn doubts(&self, summary: &Summary) -> Vec<String> {
+    pub(super) fn doubts(&self, summary: &Summary) -> Vec<Doubt> {
         let mut doubts = Vec::from_iter(nothing_verified(summary));
         doubts.extend(self.work_undone(summary));
         doubts.extend(self.changes_without_effect(summary));
@@ -62,24 +67,25 @@ impl Search<'_> {
         }
         // Without a passing run, everything would be in doubt.
         let evidence = summary.evidence(&*self.tested.program).filter(|_| 0 < summary.passed);
-        doubts.extend(evidence.into_iter().flat_map(|evidence| evidence.doubts));
+        let messages = evidence.into_iter().flat_map(|evidence| evidence.doubts);
+        doubts.extend(messages.map(|message| Inconclusive::UncheckedService.because(message)));
         doubts
     }
 
     /// A trial misses a Raft that accepts each change at first, and refuses or drops it later.
-    fn changes_without_effect(&self, summary: &Summary) -> Option<String> {
+    fn changes_without_effect(&self, summary: &Summary) -> Option<Doubt> {
         let requested = summary.faults.get(FaultKind::Change.name())?.fired;
         let is_untested = summary.changes == 0 && MANY_CHANGES <= requested;
         (is_untested && self.tested.program.declaration().claims_changes()).then(|| {
-            format!(
+            Inconclusive::IneffectiveChanges.because(format!(
                 "{} declares membership changes, but none of the {requested} requested ones took effect. Check \
                  that it appends them to its log, or remove the declaration",
                 self.tested.name()
-            )
+            ))
         })
     }
 
-    fn work_undone(&self, summary: &Summary) -> Option<String> {
+    fn work_undone(&self, summary: &Summary) -> Option<Doubt> {
         let Enough::Events(wanted) = self.seeds.as_ref()?.enough else { return None };
         // Failures and signals end a search early too, and have their own reports.
         let has_timed_out = summary.failed.is_empty() && !self.interrupt.is_due();
@@ -87,40 +93,40 @@ impl Search<'_> {
     }
 }
 
-fn too_little_work(done: u64, wanted: u64) -> Option<String> {
+fn too_little_work(done: u64, wanted: u64) -> Option<Doubt> {
     let percent = 100 * done / wanted;
     (percent < LEAST_WORK_PERCENT).then(|| {
-        format!("the random runs timed out when {percent}% complete. Choose their time with --until")
+        Inconclusive::Interrupted.because(format!(
+            "the random runs timed out when {percent}% complete. Choose their time with --until"
+        ))
     })
 }
 
-pub(super) fn nothing_verified(summary: &Summary) -> Option<String> {
+pub(super) fn nothing_verified(summary: &Summary) -> Option<Doubt> {
     (summary.passed == 0 && 0 < summary.known).then(|| {
-        "no run passed: each ended early, so these runs verify nothing. Run more seeds, or leave out the fault \
-         that the known failure needs"
-            .to_owned()
+        Inconclusive::NoRunPassed.because("no run passed: each ended early, so these runs verify nothing. Run more seeds, or leave out the fault \
+         that the known failure needs")
     })
 }
 
-fn constant_state(summary: &Summary) -> Option<String> {
+fn constant_state(summary: &Summary) -> Option<Doubt> {
     // This check counts as exercised even if all the states that it has compared are one constant.
     let has_compared =
         summary.checks.get(names::STATE_MACHINE_SAFETY).is_some_and(|check| 0 < check.non_trivial);
     (has_compared && !summary.has_state_changed).then(|| {
-        "the application's `state` never changed, so replicas that differ are not noticed. Return the data itself \
-         from `state`, not a lock around it, and generate commands that change it"
-            .to_owned()
+        Inconclusive::ConstantState.because("the application's `state` never changed, so replicas that differ are not noticed. Return the data itself \
+         from `state`, not a lock around it, and generate commands that change it")
     })
 }
 
-fn unchecked_replies(summary: &Summary) -> Option<String> {
+fn unchecked_replies(summary: &Summary) -> Option<Doubt> {
     let unchecked = summary.over_budget.len() as u64;
     let runs = summary.runs();
     (MOST_UNCHECKED_PERCENT * runs < 100 * unchecked).then(|| {
-        format!(
+        Inconclusive::UncheckedReplies.because(format!(
             "in {unchecked} of {runs} runs, the check of the replies used up its budget and skipped the rest. Spread \
              the commands over more keys, or generate fewer different commands"
-        )
+        ))
     })
 }
 
@@ -165,7 +171,10 @@ impl Findings {
             Some(Objection::Inconclusive(reason)) => Some((SearchOutcome::Inconclusive, reason.clone())),
             // Failures end runs early, so what these have not tested is no news.
             None if has_failed || self.doubts.is_empty() => None,
-            None => Some((SearchOutcome::Inconclusive, self.doubts.join("\n"))),
+            None => {
+                let messages = Vec::from_iter(self.doubts.iter().map(|doubt| doubt.message.as_str()));
+                Some((SearchOutcome::Inconclusive, messages.join("\n")))
+            }
         }
     }
 }

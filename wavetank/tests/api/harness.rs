@@ -18,7 +18,7 @@ use std::{
 
 use wavetank::{
     Amount, FaultModel,
-    harness::{Failure, Harness, WrittenFile},
+    harness::{Failure, Harness, Inconclusive, WrittenFile},
     implementation::{self, Audit, Implementation},
     process::{
         Boot, Context, Description, Input, LocalTime, Observation, Process, Promise,
@@ -393,12 +393,16 @@ fn inconclusive_runs_fail_unless_they_are_allowed() {
     let text = failure(&harness(Wrong::SpeaksDarkly));
     assert_says(
         &text,
-        &["seed 3 of faulty was inconclusive", "could not be described", "`allow_inconclusive`"],
+        &[
+            "seed 3 of faulty was inconclusive",
+            "could not be described",
+            "`allow_inconclusive(Inconclusive::UndescribedMessages)`",
+        ],
     );
-    let other = failure(&harness(Wrong::SpeaksDarkly).allow_inconclusive("linearizability is open"));
+    let other = failure(&harness(Wrong::SpeaksDarkly).allow_inconclusive(Inconclusive::CheckerBudget));
     assert_says(&other, &["seed 3 of faulty was inconclusive"]);
     // Allowed for each, but not for all.
-    let text = failure(&harness(Wrong::SpeaksDarkly).allow_inconclusive("could not be described"));
+    let text = failure(&harness(Wrong::SpeaksDarkly).allow_inconclusive(Inconclusive::UndescribedMessages));
     assert_says(&text, &["all 12 runs were inconclusive"]);
 }
 

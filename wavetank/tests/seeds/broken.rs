@@ -314,7 +314,7 @@ fn a_checker_of_histories_that_contradicts_itself_reports_no_violation() {
             Verdict::Pass => (),
             Verdict::Fail(violation) => panic!("{violation}"),
             Verdict::Inconclusive(reason) => {
-                assert!(reason.contains("the checker's two searches disagreed"), "{reason}");
+                assert!(reason.message.contains("the checker's two searches disagreed"), "{reason}");
                 contradictions += 1;
             }
         }

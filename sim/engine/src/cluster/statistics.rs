@@ -36,9 +36,6 @@ pub struct Tally {
     /// The broken rules that only warn.
     #[serde(skip)]
     pub warnings: Warnings,
-    /// Whether the run is inconclusive because the linearizability checker has used up its budget.
-    #[serde(skip)]
-    pub is_over_budget: bool,
     /// Whether the digest of a running server's state machine has changed.
     #[serde(skip)]
     pub has_state_changed: bool,

@@ -12,7 +12,7 @@ use super::{
 use crate::{
     cluster::{Cluster, Keep, State, Unrecognised, action::Action},
     limits::cutoff::Cutoff,
-    random::run::{self, Verdict},
+    random::run::{self, Doubt, Inconclusive, Verdict},
 };
 
 /// What was found from a few states.
@@ -34,7 +34,7 @@ pub(super) struct Part {
     pub(super) unrecognised: u64,
     pub(super) why_unrecognised: Option<Unrecognised>,
     /// The first reason why the states prove nothing.
-    pub(super) doubt: Option<String>,
+    pub(super) doubt: Option<Doubt>,
     /// The first turn that led to a violation, or `None` if the cluster did not recover after this
     /// state. Nothing was tried after it.
     pub(super) violation: Option<(u32, Option<SearchTurn>)>,
@@ -50,7 +50,8 @@ impl Part {
         self.exercised |= after.cluster.checker().checks().exercised();
         if 0 < after.cluster.tally().undescribed_messages {
             self.doubt.get_or_insert_with(|| {
-                "messages could not be described, so their promises were not checked".to_owned()
+                Inconclusive::UndescribedMessages
+                    .because("messages could not be described, so their promises were not checked")
             });
         }
     }
@@ -241,7 +242,7 @@ impl<'s> Worker<'s> {
         let recording = cluster.take_recording();
         let violation = cluster.violation().cloned().or_else(|| recover(cluster).violation().cloned());
         let violation = violation.expect("the same steps lead to the same violation");
-        Ending::Violation { violation, recording }
+        Ending::Violation { violation: Box::new(violation), recording }
     }
 }
 

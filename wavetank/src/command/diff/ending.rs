@@ -23,7 +23,7 @@ impl Ending {
         match verdict {
             Verdict::Pass => Self { kind: Kind::Pass, words: "passed".to_owned() },
             Verdict::Fail(violation) => Self::failure(&violation.check),
-            Verdict::Inconclusive(reason) => Self::inconclusive(reason),
+            Verdict::Inconclusive(doubt) => Self::inconclusive(&doubt.message),
         }
     }
 

@@ -12,7 +12,7 @@ use wavetank_sim::{
         event::{Event, What},
         implementation,
     },
-    random::run::Verdict,
+    random::run::{Inconclusive, Verdict},
     script::ScenarioCluster,
 };
 
@@ -55,7 +55,7 @@ pub(super) fn account_for_settings(target: &Target, outcome: &mut Outcome) -> Ve
             let reason = format!(
                 "not supported: the scenario needs `{name}`, which has no effect on {program}\n{failure}"
             );
-            outcome.verdict = Ok(Verdict::Inconclusive(reason));
+            outcome.verdict = Ok(Verdict::Inconclusive(Inconclusive::ImpossibleScenario.because(reason)));
         } else {
             warnings.push(format!("the scenario sets `{name}`, which is not passed to {program}"));
         }

@@ -5,7 +5,11 @@
 use std::{collections::BTreeSet, mem, path::Path, time::Duration};
 
 use wavetank_service::coverage::Coverage;
-use wavetank_sim::{cluster::Keep, limits::cutoff::Cutoff, random::explore::Summary};
+use wavetank_sim::{
+    cluster::Keep,
+    limits::cutoff::Cutoff,
+    random::{explore::Summary, run::Inconclusive},
+};
 
 use super::{Block, FILE, Status, Stored, Task, edit_during_exploration};
 use crate::{
@@ -131,10 +135,11 @@ impl ExplorationJournal {
         let status = Status {
             has_time_left: self.next.task.is_timed && runs.is_interrupted,
             unfinished: runs.unfinished.clone(),
-            doubts: found.doubts.clone(),
+            doubts: found.doubts.iter().map(ToString::to_string).collect(),
             refused_features: found.refused_features.clone(),
         };
-        found.doubts.extend(self.build.edited.as_deref().map(edit_during_exploration));
+        let edit = self.build.edited.as_deref().map(edit_during_exploration);
+        found.doubts.extend(edit.map(|message| Inconclusive::IncompleteResults.because(message)));
         if self.written_status.as_ref() == Some(&status) { Ok(()) } else { self.write(status) }
     }
 

@@ -2,7 +2,7 @@
 
 use std::{fs, path::PathBuf};
 
-use wavetank::{Failure, Harness};
+use wavetank::{Failure, Harness, harness::Inconclusive};
 
 use super::{Wrong, assert_says, harness, panicking, this_test_again};
 
@@ -12,7 +12,11 @@ fn file() -> PathBuf {
 
 /// Every run ends early, so most checks and faults stay idle. That must not fail a test that accepts this.
 fn gated(harness: Harness) -> Result<u64, Failure> {
-    harness.allow_inconclusive("no run passed").known_failures(file()).try_run().map(|summary| summary.known)
+    harness
+        .allow_inconclusive(Inconclusive::NoRunPassed)
+        .known_failures(file())
+        .try_run()
+        .map(|summary| summary.known)
 }
 
 /// The test runs itself again to accept the failure, since that takes an environment variable.

@@ -152,7 +152,7 @@ fn a_change_that_is_in_effect_and_needs_a_lost_server_is_no_stall() {
     let scenario = scenario::parse("test.ron", text).unwrap();
     let verdict = internal::play(&scenario, Subject::new(&[raft("no-quorum", &[], "")])).verdict.unwrap();
     assert!(
-        matches!(&verdict, Verdict::Inconclusive(why) if why.contains("no quorum without n3")),
+        matches!(&verdict, Verdict::Inconclusive(why) if why.message.contains("no quorum without n3")),
         "{verdict}"
     );
 }
