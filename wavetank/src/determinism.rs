@@ -21,21 +21,43 @@ hash map order. Failures cannot be reproduced or shrunk until it depends only on
 /// The verdict and the trace of one run.
 pub(crate) type Traced = (Verdict, Vec<Event>);
 
-/// Returns the violation for a run that differed when it was repeated. `seen` is a violation that one of its
-/// executions had, which may never occur again. `run` runs it again with a trace.
-pub(crate) fn unrepeatable(
-    title: &str,
-    seen: Option<&Violation>,
-    run: impl Fn() -> Option<Traced>,
-) -> Violation {
-    let mut message = format!("{title} is not deterministic\n{CAUSES}");
-    let (verdict, difference) = compare(run).unzip();
-    message.extend(difference.flatten().map(|found| format!("\n{found}")));
-    if let Some(violation) = seen.or(verdict.as_ref().and_then(Verdict::violation)) {
-        message +=
-            &format!("\nThe run also violates {}: {}", violation.check, violation.finding().trim_end());
+/// What is known about a run that differed when it was repeated.
+#[derive(Clone, Debug)]
+pub(crate) struct Divergence {
+    /// Where two runs first differ, unless the further runs were equal.
+    pub(crate) difference: Option<String>,
+    /// A violation that one of the runs had.
+    pub(crate) violation: Option<Violation>,
+}
+
+impl Divergence {
+    /// `seen` is a violation that one of the run's executions had, which may never occur again. `run` runs it
+    /// again with a trace.
+    pub(crate) fn find(seen: Option<&Violation>, run: impl Fn() -> Option<Traced>) -> Self {
+        let (verdict, difference) = compare(run).unzip();
+        let violation = seen.or(verdict.as_ref().and_then(Verdict::violation)).cloned();
+        Self { difference: difference.flatten(), violation }
     }
-    Violation::new(names::DETERMINISM, 0, message)
+
+    /// The likely causes, and what was found.
+    pub(crate) fn explanation(&self) -> String {
+        format!("{CAUSES}{}", findings(self.difference.as_deref(), self.violation.as_ref()))
+    }
+
+    /// The violation of the run with this title.
+    pub(crate) fn as_violation(&self, title: &str) -> Violation {
+        let message = format!("{title} is not deterministic\n{}", self.explanation());
+        Violation::new(names::DETERMINISM, 0, message)
+    }
+}
+
+/// Describes the parts of a [`Divergence`], each after a line break.
+pub(crate) fn findings(difference: Option<&str>, violation: Option<&Violation>) -> String {
+    let violated = violation.map(|violation| {
+        format!("The run also violates {}: {}", violation.check, violation.finding().trim_end())
+    });
+    let found = difference.into_iter().chain(violated.as_deref());
+    found.flat_map(|text| ["\n", text]).collect()
 }
 
 /// Calls `run` twice. Returns the first verdict, and a description of where the runs differ.

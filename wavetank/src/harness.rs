@@ -174,6 +174,7 @@
 mod directions;
 mod place;
 mod notes;
+mod details;
 mod failure;
 mod reduce;
 mod exploration;
@@ -224,18 +225,22 @@ use crate::{
 };
 
 pub use cluster::TestCluster;
+pub use details::{Case, ShrinkNotes};
 pub use directions::DirectionError;
 use directions::Directions;
 pub use failure::{BrokenScenario, FailedRun, Failure, MinimalScenario, Origin, WrittenFile};
 pub use place::Place;
 pub use playable::Playable;
 pub use run::Run;
-pub use wavetank_sim::random::run::{Doubt, Inconclusive};
 #[doc(inline)]
 pub use wavetank_sim::{
     exhaustive::{Ending, Searched},
     limits::debugger::BreakError,
-    random::{explore::Summary, swarm::Unrunnable},
+    random::{
+        explore::Summary,
+        run::{Doubt, Inconclusive},
+        swarm::Unrunnable,
+    },
 };
 
 pub use crate::{minimize::Account, model_check::Unsearched};
@@ -515,7 +520,7 @@ impl Harness {
     /// # Errors
     /// Returns an error if a run fails or is inconclusive, a check is never exercised, a fault
     /// never takes effect, the same seed produces two different runs, or the test is misconfigured.
-    /// The error message suggests what to do next.
+    /// The error has the whole report, which suggests what to do next. No part of it is printed.
     #[track_caller]
     pub fn try_run(&self) -> Result<Summary, Failure> {
         Self { expects_failure: true, ..self.clone() }.test(Place::here(), None)
@@ -574,7 +579,7 @@ impl Harness {
         gate: &Gate,
         shows_trace: bool,
     ) -> Result<(), Failure> {
-        let scenario = scenario::load(path).map_err(|mistake| Failure::Mistake(Box::new(mistake)))?;
+        let scenario = scenario::load(path).map_err(Failure::of_saved_scenario)?;
         single::play_cases(scenario, |case| self.play_case_as_written(&case, path, place, gate, shows_trace))
     }
 
@@ -586,30 +591,29 @@ impl Harness {
         gate: &Gate,
         shows_trace: bool,
     ) -> Result<(), Failure> {
-        let mistaken = |mistake| Failure::Mistake(Box::new(mistake));
         let breakpoint = shows_trace.then(Breakpoint::from_environment).transpose()?;
         let (Outcome { verdict, trace, events, .. }, tally) =
             play::play_warned(scenario, self.tested.subject(), play::TRACE.into());
         if shows_trace {
             print_trace(&trace);
         }
-        let verdict = verdict.map_err(mistaken)?;
+        let verdict = verdict.map_err(Failure::of_saved_scenario)?;
         breakpoint.map_or(Ok(()), |breakpoint| breakpoint.assert_reached(events))?;
         let name = scenario.name_of_case();
         let violation = match verdict {
             Verdict::Fail(violation) if gate.admits(&violation, Source::Scenario(&name)) => return Ok(()),
             Verdict::Fail(violation) => violation,
-            accepted if self.is_accepted(&accepted) => {
+            Verdict::Inconclusive(doubt) if !self.allows(&doubt) => {
+                return Err(Failure::unjudged(path, doubt));
+            }
+            Verdict::Pass | Verdict::Inconclusive(_) => {
                 gate.note_clean(Source::Scenario(&name));
                 self.warn_briefly(&tally.warnings);
                 return Ok(());
             }
-            unjudged => {
-                return Err(Failure::Unjudged { path: path.to_owned(), reason: unjudged.to_string() });
-            }
         };
         let account = Account::of(violation, trace, events);
-        Err(self.broken_scenario(scenario, path.to_owned(), account, place))
+        Err(self.broken_scenario(scenario, path.to_owned(), account, ShrinkNotes::default(), place))
     }
 
     /// Whether a test of many random runs accepts this one.
@@ -622,8 +626,12 @@ impl Harness {
         match verdict {
             Verdict::Pass => true,
             Verdict::Fail(_) => false,
-            Verdict::Inconclusive(doubt) => self.inconclusive.contains(&doubt.reason),
+            Verdict::Inconclusive(doubt) => self.allows(doubt),
         }
+    }
+
+    fn allows(&self, doubt: &Doubt) -> bool {
+        self.inconclusive.contains(&doubt.reason)
     }
 
     /// Runs one seed with its trace, which `is_shown` prints.

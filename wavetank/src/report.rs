@@ -83,7 +83,8 @@ pub(crate) fn how_to_allow(reason: Inconclusive) -> String {
 impl ShrunkFailure {
     /// Returns the report of the failure.
     pub(crate) fn report(&self) -> Vec<Line> {
-        [steps(&self.account, self.found.settings()), self.timing_note(), self.origin_note()].concat()
+        let origin_note = if self.is_rebuilt { rebuilt_note() } else { Vec::new() };
+        [steps(&self.account, self.found.settings()), self.timing_note(), origin_note].concat()
     }
 
     /// A note if the required faults may have nothing to do with the cause.
@@ -94,13 +95,6 @@ impl ShrunkFailure {
         if is_doubtful { paragraph(note) } else { Vec::new() }
     }
 
-    /// A note if the steps may have a different cause than the run that was shrunk.
-    pub(crate) fn origin_note(&self) -> Vec<Line> {
-        let note = "note: these steps fail in the same way as the original run, but may have another \
-                    cause. After a fix, replay the original run or its seed too.";
-        if self.is_rebuilt { paragraph(note) } else { Vec::new() }
-    }
-
     /// A line for each other failure that shrinking has met.
     pub(crate) fn other_failures(&self) -> Vec<String> {
         self.other_failures_among(|_| true)
@@ -108,12 +102,23 @@ impl ShrunkFailure {
 
     /// The same for some failures only.
     pub(crate) fn other_failures_among(&self, is_wanted: impl Fn(&Signature) -> bool) -> Vec<String> {
-        let line = |other: &wavetank_sim::failure::shrink::OtherFailure| {
-            let finding = other.violation.message.lines().next().unwrap_or_default();
-            in_one_line(&format!("a shorter run also violated {}: {finding}", other.violation.check))
-        };
-        self.others.iter().filter(|other| is_wanted(&Signature::of(&other.violation))).map(line).collect()
+        let violations = self.others.iter().map(|other| &other.violation);
+        violations.filter(|other| is_wanted(&Signature::of(other))).map(other_failure).collect()
     }
+}
+
+/// The note that the steps may have a different cause than the run that was shrunk.
+pub(crate) fn rebuilt_note() -> Vec<Line> {
+    paragraph(
+        "note: these steps fail in the same way as the original run, but may have another cause. After a fix, \
+         replay the original run or its seed too.",
+    )
+}
+
+/// The line for another failure that shrinking has met.
+pub(crate) fn other_failure(violation: &Violation) -> String {
+    let finding = violation.message.lines().next().unwrap_or_default();
+    in_one_line(&format!("a shorter run also violated {}: {finding}", violation.check))
 }
 
 /// Returns the report of a failure with the steps that lead to it. `settings` are those of the cluster.

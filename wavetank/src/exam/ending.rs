@@ -212,10 +212,9 @@ impl Ending<'_> {
         if let Some(answer) = answers.iter().find(|answer| answer.is_unrepeatable) {
             let remark = format!(": running {} twice gave different results", answer.question.name());
             lines.push(Line::new(Tone::Failed, "not deterministic", remark));
-            let details = match answer.violation().filter(|violation| !has_steps(violation)) {
-                // Its first line repeats the remark.
-                Some(violation) => violation.message.split_once('\n').unwrap_or_default().1,
-                None => determinism::CAUSES,
+            let details = match &answer.divergence {
+                Some(divergence) => divergence.explanation(),
+                None => determinism::CAUSES.to_owned(),
             };
             lines.extend(details.lines().map(Line::plain));
         }

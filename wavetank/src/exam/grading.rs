@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rayon::prelude::*;
 use wavetank_process::RemovedServer;
-use wavetank_sim::random::run::Inconclusive;
 use wavetank_sim::{
     checking::{checks::Violation, invariants::Warnings, names},
     cluster::{
@@ -14,7 +13,7 @@ use wavetank_sim::{
     },
     limits::cutoff::Cutoff,
     random::{
-        run::Verdict,
+        run::{Inconclusive, Verdict},
         swarm::{Amount, FaultModel},
         trial::PreVotes,
     },
@@ -24,7 +23,7 @@ use wavetank_sim::{
 
 use super::catalogue::{self, Question};
 use crate::{
-    determinism,
+    determinism::Divergence,
     files::{mistake::Cause, scenario::Scenario},
     hangs::{Hangs, MAX_HANGS},
     known::{Gate, Source},
@@ -86,6 +85,8 @@ pub(crate) struct Answer {
     pub(super) was_decisive: bool,
     /// Whether the question was asked twice, and the two runs differed.
     pub(crate) is_unrepeatable: bool,
+    /// How they differed, if the first run had no violation to report.
+    pub(super) divergence: Option<Divergence>,
     /// Whether the file of known failures lists the question, with any signature.
     pub(super) is_listed: bool,
     has_hung: bool,
@@ -134,6 +135,7 @@ impl Answer {
             hash: Fingerprint::default(),
             was_decisive: false,
             is_unrepeatable: false,
+            divergence: None,
             is_listed: false,
             has_hung: false,
             is_unsteered: false,
@@ -474,8 +476,9 @@ impl UnderTest<'_> {
                 wavetank_pipe::end_programs();
                 play().map(|again| (again.verdict(), again.trace))
             };
-            answer.grade =
-                Grade::Failed(determinism::unrepeatable(question.name(), other_violation.as_ref(), traced));
+            let divergence = Divergence::find(other_violation.as_ref(), traced);
+            answer.grade = Grade::Failed(divergence.as_violation(question.name()));
+            answer.divergence = Some(divergence);
         }
         Some(answer)
     }

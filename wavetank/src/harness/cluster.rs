@@ -67,7 +67,7 @@ impl Harness {
     /// Panics if the settings are invalid, or if a server fails a check during startup.
     #[track_caller]
     pub fn cluster_of(&self, settings: ScenarioCluster) -> TestCluster {
-        let empty = Scenario::of_steps(&settings, "").map_err(|mistake| Failure::Script(Box::new(mistake)));
+        let empty = Scenario::of_steps(&settings, "").map_err(Failure::of_script);
         let fitted = self.obey_variables(&Place::here()).and(empty).map(|empty| self.fitted(empty));
         let cluster = passed(fitted).cluster().clone();
         let player =

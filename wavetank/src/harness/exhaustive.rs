@@ -9,7 +9,7 @@ use wavetank_sim::{
     random::run::{self, Verdict},
 };
 
-use super::{Failure, Harness, Place, WrittenFile, notes::Pace, passed, reduce};
+use super::{Failure, Harness, Place, ShrinkNotes, WrittenFile, notes::Pace, passed};
 use crate::{
     files::scenario::{self, Scenario},
     minimize::{Account, Found, ShrunkFailure},
@@ -65,8 +65,8 @@ impl Harness {
         let searched = searched.map_err(unsearched)?;
         match searched.verdict() {
             Verdict::Fail(_) => Err(self.found(&scenario, searched, place)),
-            verdict if self.is_accepted(&verdict) => Ok(searched),
-            unjudged => Err(Failure::Unjudged { path: path.to_owned(), reason: unjudged.to_string() }),
+            Verdict::Inconclusive(doubt) if !self.allows(&doubt) => Err(Failure::unjudged(path, doubt)),
+            Verdict::Pass | Verdict::Inconclusive(_) => Ok(searched),
         }
     }
 
@@ -77,7 +77,8 @@ impl Harness {
         };
         let options = scope.run_options(vec![self.tested.name().to_owned()]);
         let play = |keep| run::play(&options, self.tested.subject(), &recording, keep);
-        let short = self.shrink(&options, |keep| Some(play(keep)), None, None).inspect(reduce::print_notes);
+        let short = self.shrink(&options, |keep| Some(play(keep)), None, None);
+        let notes = short.as_ref().map(ShrinkNotes::of).unwrap_or_default();
         let mut path = Path::new(scope.path()).to_owned();
         if let Some(ShrunkFailure { found: Found { scenario: Some(scenario), .. }, account, .. }) = &short {
             let name = format!("{}-{}.ron", place.plain_name(), account.violation.check.to_lowercase());
@@ -93,6 +94,6 @@ impl Harness {
         };
         let (scenario, account) =
             short.map_or_else(|| (None, whole()), |short| (short.found.scenario, short.account));
-        self.broken_scenario(scenario.as_ref().unwrap_or(scope), path, account, &place)
+        self.broken_scenario(scenario.as_ref().unwrap_or(scope), path, account, notes, &place)
     }
 }

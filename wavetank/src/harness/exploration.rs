@@ -15,7 +15,7 @@ use wavetank_sim::{
 
 use super::{Failure, Harness, Origin, Place, directions, notes::Pace};
 use crate::{
-    determinism,
+    determinism::Divergence,
     exam::{SearchOutcome, catalogue::Question},
     files::mistake,
     known::Gate,
@@ -24,7 +24,7 @@ use crate::{
         Findings, Observer, Search,
         gaps::{self, Gap, Reason},
         groups::{Group, Shrinking},
-        seeds::{Enough, Runs, Seeds},
+        seeds::{Enough, Runs, Seeds, Unrepeatable},
     },
     tested::Tested,
 };
@@ -116,7 +116,7 @@ impl Harness {
             Shrinking { effort: directions::shrink_effort()?, has_warnings: true, ..Shrinking::default() };
         let search = Search { tested, gate, questions, seeds, shrinking, interrupt: Cutoff::current() };
         let mut found = search.run(None, &mut Notes { harness: self, tested, place, pace: Pace::of(self) });
-        found.doubts.retain(|doubt| !self.inconclusive.contains(&doubt.reason));
+        found.doubts.retain(|doubt| !self.allows(doubt));
         found.accepts_inconclusive_runs =
             found.runs.iter().all(|runs| self.first_unjudged(&runs.summary).is_none());
         found.unaccepted.take().map_or(Ok(found), |mistake| Err(Failure::KnownFailures(Box::new(mistake))))
@@ -145,14 +145,10 @@ impl Harness {
         let found = self.search(tested, gate, &[], Some(seeds), &place)?;
         let outcome = found.outcome();
         let objection = found.objection().map(|(_, reason)| reason);
-        let Findings { runs, groups, warnings, blind_spots, gaps, known, .. } = found;
+        let Findings { runs, groups, warnings, blind_spots, gaps, known, doubts, .. } = found;
         let Runs { summary, unrepeatable, .. } = runs.unwrap_or_default();
-        // One of these may be why the runs fail.
-        self.announce_lines(&blind_spots.lines());
-        if let Some((seed, first, second)) = unrepeatable {
-            // The variant is released and cannot get another field. Test runners show this above the panic.
-            eprintln!("{}", groups[0].violation().message);
-            return Err(Failure::NotRepeatable { seed, first, second });
+        if let Some(unrepeatable) = unrepeatable {
+            return Err(Failure::not_repeatable(unrepeatable));
         }
         let cause =
             groups.into_iter().next().map(|group| (group.outcomes[0].clone(), group.shrunk, group.traced));
@@ -162,21 +158,23 @@ impl Harness {
             if report.hash != hash {
                 let again = || Some(tested.run(seed, Keep { trace: true, ..Keep::default() }));
                 let traced = || again().map(|again| (again.verdict, again.trace));
-                let found = determinism::unrepeatable(&format!("seed {seed}"), verdict.violation(), traced);
-                eprintln!("{}", found.message);
-                return Err(Failure::NotRepeatable { seed, first: hash, second: report.hash });
+                let divergence = Divergence::find(verdict.violation(), traced);
+                return Err(Failure::not_repeatable(Unrepeatable {
+                    seed,
+                    hashes: [hash, report.hash],
+                    divergence,
+                }));
             }
             let origin = Origin::Explored {
                 kinds: summary.kinds(),
                 first: summary.first_failures(),
                 runs: summary.looked_at(),
             };
-            return Err(self.saved(
-                self.failed_run(tested.options(seed), seed, report, origin, place),
-                shrunk,
-                kept,
-            ));
+            let mut failed = self.failed_run(tested.options(seed), seed, report, origin, place);
+            failed.blind_spots = blind_spots.lines().iter().map(ToString::to_string).collect();
+            return Err(self.saved(failed, shrunk, kept));
         }
+        self.announce_lines(&blind_spots.lines());
         if summary.passed + summary.known == 0 {
             return Err(Failure::NothingJudged { runs: summary.runs() });
         }
@@ -184,7 +182,11 @@ impl Harness {
         let reason = objection.unwrap_or_else(|| "the search was interrupted".to_owned());
         match outcome {
             SearchOutcome::Failed => return Err(Failure::Objection { reason }),
-            SearchOutcome::Inconclusive => return Err(Failure::NothingTested { reason }),
+            SearchOutcome::Inconclusive => {
+                // The objection of a file of known failures replaces the doubts, and cannot be allowed.
+                let doubts = if known.objection.is_some() { Vec::new() } else { doubts };
+                return Err(Failure::NothingTested { reason, doubts });
+            }
             SearchOutcome::Passed => (),
         }
         warnings.iter().for_each(|warning| self.announce_lines(&warning.lines()));

@@ -1,7 +1,7 @@
 //! Test failures. Each one reports what happened, where it happened, and what to do next.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     env, fmt, fs,
     ops::Range,
     path::{Path, PathBuf},
@@ -12,16 +12,18 @@ use wavetank_sim::{
     cluster::event::Fingerprint,
     limits::debugger::BreakError,
     random::{
-        run::{Report, Verdict},
+        run::{Doubt, Report, Verdict},
         swarm::{RunOptions, Unrunnable},
     },
 };
 
 use super::{
+    details::{Case, ShrinkNotes},
     directions::{DirectionError, SHRINK, shrink_effort},
     place::{self, Place},
 };
 use crate::{
+    determinism::{self, Divergence},
     files::{
         generated,
         mistake::Mistake,
@@ -32,6 +34,7 @@ use crate::{
     minimize::{Account, Found},
     model_check::Unsearched,
     report,
+    search::seeds::Unrepeatable,
 };
 
 /// The reason a test failed.
@@ -45,21 +48,33 @@ pub enum Failure {
     Scenario(Box<BrokenScenario>),
     /// One of the test's saved scenarios could not be read, or can no longer be run.
     #[error(
-        "{0}\nThe code may have changed since this scenario was saved. If the scenario is no longer useful, \
-         delete the file."
+        "{}\nThe code may have changed since this scenario was saved. If the scenario is no longer useful, \
+         delete the file.",
+        case.added_to(mistake)
     )]
-    Mistake(Box<Mistake>),
+    Mistake {
+        /// The error, and its place in the file.
+        mistake: Box<Mistake>,
+        /// The case of the scenario that has the error.
+        case: Case,
+    },
     /// A script passed to the test could not be read, or one of its steps could not be executed.
-    #[error("{0}")]
-    Script(Box<Mistake>),
+    #[error("{}", case.added_to(mistake))]
+    Script {
+        /// The error, and its place in the script.
+        mistake: Box<Mistake>,
+        /// The case of the script that has the error.
+        case: Case,
+    },
     /// One of the test's saved scenarios was inconclusive.
-    #[error("{}: {reason}\nAn inconclusive run does not count as a pass. To accept such runs, use \
-             `allow_inconclusive`.", path.display())]
+    #[error("{}: inconclusive: {doubt}{}\n{}", path.display(), case.as_line(), report::how_to_allow(doubt.reason))]
     Unjudged {
         /// The path to the scenario file.
         path: PathBuf,
         /// The reason the run was inconclusive.
-        reason: String,
+        doubt: Doubt,
+        /// The case of the scenario that was inconclusive.
+        case: Case,
     },
     /// A scope could not be model checked.
     #[error("cannot model-check {}: {reason}", path.display())]
@@ -108,8 +123,8 @@ pub enum Failure {
          The implementation depends on something outside the simulator, so its failures cannot be \
          reproduced. Common causes are HashMap or HashSet iteration order, the system clock, a separate \
          random number generator, statics, and threads. Use a BTreeMap, count ticks, and let the simulator \
-         supply election timeouts.\n\
-         The output above shows where the two runs first differ."
+         supply election timeouts.{}",
+        determinism::findings(difference.as_deref(), violation.as_deref())
     )]
     NotRepeatable {
         /// The seed.
@@ -118,6 +133,10 @@ pub enum Failure {
         first: Fingerprint,
         /// The fingerprint of the second run.
         second: Fingerprint,
+        /// The first event in which two runs of the seed differ, unless the further runs were equal.
+        difference: Option<String>,
+        /// A violation that one of the runs had.
+        violation: Option<Box<Violation>>,
     },
     /// A check was not exercised in any run, or a fault did not take effect in any run.
     #[error("{}", idle(checks, faults, *runs))]
@@ -132,7 +151,7 @@ pub enum Failure {
     /// All runs were inconclusive.
     #[error(
         "all {runs} runs were inconclusive, so nothing was verified.\n\
-         Make `allow_inconclusive` more specific, or replay a seed to see the reason."
+         Remove a call of `allow_inconclusive`, or replay a seed to see the reason."
     )]
     NothingJudged {
         /// The number of runs.
@@ -158,10 +177,12 @@ pub enum Failure {
     KnownFailures(Box<Mistake>),
     /// Nothing has failed, but the runs have not tested the essentials. For example, known failures ended all of
     /// them.
-    #[error("inconclusive: {reason}")]
+    #[error("inconclusive: {reason}{}", how_to_allow(doubts))]
     NothingTested {
         /// What happened, and what to do next.
         reason: String,
+        /// The parts of that reason which a test can [allow](super::Harness::allow_inconclusive).
+        doubts: Vec<Doubt>,
     },
     /// No run has a new failure, but a known one has become far more frequent, or the implementation always
     /// refuses a feature that it declares.
@@ -172,11 +193,52 @@ pub enum Failure {
     },
 }
 
+impl Failure {
+    /// The error in a script that the test has passed.
+    pub(super) fn of_script(mistake: Mistake) -> Self {
+        Self::Script { mistake: Box::new(mistake), case: Case::default() }
+    }
+
+    /// The error in one of the test's saved scenarios.
+    pub(super) fn of_saved_scenario(mistake: Mistake) -> Self {
+        Self::Mistake { mistake: Box::new(mistake), case: Case::default() }
+    }
+
+    pub(super) fn unjudged(path: impl Into<PathBuf>, doubt: Doubt) -> Self {
+        Self::Unjudged { path: path.into(), doubt, case: Case::default() }
+    }
+
+    pub(super) fn not_repeatable(
+        Unrepeatable { seed, hashes: [first, second], divergence }: Unrepeatable,
+    ) -> Self {
+        let Divergence { difference, violation } = divergence;
+        Self::NotRepeatable { seed, first, second, difference, violation: violation.map(Box::new) }
+    }
+
+    /// Says in which case a scenario has this failure. Other failures do not depend on the case.
+    pub(super) fn in_case(mut self, describe: impl FnOnce(&mut Case)) -> Self {
+        match &mut self {
+            Self::Scenario(broken) => describe(&mut broken.case),
+            Self::Mistake { case, .. } | Self::Script { case, .. } | Self::Unjudged { case, .. } => {
+                describe(case)
+            }
+            _ => (),
+        }
+        self
+    }
+}
+
 impl fmt::Debug for Failure {
     /// Formats the full report, so that `unwrap` and `?` print it in a test.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(self, f)
     }
+}
+
+/// The advice for each kind of doubt, after a line break.
+fn how_to_allow(doubts: &[Doubt]) -> String {
+    let reasons = BTreeSet::from_iter(doubts.iter().map(|doubt| doubt.reason));
+    reasons.into_iter().flat_map(|reason| ["\n".to_owned(), report::how_to_allow(reason)]).collect()
 }
 
 fn idle(checks: &[String], faults: &[String], runs: u64) -> String {
@@ -227,6 +289,8 @@ pub struct FailedRun {
     pub place: Place,
     /// The shrunk scenario, if shrinking produced one.
     pub short: Option<MinimalScenario>,
+    /// The lines of a warning about what the adapter hides from the checks. That may be why the run fails.
+    pub blind_spots: Vec<String>,
     /// The text trace file.
     pub trace_file: WrittenFile,
     /// The HTML trace file.
@@ -242,6 +306,8 @@ pub struct MinimalScenario {
     pub account: Account,
     /// The scenario file.
     pub file: WrittenFile,
+    /// What else shrinking has found.
+    pub notes: ShrinkNotes,
 }
 
 /// A scenario saved from an earlier failure that still fails, or has started failing again.
@@ -253,6 +319,10 @@ pub struct BrokenScenario {
     pub path: PathBuf,
     /// A description of what happens in the scenario.
     pub account: Account,
+    /// The case of the scenario that fails.
+    pub case: Case,
+    /// What else shrinking has found, if the scenario is a shrunk one.
+    pub notes: ShrinkNotes,
     /// The location and name of the test.
     pub place: Place,
 }
@@ -286,9 +356,11 @@ impl BrokenScenario {
 
 impl fmt::Display for BrokenScenario {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { program, path, account, .. } = self;
-        writeln!(f, "{program} violates {} in {}", account.violation.check, from_here(path).display())?;
+        let Self { program, path, account, case, notes, .. } = self;
+        let check = &account.violation.check;
+        writeln!(f, "{program} violates {check} in {}{}", from_here(path).display(), case.as_line())?;
         write_lines(f, &report::steps(account, None))?;
+        write!(f, "{notes}")?;
         writeln!(f)?;
         if self.page_path().is_file() {
             WrittenFile::Written(self.page_path()).tell(f, "HTML trace")?;
@@ -397,7 +469,7 @@ impl FailedRun {
 
     /// The run as a page, which opens with the shrunk run if there is one.
     fn page(&self) -> String {
-        let short = self.short.as_ref().map(|MinimalScenario { found, account, file }| {
+        let short = self.short.as_ref().map(|MinimalScenario { found, account, file, .. }| {
             let command = match file {
                 WrittenFile::Written(path) => self.place.scenario_command(from_here(path)),
                 WrittenFile::None | WrittenFile::Failed { .. } => self.replay_command(),
@@ -479,6 +551,10 @@ impl fmt::Display for FailedRun {
             None => report::whole(&self.options, &self.report),
         };
         write_lines(f, &report::with_early_command(report, &self.replay_command()))?;
+        if let Some(short) = &self.short {
+            write!(f, "{}", short.notes)?;
+        }
+        self.blind_spots.iter().try_for_each(|line| writeln!(f, "{line}"))?;
         self.write_next(f)
     }
 }

@@ -19,8 +19,8 @@ use wavetank_sim::{
 };
 
 use super::{
-    BrokenScenario, FailedRun, Failure, Harness, MinimalScenario, Origin, Place, WrittenFile, directions,
-    notes::Pace, place,
+    BrokenScenario, Case, FailedRun, Failure, Harness, MinimalScenario, Origin, Place, ShrinkNotes,
+    WrittenFile, directions, notes::Pace, place,
 };
 use crate::{
     files::{generated, scenario::Scenario},
@@ -31,12 +31,6 @@ thread_local! {
     /// The last result of [`Harness::shrink_once`] in this test. A test that proptest repeats has a new
     /// harness each time.
     static SHRUNK: RefCell<Option<ShrunkFailure>> = const { RefCell::new(None) };
-}
-
-/// Prints what a [`Failure`] has no field for. Test runners show this above the panic.
-pub(super) fn print_notes(shrunk: &ShrunkFailure) {
-    shrunk.origin_note().iter().for_each(|line| eprintln!("{line}"));
-    shrunk.other_failures().iter().for_each(|line| eprintln!("{line}"));
 }
 
 impl Harness {
@@ -51,7 +45,18 @@ impl Harness {
     ) -> FailedRun {
         let program = self.tested.name().to_owned();
         let [trace_file, page_file] = [WrittenFile::None, WrittenFile::None];
-        FailedRun { program, seed, options, report, origin, place, short: None, trace_file, page_file }
+        FailedRun {
+            program,
+            seed,
+            options,
+            report,
+            origin,
+            place,
+            short: None,
+            blind_spots: Vec::new(),
+            trace_file,
+            page_file,
+        }
     }
 
     /// Shrinks a run, and writes it to files.
@@ -75,7 +80,9 @@ impl Harness {
         shrunk: Option<ShrunkFailure>,
         kept: Option<&Path>,
     ) -> Failure {
-        if let Some(ShrunkFailure { found, account, .. }) = shrunk.inspect(print_notes) {
+        if let Some(shrunk) = shrunk {
+            let notes = ShrinkNotes::of(&shrunk);
+            let ShrunkFailure { found, account, .. } = shrunk;
             // A long scenario does not belong among the sources.
             let kept = kept.filter(|_| self.directory.is_none() && !found.is_long());
             let path = match kept {
@@ -84,7 +91,7 @@ impl Harness {
             };
             let write = |scenario: &Scenario| WrittenFile::write_scenario(&path, scenario.source());
             let file = found.scenario.as_ref().map_or(WrittenFile::None, write);
-            failed.short = Some(MinimalScenario { found, account, file });
+            failed.short = Some(MinimalScenario { found, account, file, notes });
         }
         Failure::Run(Box::new(failed.written_to(&self.folder())))
     }
@@ -133,10 +140,12 @@ impl Harness {
         scenario: &Scenario,
         path: PathBuf,
         account: Account,
+        notes: ShrinkNotes,
         place: &Place,
     ) -> Failure {
         let program = self.tested.name().to_owned();
-        let broken = BrokenScenario { program, path, account, place: place.clone() };
+        let broken =
+            BrokenScenario { program, path, account, case: Case::default(), notes, place: place.clone() };
         broken.write_page(scenario);
         Failure::Scenario(Box::new(broken))
     }

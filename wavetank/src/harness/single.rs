@@ -15,13 +15,13 @@ use wavetank_sim::{
 };
 
 use super::{
-    Failure, Harness, Origin, Place, Playable, Run, WrittenFile,
+    Failure, Harness, Origin, Place, Playable, Run, ShrinkNotes, WrittenFile,
     directions::{self, Directions},
-    passed, reduce, skipped,
+    passed, skipped,
 };
 use crate::{
     files::scenario::{self, Scenario},
-    minimize::{Account, ShrunkFailure},
+    minimize::Account,
     play::Skipping,
     warning::Warning,
 };
@@ -93,11 +93,11 @@ impl Harness {
         let place = Place::here();
         self.obey_variables(&place)?;
         let Playable { scenario, skipping } = script.into();
-        let scenario = scenario.map_err(|mistake| Failure::Script(Box::new(mistake)))?;
+        let scenario = scenario.map_err(Failure::of_script)?;
         for seed in seeds {
             let varied = Playable { scenario: scenario.with_seed(seed), skipping };
             let played = self.play_script(varied, &place, false);
-            played.map_err(|failure| noted(failure, &format!("this happens with seed {seed}")))?;
+            played.map_err(|failure| failure.in_case(|case| case.seed = Some(seed)))?;
         }
         Ok(())
     }
@@ -209,7 +209,7 @@ impl Harness {
         is_shown: bool,
     ) -> Result<Run, Failure> {
         let Playable { scenario, skipping } = script;
-        let scenario = scenario.map_err(|mistake| Failure::Script(Box::new(mistake)))?;
+        let scenario = scenario.map_err(Failure::of_script)?;
         play_cases(scenario, |case| self.play_case(case, skipping, place, is_shown))
     }
 
@@ -220,11 +220,10 @@ impl Harness {
         place: &Place,
         is_shown: bool,
     ) -> Result<Run, Failure> {
-        let mistaken = |mistake| Failure::Script(Box::new(mistake));
         let scenario = self.fitted(case);
         let keep = Keep { trace: true, ..Keep::default() };
         let (report, skipped) =
-            scenario.play_in_test(self.tested.subject(), skipping, keep).map_err(mistaken)?;
+            scenario.play_in_test(self.tested.subject(), skipping, keep).map_err(Failure::of_script)?;
         if is_shown {
             super::print_trace(&report.trace);
         }
@@ -234,7 +233,10 @@ impl Harness {
                 let account = Account::of(violation, report.trace, report.events);
                 Err(self.broken(&scenario, skipping, account, place))
             }
-            accepted if self.is_accepted(&accepted) => {
+            Verdict::Inconclusive(doubt) if !self.allows(&doubt) => {
+                Err(Failure::unjudged(scenario.path(), doubt))
+            }
+            Verdict::Pass | Verdict::Inconclusive(_) => {
                 self.warn_briefly(&report.tally.warnings);
                 if skipping == Skipping::Impossible
                     && let Some(warning) = skipped::count(self.tested.name(), &scenario, &skipped)
@@ -243,17 +245,16 @@ impl Harness {
                 }
                 Ok(Run::of_scenario(&scenario, report.trace))
             }
-            unjudged => Err(Failure::Unjudged { path: scenario.path().into(), reason: unjudged.to_string() }),
         }
     }
 
     /// The failure of a scenario. One without a file gets a file, and a generated one is shrunk first.
     fn broken(&self, scenario: &Scenario, skipping: Skipping, account: Account, place: &Place) -> Failure {
-        let (runnable, account) = match skipping {
-            Skipping::Never => (None, account),
+        let (runnable, account, notes) = match skipping {
+            Skipping::Never => (None, account, ShrinkNotes::default()),
             Skipping::Impossible => match self.shrink_generated(scenario, &account.violation) {
-                Some((short, account)) => (Some(short), account),
-                None => (scenario.skipping(&account.violation.check), account),
+                Some((short, account, notes)) => (Some(short), account, notes),
+                None => (scenario.skipping(&account.violation.check), account, ShrinkNotes::default()),
             },
         };
         let runnable = runnable.as_ref().unwrap_or(scenario);
@@ -264,18 +265,23 @@ impl Harness {
                 path = written;
             }
         }
-        self.broken_scenario(runnable, path, account, place)
+        self.broken_scenario(runnable, path, account, notes, place)
     }
 
-    /// A shrunk scenario for a generated script, and its account.
-    fn shrink_generated(&self, scenario: &Scenario, violation: &Violation) -> Option<(Scenario, Account)> {
-        let ShrunkFailure { found, account, .. } = self.shrink_once(violation, || {
+    /// A shrunk scenario for a generated script, with its account.
+    fn shrink_generated(
+        &self,
+        scenario: &Scenario,
+        violation: &Violation,
+    ) -> Option<(Scenario, Account, ShrinkNotes)> {
+        let shrunk = self.shrink_once(violation, || {
             let play =
                 |keep| Some(scenario.play_in_test(self.tested.subject(), Skipping::Impossible, keep).ok()?.0);
             let options = scenario.run_options(vec![self.tested.name().to_owned()]);
-            self.shrink(&options, play, None, Some(&scenario.whole_script())).inspect(reduce::print_notes)
+            self.shrink(&options, play, None, Some(&scenario.whole_script()))
         })?;
-        Some((found.scenario?, account))
+        let notes = ShrinkNotes::of(&shrunk);
+        Some((shrunk.found.scenario?, shrunk.account, notes))
     }
 
     /// Prints the warnings of a run that is not shrunk, each only once in a test.
@@ -295,20 +301,8 @@ pub(super) fn play_cases<T>(
     let (first, variants) = scenario.into_cases();
     let result = play(first)?;
     for variant in variants {
-        let note =
-            format!("this happens in the variant {:?}", variant.variant.as_deref().unwrap_or_default());
-        play(variant).map_err(|failure| noted(failure, &note))?;
+        let name = variant.variant.clone();
+        play(variant).map_err(|failure| failure.in_case(|case| case.variant = name))?;
     }
     Ok(result)
-}
-
-/// The same failure of a script, with a note on when it happens.
-fn noted(mut failure: Failure, note: &str) -> Failure {
-    match &mut failure {
-        Failure::Scenario(broken) => broken.account.violation.message += &format!("\n{note}"),
-        Failure::Script(mistake) => **mistake = mistake.clone().with(note),
-        Failure::Unjudged { reason, .. } => *reason += &format!("; {note}"),
-        _ => (),
-    }
-    failure
 }

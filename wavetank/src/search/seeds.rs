@@ -16,7 +16,7 @@ use wavetank_sim::{
 
 use super::{Observer, Search};
 use crate::{
-    determinism,
+    determinism::Divergence,
     hangs::{self, Hangs},
     known::{self, Gate, Source},
     tested::Tested,
@@ -86,8 +86,15 @@ pub(crate) struct Runs {
     pub(crate) is_interrupted: bool,
     /// The seeds that were cut off after far more time than others take, with that time. They may be in an endless loop.
     pub(crate) unfinished: Vec<(u64, Duration)>,
-    /// A seed that gave two different runs, with their hashes.
-    pub(crate) unrepeatable: Option<(u64, Fingerprint, Fingerprint)>,
+    pub(crate) unrepeatable: Option<Unrepeatable>,
+}
+
+/// A seed that gave two different runs.
+#[derive(Clone, Debug)]
+pub(crate) struct Unrepeatable {
+    pub(crate) seed: u64,
+    pub(crate) hashes: [Fingerprint; 2],
+    pub(crate) divergence: Divergence,
 }
 
 struct SeedRun {
@@ -95,8 +102,8 @@ struct SeedRun {
     /// `None` if the run was cut off.
     report: Option<Report>,
     time: Duration,
-    /// The hash of its repetition, if that was a different run.
-    other_hash: Option<Fingerprint>,
+    /// `None` unless its repetition was a different run.
+    unrepeatable: Option<Unrepeatable>,
 }
 
 /// Whether a problem on the host has ended the run. Such a run is not expected to be reproducible.
@@ -230,12 +237,10 @@ impl Runs {
     /// Returns the summary of a batch, up to the first run that was cut off.
     fn add_up(&mut self, mut batch: Vec<SeedRun>, gate: &Gate) -> Summary {
         // The runs after one that is not repeatable prove nothing.
-        if let Some(place) = batch.iter().position(|run| run.other_hash.is_some()) {
+        if let Some(place) = batch.iter().position(|run| run.unrepeatable.is_some()) {
             batch.truncate(place + 1);
         }
-        let differing =
-            batch.iter().find_map(|run| Some((run.seed, run.report.as_ref()?.hash, run.other_hash?)));
-        self.unrepeatable = differing;
+        self.unrepeatable = batch.iter_mut().find_map(|run| run.unrepeatable.take());
         let mut summary = Summary::default();
         let mut reports = batch.into_iter().map(|run| Some((run.seed, run.report?)));
         for (seed, mut report) in reports.by_ref().map_while(|run| run) {
@@ -273,7 +278,7 @@ fn run_seed(
         true => hangs.watch(|| format!("seed {seed}"), observed),
     };
     let time = stopwatch.elapsed();
-    let mut other_hash = None;
+    let mut unrepeatable = None;
     if let Some(report) = report.as_mut().filter(|report| !has_hung && !is_disturbed(report)) {
         let is_new =
             report.verdict.violation().is_some_and(|violation| !gate.excuses(violation, Source::Seed(seed)));
@@ -283,17 +288,18 @@ fn run_seed(
         }
         let again = (is_repeated || is_new).then(run).flatten().filter(|again| !is_disturbed(again));
         if let Some(other) = again.filter(|again| again.hash != report.hash) {
-            other_hash = Some(other.hash);
             let seen = report.verdict.violation().or(other.verdict.violation());
             let traced = || {
                 wavetank_pipe::end_programs();
                 let again = cutoff.apply(|| tested.run(seed, Keep { trace: true, ..Keep::default() }))?;
                 Some((again.verdict, again.trace))
             };
-            report.verdict = Verdict::Fail(determinism::unrepeatable(&format!("seed {seed}"), seen, traced));
+            let divergence = Divergence::find(seen, traced);
+            report.verdict = Verdict::Fail(divergence.as_violation(&format!("seed {seed}")));
+            unrepeatable = Some(Unrepeatable { seed, hashes: [report.hash, other.hash], divergence });
         }
     }
-    SeedRun { seed, report, time, other_hash }
+    SeedRun { seed, report, time, unrepeatable }
 }
 
 /// How long the runs of this process have taken.

@@ -56,7 +56,17 @@ fn an_apply_that_reads_the_clock_is_named_with_its_violation() {
     const IS_CHILD: &str = "UNREPEATABLE_CHILD";
     if env::var_os(IS_CHILD).is_some() {
         let harness = Harness::state_machine::<RaftCore, Stamped>(KvWorkload::default());
-        assert!(matches!(harness.seeds(0..1).try_run(), Err(Failure::NotRepeatable { .. })));
+        let failure = harness.seeds(0..1).try_run().unwrap_err();
+        let Failure::NotRepeatable { difference: Some(difference), violation: Some(violation), .. } =
+            &failure
+        else {
+            panic!("{failure}");
+        };
+        assert!(difference.contains("in `apply`"), "{difference}");
+        assert_eq!(violation.check, "StateMachineSafety");
+        for words in ["The runs first differ at event", "also violates StateMachineSafety"] {
+            assert!(failure.to_string().contains(words), "{failure}");
+        }
         return;
     }
     let mut again = Command::new(env::current_exe().unwrap());
@@ -64,7 +74,5 @@ fn an_apply_that_reads_the_clock_is_named_with_its_violation() {
         again.args(["an_apply_that_reads_the_clock", "--nocapture"]).env(IS_CHILD, "1").output().unwrap();
     let printed = String::from_utf8_lossy(&child.stderr);
     assert!(child.status.success(), "{printed}");
-    for words in ["The runs first differ at event", "in `apply`", "also violates StateMachineSafety"] {
-        assert!(printed.contains(words), "{printed}");
-    }
+    assert!(!printed.contains("differ"), "`try_run` returns the report, and does not print it: {printed}");
 }

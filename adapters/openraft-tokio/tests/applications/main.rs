@@ -173,7 +173,7 @@ fn an_apply_that_depends_on_map_order_is_found() {
 fn a_state_that_never_changes_does_not_pass() {
     let failure = harness(|_| Command::Nothing).seeds(0..2).try_run().unwrap_err();
     assert!(
-        matches!(&failure, Failure::NothingTested { reason } if reason.contains("`state` never changed")),
+        matches!(&failure, Failure::NothingTested { reason, .. } if reason.contains("`state` never changed")),
         "{failure}"
     );
 }

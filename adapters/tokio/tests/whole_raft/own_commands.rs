@@ -183,7 +183,7 @@ fn a_search_does_not_pass_if_many_of_its_runs_were_not_checked() {
     let model = FaultModel { voters: Amount::exactly(3), ..FaultModel::default() };
     let failure = harness(commands).faults(model).seeds(0..8).try_run().unwrap_err();
     assert!(
-        matches!(&failure, Failure::NothingTested { reason } if reason.contains("its budget")),
+        matches!(&failure, Failure::NothingTested { reason, .. } if reason.contains("its budget")),
         "{failure}"
     );
 }
