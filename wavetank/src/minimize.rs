@@ -227,7 +227,7 @@ fn unplayed(Reduced { script, shrunk, .. }: Reduced, violation: &Violation) -> O
     let story = format!("These steps violate {check}.");
     let implementation = found::only_program(&shrunk.options);
     let scenario = text::scenario(&story, implementation, check, &script, script.steps.len())?;
-    let trace = script.steps.iter().flat_map(|step| What::beginning_of(step, step.to_string()));
+    let trace = script.steps.iter().map(|step| What::heading_of(step, step.to_string()));
     let trace = trace.map(|what| Event { event: 0, time: Time::ZERO, cause: None, what });
     let message = format!(
         "{}\nThere was no time left to replay the steps below, so their effects are not shown. They fail in the \

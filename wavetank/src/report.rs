@@ -15,7 +15,6 @@ pub(crate) use waits::waits;
 use std::mem;
 
 use wavetank_process::DeclarationSyntax;
-use wavetank_sim::random::run::Inconclusive;
 use wavetank_sim::{
     checking::{checks::Violation, invariants},
     cluster::{
@@ -25,7 +24,7 @@ use wavetank_sim::{
     environment::time::Time,
     failure::story::{self, Level, Stall},
     random::{
-        run::{Report, Verdict},
+        run::{Inconclusive, Report, Verdict},
         swarm::RunOptions,
     },
     signature::Signature,
@@ -499,14 +498,13 @@ mod tests {
 
     fn account(check: &str, message: &str, steps: &[&str]) -> Account {
         // Some tests need long lines, which are no steps.
-        let step =
-            |words: &&str| What::beginning_of(&words.parse().unwrap_or(Step::Heal), (*words).to_owned());
+        let step = |words: &&str| What::heading_of(&words.parse().unwrap_or(Step::Heal), (*words).to_owned());
         let event = |what| Event { event: 1, time: Time::ZERO, cause: None, what };
         Account {
             violation: Violation::new(check, 1, message.to_owned()),
             lines: Vec::new(),
             events: 1,
-            trace: steps.iter().flat_map(step).map(event).collect(),
+            trace: steps.iter().map(step).map(event).collect(),
             needs: Vec::new(),
         }
     }

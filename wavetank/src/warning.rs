@@ -168,7 +168,7 @@ impl Warning {
 
     fn add_steps(&mut self, mut shrunk_failure: ShrunkFailure) {
         for event in &shrunk_failure.account.trace {
-            if let What::Step { words } = &event.what {
+            if let What::Step { words, .. } = &event.what {
                 self.steps.push(words.clone());
             }
         }

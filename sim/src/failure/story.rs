@@ -270,8 +270,8 @@ fn build_steps<'t>(violation: &Violation, trace: &'t [Event], selected: Selected
             show(text, answer, ShownAs::Consequence(distance, None));
         }
         match &event.what {
-            What::Step { words } => {
-                recovers = Event::step_at(trace, place) == Some(&Step::Recover);
+            What::Step { step, words } => {
+                recovers = **step == Step::Recover;
                 show(words.clone(), event, ShownAs::Step);
             }
             // The step already says what was done. Only immediate consequences are added.

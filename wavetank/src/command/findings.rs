@@ -141,7 +141,7 @@ impl Failure {
         let finding =
             report::cut(violation.finding().lines().next().unwrap_or_default(), report::MAX_SENTENCE);
         let step = |event: &Event| match &event.what {
-            What::Step { words } => Some(report::shortened(words)),
+            What::Step { words, .. } => Some(report::shortened(words)),
             _ => None,
         };
         let steps = Vec::from_iter(trace.iter().filter_map(step));

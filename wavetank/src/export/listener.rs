@@ -287,7 +287,6 @@ impl Listener {
             What::Violation { .. } => _ = self.take_as_proposed(event.event),
             // What the servers do by themselves, and what is only for readers.
             What::Remark { .. }
-            | What::Begun { .. }
             | What::Step { .. }
             | What::Members { .. }
             | What::Reached { .. }

@@ -124,6 +124,7 @@ struct Facts<'a> {
 #[derive(Serialize)]
 struct StoryLine {
     text: String,
+    is_step: bool,
     place: Option<usize>,
 }
 
@@ -136,6 +137,7 @@ impl<'a> From<&'a Side<'a>> for DrawnRun<'a, Value> {
             message: Some(&side.knows),
             ..Facts::default()
         };
+        // Traces of earlier versions have such a line before each step.
         Self { facts, trace: side.trace.iter().filter(|line| line["kind"] != "begun").collect() }
     }
 }
@@ -176,7 +178,11 @@ impl<'a> From<&'a Drawing<'a>> for DrawnRun<'a, Event> {
                 facts.promise = service_report::invariant(violation, trace)
                     .or_else(|| invariants::of(&violation.check).map(str::to_owned));
                 facts.story = lines
-                    .map(|(_, line)| StoryLine { place: line.event.and_then(place), text: line.text })
+                    .map(|(level, line)| StoryLine {
+                        is_step: level == story::Level::Step,
+                        place: line.event.and_then(place),
+                        text: line.text,
+                    })
                     .collect();
                 let broken = shown.iter().position(|event| matches!(event.what, What::Violation { .. }));
                 facts.path = facts.story.iter().filter_map(|line| line.place).chain(broken).collect();

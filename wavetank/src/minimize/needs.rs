@@ -129,7 +129,7 @@ fn words(steps: &[Step], account: &Account) -> Vec<String> {
     let mut told = Vec::<(&str, Vec<String>)>::new();
     for (position, event) in account.trace.iter().enumerate() {
         match (&event.what, told.last_mut()) {
-            (What::Step { words }, _) => told.push((words, Vec::new())),
+            (What::Step { words, .. }, _) => told.push((words, Vec::new())),
             (What::Done { action: Action::Preempt { server, place }, .. }, Some((_, effects))) => {
                 // The thread comes to the place in a later step, and only that event has the line.
                 let effect = account.trace[position..].iter().find(|later| match &later.what {

@@ -88,9 +88,7 @@ pub(super) fn of<'l, 't: 'l>(
     trace: &[Event],
     state: &[String],
 ) -> Option<String> {
-    let place = |event: &Event| trace.iter().position(|other| std::ptr::eq(other, event));
-    let steps =
-        lines.clone().filter_map(|line| Event::step_at(trace, place(line.event?)?)).collect::<Vec<_>>();
+    let steps = lines.clone().filter_map(|line| line.event?.what.step()).collect::<Vec<_>>();
     let mut meanings = Vec::new();
     // What `settle_among` means also explains `settle`.
     if steps.contains(&&Step::Settle) && !steps.iter().any(|step| matches!(step, Step::SettleAmong(_))) {

@@ -82,15 +82,11 @@ pub enum What {
         #[serde(skip)]
         words: String,
     },
-    /// A step started. The next event is its [heading](Self::Step). This variant is for code that
-    /// reads a trace; text and JSON traces only contain the heading.
-    Begun {
-        /// The step.
-        #[serde(skip)]
-        step: Arc<Step>,
-    },
     /// The heading for a scenario step.
     Step {
+        /// The step. JSON has its name.
+        #[serde(serialize_with = "name_of_step")]
+        step: Arc<Step>,
         /// The step as written in the scenario file.
         #[serde(skip)]
         words: String,
@@ -261,6 +257,10 @@ pub struct EntryWords {
     pub words: String,
 }
 
+fn name_of_step<S: Serializer>(step: &Arc<Step>, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.serialize_str(step.name())
+}
+
 /// JSON shows commands without their quotes, as it has since the first version.
 fn without_quotes<S: Serializer>(words: &str, serializer: S) -> Result<S::Ok, S::Error> {
     let unquoted = words.strip_prefix('"').and_then(|rest| rest.strip_suffix('"'));
@@ -340,14 +340,6 @@ impl Serialize for Event {
 }
 
 impl Event {
-    /// Returns the step whose heading is at the given position in `trace`.
-    pub fn step_at(trace: &[Self], heading: usize) -> Option<&Step> {
-        match &trace.get(heading.checked_sub(1)?)?.what {
-            What::Begun { step } => Some(step),
-            _ => None,
-        }
-    }
-
     /// Returns the cluster information that reports need, or `None` if the trace was not produced
     /// by a run.
     pub fn backdrop(trace: &[Self]) -> Option<&Backdrop> {
@@ -373,7 +365,7 @@ impl fmt::Display for Event {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.what {
             What::Remark { words } => write!(f, "## {words}"),
-            What::Step { words } => write!(f, "# {words}"),
+            What::Step { words, .. } => write!(f, "# {words}"),
             what => write!(f, "{:>13}  {what}", self.time.to_string()),
         }
     }
@@ -382,9 +374,8 @@ impl fmt::Display for Event {
 impl fmt::Display for What {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Remark { words } | Self::Step { words } => f.write_str(words),
+            Self::Remark { words } | Self::Step { words, .. } => f.write_str(words),
             Self::Opened { .. } => f.write_str("the run begins"),
-            Self::Begun { step } => f.write_str(step.name()),
             Self::Message(Message { from, to, words, .. }) => write!(f, "{from} → {to}  {words}"),
             Self::Lost { message: Message { from, to, words, .. }, reason } => {
                 write!(f, "{from} ↛ {to}  {words} ({})", reason.words(*to))
@@ -470,13 +461,17 @@ impl What {
 
     /// Returns `true` if this event is included in JSON traces.
     pub fn is_in_json(&self) -> bool {
-        !matches!(self, Self::Opened { .. } | Self::Begun { .. })
+        !matches!(self, Self::Opened { .. })
     }
 
-    /// Creates the two events that mark the start of a step. `words` is the step as originally
-    /// written.
-    pub fn beginning_of(step: &Step, words: String) -> [Self; 2] {
-        [Self::Begun { step: Arc::new(step.clone()) }, Self::Step { words }]
+    /// Creates the heading of a step. `words` is the step as originally written.
+    pub fn heading_of(step: &Step, words: String) -> Self {
+        Self::Step { step: Arc::new(step.clone()), words }
+    }
+
+    /// Returns the step, if this event is the heading of one.
+    pub fn step(&self) -> Option<&Step> {
+        if let Self::Step { step, .. } = self { Some(step) } else { None }
     }
 
     /// Returns the servers, terms and indexes involved in this event.
@@ -504,7 +499,6 @@ impl What {
             Self::Done { action, .. } => About::default().servers(action.servers()),
             Self::Opened { .. }
             | Self::Remark { .. }
-            | Self::Begun { .. }
             | Self::Step { .. }
             | Self::GaveUp { .. }
             | Self::Warning { .. }

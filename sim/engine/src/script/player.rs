@@ -231,9 +231,7 @@ impl Player {
 
     /// Adds a step to the trace before it is taken. `words` is the step's source text.
     pub fn announce(&mut self, step: &Step, words: String) {
-        for what in What::beginning_of(step, words) {
-            self.cluster.heading(what);
-        }
+        self.cluster.heading(What::heading_of(step, words));
     }
 
     /// See [`Cluster::heading`].

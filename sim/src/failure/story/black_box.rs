@@ -106,11 +106,7 @@ fn records(violation: &Violation, trace: &[Event]) -> Vec<usize> {
 
 /// Returns the position of the step `recover`, or else the end.
 fn recovery(trace: &[Event]) -> usize {
-    let is_recovery = |position: &usize| {
-        matches!(trace[*position].what, What::Step { .. })
-            && Event::step_at(trace, *position) == Some(&Step::Recover)
-    };
-    (0..trace.len()).rfind(is_recovery).unwrap_or(trace.len())
+    trace.iter().rposition(|event| event.what.step() == Some(&Step::Recover)).unwrap_or(trace.len())
 }
 
 fn is_milestone(what: &What) -> bool {

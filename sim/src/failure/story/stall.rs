@@ -115,7 +115,7 @@ impl Stall {
 /// Until when the last step has waited, if it has waited for progress.
 fn deadline_for_progress(trace: &[Event]) -> Option<Time> {
     let heading = trace.iter().rposition(|event| matches!(event.what, What::Step { .. }))?;
-    let Step::RunUntil { condition, within } = Event::step_at(trace, heading)? else { return None };
+    let Step::RunUntil { condition, within } = trace[heading].what.step()? else { return None };
     is_progress(condition).then(|| trace[heading].time + *within)
 }
 

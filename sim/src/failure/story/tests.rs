@@ -50,23 +50,11 @@ fn message(to: u64, term: u64) -> What {
 }
 
 fn lines(violation: &Violation, trace: &[Event], most: usize) -> Vec<String> {
-    super::lines(violation, &played(trace), most).into_iter().map(|line| line.text).collect()
+    super::lines(violation, trace, most).into_iter().map(|line| line.text).collect()
 }
 
 fn report(violation: &Violation, trace: &[Event]) -> Vec<String> {
-    for_report(violation, &played(trace)).into_iter().map(|(_, line)| line.text).collect()
-}
-
-/// A player puts each step before its heading.
-fn played(trace: &[Event]) -> Vec<Event> {
-    let with_step = |event: &Event| match &event.what {
-        What::Step { words } => {
-            let step = words.parse().unwrap_or(Step::Settle);
-            What::beginning_of(&step, words.clone()).map(|what| Event { what, ..event.clone() }).to_vec()
-        }
-        _ => vec![event.clone()],
-    };
-    trace.iter().flat_map(with_step).collect()
+    for_report(violation, trace).into_iter().map(|(_, line)| line.text).collect()
 }
 
 fn violation(about: About) -> Violation {
@@ -230,7 +218,7 @@ fn the_recover_step_shows_its_actions_and_the_resulting_leader() {
 
 #[test]
 fn repeated_events_become_one_line_and_silence_is_shown() {
-    let begin = event(1, What::Step { words: "recover".to_owned() });
+    let begin = event(1, step("recover"));
     let messages = (2..700).map(|number| event(number, message(3, number)));
     let trace = iter::once(begin).chain(messages).collect::<Vec<_>>();
     let about = About::default().servers([server(1), server(3)]);
@@ -247,7 +235,7 @@ fn repeated_events_become_one_line_and_silence_is_shown() {
 #[test]
 fn the_earliest_lines_are_omitted_where_room_is_short() {
     let steps = ["settle", "settle", "settle", "campaign(n1)", "settle"];
-    let trace = steps.map(|words| event(1, What::Step { words: words.to_owned() }));
+    let trace = steps.map(|words| event(1, step(words)));
     let violation = violation(About::default());
     assert_eq!(lines(&violation, &trace, 5), steps);
     assert_eq!(lines(&violation, &trace, 4), ["(2 lines omitted)", "settle", "campaign(n1)", "settle"]);
@@ -270,7 +258,8 @@ fn a_reply_is_shown_at_the_time_it_was_sent() {
 }
 
 fn step(words: &str) -> What {
-    What::Step { words: words.to_owned() }
+    // Some tests need long lines, which are no steps.
+    What::heading_of(&words.parse().unwrap_or(Step::Settle), words.to_owned())
 }
 
 /// The log of a server has these entries of this term after an index.

@@ -37,9 +37,9 @@ const MEANINGS = {
   recover: "heals all faults",
 };
 
-/** A text; behind a step that needs it, its meaning. */
-function explained(text) {
-  const meaning = MEANINGS[text.trim().split("(")[0]];
+/** A text, and the meaning of the step with this name if it needs one. Stored traces may lack the name. */
+function explained(text, step) {
+  const meaning = MEANINGS[step];
   return meaning ? [text, make("span", { class: "meaning" }, ` ${meaning}`)] : [text];
 }
 
@@ -259,7 +259,7 @@ function makeLanes(element, history, choose) {
       "data-fold": isFold ? place : null,
     },
     make("span", { class: "number" }, place === moment.row && !isFold ? moment.event : ""),
-    make("span", { class: "text" }, ...isFold ? [`⋯ ${text}: expand`] : kind === "step" ? explained(text) : [text]));
+    make("span", { class: "text" }, ...isFold ? [`⋯ ${text}: expand`] : kind === "step" ? explained(text, row.thing.step) : [text]));
   }
 
   /** The lanes of the clients, with a bar where one waits for an answer. */

@@ -30,7 +30,7 @@ function serverTracks({ moments, size }) {
   let isElecting = false;
   for (const moment of moments) {
     const step = moment.headings.findLast(({ kind }) => kind === "step");
-    if (step) { isElecting = /^(elect|wake|campaign)\b/.test(step.text); }
+    if (step) { isElecting = ["elect", "wake", "campaign"].includes(step.step); }
     moment.servers.forEach((server, place) => {
       if (moment.place === 0 || server !== moment.before[place]) { enterPeriod(tracks[place], moment, serverPeriod(server)); }
     });

@@ -94,10 +94,10 @@ function showRun(run) {
   get("message").textContent = first;
   get("more").textContent = rest.join("\n");
   get("promise").textContent = run.promise ? `Invariant: ${run.promise}` : "";
-  const lines = run.story.map(({ text, place }) => {
-    const to = place === null ? null : run.trace[place].moment;
-    const attributes = { class: text.startsWith(" ") ? "" : "step", "data-place": to ? to.place : null };
-    return make("li", attributes, ...to ? [link(to, text.trim())] : explained(text.trim()));
+  const lines = run.story.map(({ text, is_step: isStep, place }) => {
+    const { moment: to, step } = place === null ? {} : run.trace[place];
+    const attributes = { class: isStep ? "step" : "", "data-place": to ? to.place : null };
+    return make("li", attributes, ...to ? [link(to, text.trim())] : explained(text.trim(), step));
   });
   get("story").replaceChildren(...lines);
   get("how").hidden = !lines.length;
