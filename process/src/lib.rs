@@ -75,7 +75,7 @@ pub use process::{CrashCause, CrashInfo, StaleSnapshot};
 pub use raft_core;
 pub use raft_wal::{Values, disk};
 pub use reasons::{HaltReason, Refusal};
-pub use replica::{Replica, branches, frame_command, unframe_command};
+pub use replica::{Replica, branches, frame_command, request_in, unframe_command};
 pub use semantics::{
     Acknowledgement, InForce, LastingFault, Links, OperatorMistake, RemovedServer, Semantics, Writes,
 };

@@ -9,10 +9,10 @@ use raft_core::{ConfChange, Configuration, EntryId, LogIndex, LogSlice, NodeId, 
 use raft_wal::disk;
 use serde::{Deserialize, Serialize};
 
-use crate::reasons::{HaltReason, Refusal};
 use crate::{
     fs::{self, disk::Operation, simulated::disk::Files},
     observation::{FollowerProgress, Observation},
+    reasons::{HaltReason, Refusal},
     service::{Pending, ServiceProcess},
     state_hasher::StateHasher,
     threads::Threads,
@@ -57,7 +57,7 @@ impl fmt::Display for ClientId {
 
 /// Identifies a client request. Retries reuse the same id, so that a server can distinguish them
 /// from new requests.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 pub struct RequestId {
     /// The client that sent the request.
     pub client: ClientId,

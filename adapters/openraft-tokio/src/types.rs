@@ -16,9 +16,9 @@ use serde::{Deserialize, Serialize};
 use wavetank_tokio::{
     Content, Kv, Snapshot,
     process::{
-        RequestId, StateMachine as _, message,
+        StateMachine as _, message,
         raft_core::{Configuration, EntryId, Leave, LogIndex, Majority, NodeId, Term, Voters},
-        unframe_command,
+        request_in,
     },
 };
 
@@ -59,9 +59,6 @@ pub(crate) const FIRST_TERM: u64 = 1;
 
 /// Server ids are below this number.
 const SERVERS: u64 = 100;
-
-/// The simulator has fewer clients than this, and each sends fewer requests.
-const MOST_REQUESTS: u64 = 1 << 24;
 
 /// One of openraft's two kinds of leader ids.
 pub trait LeaderId: RaftLeaderId<Term = u64, NodeId = u64> {
@@ -199,10 +196,6 @@ impl Written {
 pub(crate) fn shown_command(json: &Bytes) -> Bytes {
     let bytes = json.starts_with(b"[").then(|| serde_json::from_slice::<Vec<u8>>(json).ok()).flatten();
     bytes.filter(|bytes| request_in(bytes).is_some()).map_or_else(|| json.clone(), Bytes::from)
-}
-
-fn request_in(command: &[u8]) -> Option<(RequestId, &[u8])> {
-    unframe_command(command).filter(|(id, _)| id.client.0.max(id.sequence) < MOST_REQUESTS)
 }
 
 /// Renders the result of [`shown_command`].

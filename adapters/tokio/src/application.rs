@@ -9,7 +9,7 @@ use serde::{
 };
 use wavetank_process::{
     Boot, Declaration, FollowerProgress, LastingFault, Observation, Outcome, Semantics, Setup,
-    StateMachine as _, raft_core::ConfChange, unframe_command,
+    StateMachine as _, raft_core::ConfChange, request_in,
 };
 use wavetank_store::Kv;
 
@@ -18,9 +18,6 @@ use crate::{
     read_back::ReadBack,
     view::LogView,
 };
-
-/// The simulator has fewer clients than this, and each sends fewer requests.
-const MOST_REQUESTS: u64 = 1 << 24;
 
 pub(crate) const NO_SUCH_REQUEST: &str = "a Raft on tokio has no such request";
 
@@ -250,8 +247,8 @@ pub trait Application: Send + Sync + Sized + 'static {
     /// Renders a command from the log as text. For unrecognized bytes, such as a command that the
     /// Raft has wrapped, only the length is shown.
     fn render_command(command: &[u8]) -> String {
-        match unframe_command(command) {
-            Some((id, command)) if id.client.0.max(id.sequence) < MOST_REQUESTS => {
+        match request_in(command) {
+            Some((id, command)) => {
                 // The commands of a `Machine` are JSON, and those of the key-value store never are.
                 let words = match serde_json::from_slice::<IgnoredAny>(command) {
                     Ok(_) => String::from_utf8_lossy(command).into_owned(),
@@ -259,7 +256,7 @@ pub trait Application: Send + Sync + Sized + 'static {
                 };
                 format!("{} #{} {words}", id.client, id.sequence)
             }
-            _ => format!("({} bytes)", command.len()),
+            None => format!("({} bytes)", command.len()),
         }
     }
 }

@@ -22,6 +22,7 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 use serde_json::Value;
+use wavetank_process::RequestId;
 use wavetank_sim::{
     checking::{checks::About, invariants, members::Members},
     cluster::{
@@ -99,6 +100,8 @@ struct Facts<'a> {
     message: Option<&'a str>,
     /// The servers and indexes that the violation is about, and its rule.
     about: Option<&'a About>,
+    /// The operations that the violation names. They are not in the JSON of `about`.
+    operations: &'a [RequestId],
     /// How a server breaks that rule, if it does so by doing nothing.
     omission: Option<invariants::Omission>,
     /// What happened to a service, in plain words.
@@ -172,6 +175,7 @@ impl<'a> From<&'a Drawing<'a>> for DrawnRun<'a, Event> {
                 facts.check = Some(&violation.check);
                 facts.message = Some(violation.message.trim_end());
                 facts.about = Some(&violation.about);
+                facts.operations = &violation.about.operations;
                 let rule = violation.about.rule.as_deref().and_then(|rule| invariants::find(rule).ok());
                 facts.omission = rule.and_then(|rule| rule.omission);
                 facts.headline = service_report::headline(violation, trace);

@@ -26,7 +26,7 @@ use xxhash_rust::xxh3::xxh3_64;
 use super::{operations::Mix, writes::Writes};
 use crate::environment::{
     choices::labels,
-    client::{KvWorkload, Recorder, Retries, Turn, Unsettled, anomaly, recorder},
+    client::{Explanation, KvWorkload, Recorder, Retries, Turn, Unsettled, anomaly, recorder},
     kv::{self, Command, Reply},
     time::{Span, Time},
 };
@@ -397,8 +397,10 @@ impl Recorder for Clients {
         counts
     }
 
-    fn judge(&mut self) -> Option<String> {
-        self.invented.take().or_else(|| self.history.judge())
+    fn judge(&mut self) -> Option<Explanation> {
+        let invented =
+            self.invented.take().map(|message| Explanation { message, operations: Box::default() });
+        invented.or_else(|| self.history.judge())
     }
 
     fn blank(&self) -> Option<Box<dyn Recorder>> {
@@ -419,7 +421,7 @@ impl Recorder for Clients {
         self.history.verdict()
     }
 
-    fn explain(&self, violation: &Violation) -> String {
+    fn explain(&self, violation: &Violation) -> Explanation {
         self.history.explain(violation)
     }
 

@@ -24,7 +24,7 @@ use wavetank_process::{
 use self::{
     attempts::{Attempt, Attempts},
     entries::{Entries, Proposal},
-    history::StrictHistory,
+    history::{Blame, StrictHistory},
 };
 use crate::{checking::audit::DurableState, environment::client::Recorder};
 
@@ -37,6 +37,8 @@ pub(crate) struct WrongRefusal {
     pub(crate) server: NodeId,
     /// The committed entry with the request, if that is the evidence.
     pub(crate) entry: Option<EntryId>,
+    /// The operation whose response shows the effect, if that is the evidence.
+    pub(crate) witness: Option<RequestId>,
     pub(crate) message: String,
 }
 
@@ -49,7 +51,7 @@ impl WrongRefusal {
              no effect and never will. If it may be in a log, let the client time out instead",
             id.client, id.sequence
         );
-        Self { rule: "refusal-final", request: *id, server: *server, entry: None, message }
+        Self { rule: "refusal-final", request: *id, server: *server, entry: None, witness: None, message }
     }
 }
 
@@ -130,9 +132,12 @@ impl Refusals {
     }
 
     fn check_history(&mut self, recorder: &dyn Recorder) -> Option<WrongRefusal> {
-        let (place, witness) = self.history.check(&self.attempts, recorder)?;
-        let evidence = format!("it has taken effect: nothing else explains that {witness}");
-        Some(WrongRefusal::new(&self.attempts[place], &evidence, recorder))
+        let Blame { place, witness, words } = self.history.check(&self.attempts, recorder)?;
+        let evidence = format!("it has taken effect: nothing else explains that {words}");
+        Some(WrongRefusal {
+            witness: Some(witness),
+            ..WrongRefusal::new(&self.attempts[place], &evidence, recorder)
+        })
     }
 
     fn committed(&self, proposal: &Proposal, recorder: &dyn Recorder) -> WrongRefusal {

@@ -10,12 +10,15 @@ use litemap::LiteMap;
 use wavetank_process::{Observation, OperatorMistake, StateHasher, raft_core::NodeId};
 
 use super::{Unrecognised, campaigns::Campaigns, event::What, position, world::World};
-use crate::checking::{
-    checks::{About, CheckSet, Fact, Found, ObservedServer, RuleWarning, Violation},
-    invariants, names,
-    progress::Progress,
-    refusals::Refusals,
-    rules::{self, Consequence},
+use crate::{
+    checking::{
+        checks::{About, CheckSet, Fact, Found, ObservedServer, RuleWarning, Violation},
+        invariants, names,
+        progress::Progress,
+        refusals::Refusals,
+        rules::{self, Consequence},
+    },
+    environment::client::Explanation,
 };
 
 pub(crate) struct Checker {
@@ -210,12 +213,12 @@ impl World {
     /// Checks the answers that clients have got since the last call. An answer that is not
     /// linearizable ends the run.
     pub(super) fn check_history(&mut self) {
-        if let Some(story) = self.recorder.judge() {
+        if let Some(Explanation { message, operations }) = self.recorder.judge() {
             let about = match self.recorder.symptom() {
                 Some(symptom) => About { symptom: Some(symptom.into()), ..About::default() },
                 None => About::of_anomaly(self.recorder.anomaly()),
             };
-            self.violate(names::LINEARIZABILITY, story, about);
+            self.violate(names::LINEARIZABILITY, message, About { operations, ..about });
         }
     }
 }

@@ -12,7 +12,7 @@ use std::{fmt, sync::Arc};
 use linearizability::printable::printable;
 use serde::{Serialize, Serializer};
 use wavetank_process::{
-    MessageKind, Observation, Role, logging,
+    MessageKind, Observation, RequestId, Role, logging,
     raft_core::{EntryId, LogIndex, NodeId, Term},
     service::GroupFact,
 };
@@ -255,6 +255,9 @@ pub struct EntryWords {
     /// was appended in memory.
     #[serde(skip_serializing_if = "String::is_empty", serialize_with = "without_quotes")]
     pub words: String,
+    /// The client's request that the entry holds. It is only given together with `words`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub request: Option<RequestId>,
 }
 
 fn name_of_step<S: Serializer>(step: &Arc<Step>, serializer: S) -> Result<S::Ok, S::Error> {
@@ -559,7 +562,7 @@ pub(crate) fn changes(before: &Observation, now: &Observation) -> Vec<String> {
 
 /// Writes the entries after an index.
 fn write_new(f: &mut fmt::Formatter<'_>, kept: LogIndex, entries: &[EntryWords]) -> fmt::Result {
-    for (index, EntryWords { term, words }) in (kept.0 + 1..).zip(entries) {
+    for (index, EntryWords { term, words, .. }) in (kept.0 + 1..).zip(entries) {
         let comma = if index == kept.0 + 1 { "" } else { "," };
         write!(f, "{comma} {}", EntryId { term: *term, index: LogIndex(index) })?;
         if !words.is_empty() {

@@ -52,8 +52,7 @@ use crate::environment::{
 };
 
 pub use options::ClientOptions;
-pub use recorder::Unsettled;
-pub use recorder::{MakeRecorder, Recorder, recorder};
+pub use recorder::{Explanation, MakeRecorder, Recorder, Unsettled, recorder};
 pub use workload::{KvWorkload, Retries, Turn, Workload};
 
 /// Returns `true` if the recorder's clients use the key-value workload, and can therefore be

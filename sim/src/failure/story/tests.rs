@@ -264,7 +264,8 @@ fn step(words: &str) -> What {
 
 /// The log of a server has these entries of this term after an index.
 fn entries(id: u64, kept: u64, term: u64, words: &[&str], is_own: bool) -> What {
-    let entries = words.iter().map(|words| EntryWords { term: Term(term), words: (*words).to_owned() });
+    let entries =
+        words.iter().map(|words| EntryWords { term: Term(term), words: (*words).to_owned(), request: None });
     What::Entries {
         server: server(id),
         durable: false,

@@ -123,7 +123,7 @@ function drawEntries(row, { from, to }, isMarked) {
     if (removed) { return box(["removed", mark], `${removed.term}@${first} has just been removed or lost`, `t${removed.term}`, "removed"); }
     return isMarked ? box(["missing", mark], `n${row.id} has no entry at index ${from}`, "missing", "") : "";
   }
-  const [{ term, words = "", isGap }, { term: lastTerm }] = [entryAt(log, first), entryAt(log, last)];
+  const [{ term, words = "", request, isGap }, { term: lastTerm }] = [entryAt(log, first), entryAt(log, last)];
   if (isGap && term === lastTerm) { return box(["missing", mark], `n${row.id} has skipped ${columnName({ from: first, to: last })}`, "gap", ""); }
   const isNew = from === to && entryAt(before.log, from)?.term !== term;
   const classes = [
@@ -133,7 +133,7 @@ function drawEntries(row, { from, to }, isMarked) {
   const name = first === last ? `${term}@${first} ${words}`.trim() : `${term}@${first} to ${lastTerm}@${last}`;
   const title = `${name}: ${reach(commit, "committed")}${durable < last ? `, ${reach(durable, "durable")}` : ""}`;
   // The client and its request number would leave no room for the command.
-  const command = words.replace(/^c\d+ #\d+ /, "") || (durable < last ? "unsynced" : "");
+  const command = (request ? words.replace(`${requestName(request)} `, "") : words) || (durable < last ? "unsynced" : "");
   const count = `${from < first ? "snap +" : "×"} ${last - first + 1}`;
   const note = from < to ? count : removed ? `was t${removed.term}` : command;
   return box(classes, title, term === lastTerm ? `t${term}` : `t${term}–${lastTerm}`, note);

@@ -23,10 +23,10 @@ function hasNeverRun({ status, hasOnlyDisk }) { return status === "off" && !hasO
 
 /** The entries that an event adds to a log. The trace describes each only once, so `known` keeps the descriptions. */
 function addedEntries({ kept, entries }, known) {
-  return entries.map(({ term, words }, place) => {
+  return entries.map(({ term, words, request }, place) => {
     const id = `${term}@${kept + 1 + place}`;
-    if (words) { known.set(id, words); }
-    return { term, words: words || known.get(id) || "" };
+    if (words) { known.set(id, { words, request }); }
+    return { term, words: "", ...known.get(id) };
   });
 }
 

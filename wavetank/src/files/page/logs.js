@@ -5,6 +5,9 @@
 
 const NOTHING = { index: 0, term: 0 };
 
+/** The name that traces give a client's request. */
+function requestName({ client, sequence }) { return `c${client} #${sequence}`; }
+
 function emptyLog(base = NOTHING) { return { base, last: base.index, offset: base.index, stored: [] }; }
 
 /** The entry at an index, unless it is in the snapshot or beyond the end. */

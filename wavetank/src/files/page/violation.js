@@ -13,13 +13,14 @@ function findStall({ run, moments }, until) {
   return { server, event, from, until, words };
 }
 
-/** The entries that hold the operations that a message names, such as `c1 #3`, as pairs of a server and an index. */
-function namedEntries(message, servers) {
-  const operations = new Set(message.match(/\bc\d+ #\d+/g));
+/** The entries that hold these operations, as pairs of a server and an index. */
+function entriesOf(operations, servers) {
+  const names = new Set(operations.map(requestName));
   const found = [];
-  for (const { id, log } of operations.size ? servers : []) {
+  for (const { id, log } of names.size ? servers : []) {
     for (let index = log.base.index + 1; index <= log.last; index += 1) {
-      if (operations.has(entryAt(log, index).words.match(/^c\d+ #\d+/)?.[0])) { found.push([id, index]); }
+      const { request } = entryAt(log, index);
+      if (request && names.has(requestName(request))) { found.push([id, index]); }
     }
   }
   return found;
@@ -27,17 +28,17 @@ function namedEntries(message, servers) {
 
 /** The violation of a run, or null. `group` is undefined unless a fact of a service has caused it. */
 function findViolation(history) {
-  const { trace, about, omission } = history.run;
+  const { trace, about, omission, operations } = history.run;
   const place = trace.findIndex(({ kind }) => kind === "violation");
   if (place < 0) { return null; }
-  const { moment, check, message } = trace[place];
+  const { moment, check } = trace[place];
   const group = CHECKS_OF_FACTS.has(check) ? trace[place - 1]?.reported?.group : undefined;
   // A wrong response names no server, but some server has just sent it.
   const responders = moment.things.filter(({ kind, to }) => kind === "message" && number(to, "c")).map(({ from }) => number(from, "n"));
   const servers = new Set(about?.servers.length ? about.servers : check === "Linearizability" ? responders : []);
   // Other indexes of a service come from its statuses, and belong to no group.
   const given = (!history.run.is_service || group !== undefined) && about ? about.indexes.filter(index => 0 < index) : [];
-  const named = given.length ? [] : namedEntries(message, moment.servers);
+  const named = given.length ? [] : entriesOf(operations, moment.servers);
   const indexes = new Set(given.concat(named.map(([, index]) => index)));
   const concerns = (server, index) => indexes.has(index)
     && (servers.has(server) || named.some(entry => entry[0] === server && entry[1] === index));

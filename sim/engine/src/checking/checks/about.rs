@@ -34,6 +34,9 @@ pub struct About {
     /// The interval in which a server has not done what it had to.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub overdue: Option<Box<Overdue>>,
+    /// The clients' operations that the message names. The HTML trace marks the entries that hold them.
+    #[serde(skip)]
+    pub operations: Box<[RequestId]>,
     /// The calls that the check of a service has named.
     #[serde(skip)]
     pub calls: Box<[RequestId]>,

@@ -42,7 +42,8 @@ impl Request {
              {term} throughout, and its messages to a majority have arrived",
             id.client, id.sequence
         );
-        let about = About { client: Some(id.client), ..About::default() }.servers([server]);
+        let about =
+            About { client: Some(id.client), operations: [id].into(), ..About::default() }.servers([server]);
         Broken { rule: "stable-leader-answers", message, about }
     }
 }

@@ -109,6 +109,16 @@ impl Clone for StrictHistory {
     }
 }
 
+/// A refused attempt that has taken effect.
+pub(super) struct Blame {
+    /// The place of the attempt.
+    pub(super) place: usize,
+    /// The operation whose response shows the effect.
+    pub(super) witness: RequestId,
+    /// That operation in words.
+    pub(super) words: String,
+}
+
 impl StrictHistory {
     pub(super) fn note_sent(&mut self, place: usize) {
         self.steps.push(Step { place, response: None });
@@ -124,8 +134,8 @@ impl StrictHistory {
         self.replay.take_if(|replay| !replay.withdraw(place, attempts));
     }
 
-    /// Returns the place of a refused attempt that has taken effect, and the response that shows this.
-    pub(super) fn check(&mut self, attempts: &Attempts, recorder: &dyn Recorder) -> Option<(usize, String)> {
+    /// Looks for a refused attempt that has taken effect.
+    pub(super) fn check(&mut self, attempts: &Attempts, recorder: &dyn Recorder) -> Option<Blame> {
         if self.refused.is_empty() || self.is_violated {
             return None;
         }
@@ -139,7 +149,7 @@ impl StrictHistory {
 
     /// Finds the first refused attempt that cannot be left out along with all those before it. Returns
     /// `None` if the history is wrong even with all attempts, which is not the fault of a refusal.
-    fn blame(&self, attempts: &Attempts, recorder: &dyn Recorder) -> Option<(usize, String)> {
+    fn blame(&self, attempts: &Attempts, recorder: &dyn Recorder) -> Option<Blame> {
         let unexplained = |kept_from: usize| {
             let mut replay = Replay::new(recorder)?;
             (!replay.explains(&self.steps, attempts, kept_from)).then(|| &self.steps[replay.steps - 1])
@@ -150,6 +160,7 @@ impl StrictHistory {
         let Attempt { id, bytes, .. } = &attempts[*place];
         let request = recorder.request(bytes).ok()?;
         let response = recorder.answer(response.as_ref()?).ok()?;
-        Some((needed, format!("{} #{} sent `{request}` and received `{response}`", id.client, id.sequence)))
+        let words = format!("{} #{} sent `{request}` and received `{response}`", id.client, id.sequence);
+        Some(Blame { place: needed, witness: *id, words })
     }
 }

@@ -45,7 +45,7 @@ impl World {
     }
 
     fn report_refusal(&mut self, wrong: Option<WrongRefusal>) {
-        let Some(WrongRefusal { rule, request, server, entry, message }) = wrong else { return };
+        let Some(WrongRefusal { rule, request, server, entry, witness, message }) = wrong else { return };
         if !self.breaks(rule, server, &message) {
             return;
         }
@@ -57,6 +57,7 @@ impl World {
             detail: Some(rule.into()),
             symptom: Some("refused-write-took-effect".into()),
             client: Some(request.client),
+            operations: [request].into_iter().chain(witness).collect(),
             ..About::default()
         };
         let about = about.servers([server]).indexes(entry.map(|entry| entry.index));

@@ -5,6 +5,7 @@ use std::mem;
 use wavetank_process::{
     Role,
     raft_core::{Entry, EntryId, LogIndex, LogSlice, Payload},
+    request_in,
 };
 
 use super::{SimulatedServer, panics};
@@ -93,7 +94,7 @@ impl TracedLog {
         };
         let behind = |index: LogIndex| log.log.get(place(index)..place(last)).unwrap_or_default();
         let kept = self.update(|index| (base, behind(index).to_vec()))?;
-        let words = |entry: &AuditEntry| EntryWords { term: entry.term, words: String::new() };
+        let words = |entry: &AuditEntry| EntryWords { term: entry.term, words: String::new(), request: None };
         Some(News { base, kept, entries: behind(kept).iter().map(words).collect() })
     }
 }
@@ -196,7 +197,12 @@ fn entry_words(program: &dyn Implementation, Entry { term, payload }: &Entry) ->
         },
         Payload::ConfChange(change) => change.to_string(),
     };
-    EntryWords { term: *term, words }
+    // Some adapters show only a placeholder for each command, which has no description.
+    let request = match payload {
+        Payload::Command(command) if !words.is_empty() => request_in(command).map(|(id, _)| id),
+        _ => None,
+    };
+    EntryWords { term: *term, words, request }
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@
 use std::{any::Any, fmt, hash::Hash, rc::Rc, sync::Arc};
 
 use litemap::LiteMap;
+use wavetank_process::RequestId;
 
 use bytes::Bytes;
 use linearizability::{
@@ -20,6 +21,14 @@ use crate::environment::{
     shared::Fork,
     time::{Span, Time},
 };
+
+/// Why a history is not linearizable.
+#[derive(Clone, Debug)]
+pub struct Explanation {
+    pub message: String,
+    /// The operations that the message names.
+    pub operations: Box<[RequestId]>,
+}
 
 /// Generates client requests, records the responses, and checks the resulting history.
 pub trait Recorder {
@@ -59,7 +68,7 @@ pub trait Recorder {
 
     /// Checks the responses recorded since the previous call. Returns an explanation if one of them
     /// is a violation.
-    fn judge(&mut self) -> Option<String>;
+    fn judge(&mut self) -> Option<Explanation>;
 
     /// Allows explanations to be omitted from now on, so that [`judge`](Self::judge) can return as
     /// soon as it detects a violation.
@@ -104,7 +113,7 @@ pub trait Recorder {
 
     /// Explains a violation. Operations use the same names as in traces, so `c1 #5` is the fifth
     /// operation of client c1.
-    fn explain(&self, violation: &Violation) -> String;
+    fn explain(&self, violation: &Violation) -> Explanation;
 
     /// Exports the history in the format of `wavetank check`. Returns `None` if that command does
     /// not support these operations.
@@ -386,7 +395,7 @@ impl<W: Workload> Recorder for Recorded<W> {
         self.history.counts()
     }
 
-    fn judge(&mut self) -> Option<String> {
+    fn judge(&mut self) -> Option<Explanation> {
         match self.online.advance(&self.history) {
             Progress::Explained | Progress::Unknown(_) => None,
             Progress::Violation(violation) => {
@@ -475,7 +484,7 @@ impl<W: Workload> Recorder for Recorded<W> {
         self.online.report(&self.history).verdict
     }
 
-    fn explain(&self, violation: &Violation) -> String {
+    fn explain(&self, violation: &Violation) -> Explanation {
         explain(&self.history, violation, self.suspicion(violation))
     }
 
@@ -512,11 +521,13 @@ fn explain<I: fmt::Display, O: fmt::Display>(
     history: &History<I, O>,
     violation: &Violation,
     suspicion: Option<Suspicion>,
-) -> String {
-    let told = |operation: &linearizability::Operation<I, O>| {
+) -> Explanation {
+    let mut operations = Vec::new();
+    let mut told = |operation: &linearizability::Operation<I, O>| {
         let linearizability::Operation { id, client, input, ending, .. } = operation;
         let number =
             history.operations().iter().filter(|other| other.client == *client && other.id <= *id).count();
+        operations.push(RequestId { client: ClientId(client.0), sequence: number as u64 });
         let ending = match ending {
             Ending::Completed { event, output, .. } if *event <= violation.first_bad => {
                 format!("received `{output}`")
@@ -527,7 +538,7 @@ fn explain<I: fmt::Display, O: fmt::Display>(
         format!("c{} #{number} sent `{input}` and {ending}", client.0)
     };
     let last = history.events().get(violation.first_bad.0 as usize - 1);
-    let last = last.and_then(|event| history.operation(event.operation)).map(told);
+    let last = last.and_then(|event| history.operation(event.operation)).map(&mut told);
     let last = last.unwrap_or_else(|| "an operation returned an impossible result".to_owned());
     let proof = violation.core.iter().filter_map(|id| history.operation(*id));
     let proof = proof.map(|operation| format!("\n  {}", told(operation))).collect::<String>();
@@ -537,7 +548,7 @@ fn explain<I: fmt::Display, O: fmt::Display>(
         "\nthese operations prove the violation, regardless of what the others did:"
     };
     let keys = violation.keys.join(", ");
-    let suspect = |id| history.operation(id).map(told).unwrap_or_default();
+    let mut suspect = |id| history.operation(id).map(&mut told).unwrap_or_default();
     let cause = match suspicion {
         None => String::new(),
         Some(Suspicion::WronglyRefused(id)) => {
@@ -550,5 +561,7 @@ fn explain<I: fmt::Display, O: fmt::Display>(
             suspect(operation)
         ),
     };
-    format!("{last}, which no order of the operations on {keys} can explain{these}{proof}{cause}")
+    let message =
+        format!("{last}, which no order of the operations on {keys} can explain{these}{proof}{cause}");
+    Explanation { message, operations: operations.into() }
 }
