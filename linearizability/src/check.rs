@@ -19,7 +19,7 @@ use crate::{
     sort,
     specification::{HistoryOf, Specification},
     story,
-    verdict::{Budget, Confirmation, Cost, Precision, Report, UnknownReason, Verdict, Violation},
+    verdict::{Budget, Confirmation, Cost, Precision, Report, Story, UnknownReason, Verdict, Violation},
     witness::verify_witness,
 };
 
@@ -442,7 +442,7 @@ struct Explanation {
     /// Positions in the part.
     core: Vec<u32>,
     confirmation: Confirmation,
-    story: String,
+    story: Story,
 }
 
 /// A second, independent search for an order up to the violation. A violation is not reported on

@@ -159,20 +159,12 @@ fn drawn(operation: &InWords, core: &[OperationId]) -> Value {
     })
 }
 
-/// The lines of a violation's story after the reason. The last ones are the operations of the
-/// proof.
+/// The lines of a violation's story after the reason, each with the operation that it describes.
 #[inline]
-fn story(violation: &Violation) -> Vec<Value> {
-    let mut proof = violation.core.iter().rev();
-    let mut lines: Vec<_> = violation.story.lines().skip(1).collect();
-    lines.reverse();
-    let line = |text: &str| {
-        let operation = if text.starts_with("  event") { proof.next() } else { None };
-        json!({ "text": text.trim(), "operation": operation.map(|id| id.0) })
-    };
-    let mut lines: Vec<_> = lines.into_iter().map(line).collect();
-    lines.reverse();
-    lines
+fn story(Violation { story, .. }: &Violation) -> Vec<Value> {
+    let remarks = story.remarks.iter().map(|text| (None, text));
+    let proof = story.proof.iter().map(|(operation, text)| (operation.map(|id| id.0), text));
+    remarks.chain(proof).map(|(operation, text)| json!({ "text": text, "operation": operation })).collect()
 }
 
 /// The operations to show: all of them, or, if there are too many, the last ones up to the

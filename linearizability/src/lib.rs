@@ -146,7 +146,7 @@ pub use history::{
 };
 pub use online::{Online, Progress};
 pub use specification::{Effect, Keys, Outcomes, Specification, View};
-pub use verdict::{Budget, Confirmation, Cost, Precision, Report, UnknownReason, Verdict, Violation};
+pub use verdict::{Budget, Confirmation, Cost, Precision, Report, Story, UnknownReason, Verdict, Violation};
 pub use witness::{WitnessError, verify_witness};
 
 #[cfg(test)]

@@ -30,7 +30,7 @@ use crate::{
     specification::{Effect, HistoryOf, Keys, OperationOf, Specification},
     states::StatesOf,
     story::UNCONFIRMED,
-    verdict::{Budget, Confirmation, Precision, Report, UnknownReason, Verdict, Violation},
+    verdict::{Budget, Confirmation, Precision, Report, Story, UnknownReason, Verdict, Violation},
 };
 
 /// The verdict for the events checked so far.
@@ -245,10 +245,10 @@ impl<S: Specification> Online<S> {
             Standing::Violation(Box::new(violation))
         };
         if !self.explains {
-            return without_core(Confirmation::Nothing, no_order(event) + "\n");
+            return without_core(Confirmation::Nothing, Story::of_reason(no_order(event)));
         }
         let contradiction = UnknownReason::Contradiction { event };
-        let story = match check(&self.spec, &history.prefix(event), self.budget).verdict {
+        let mut story = match check(&self.spec, &history.prefix(event), self.budget).verdict {
             Verdict::Violation(violation) => {
                 let agrees = violation.first_bad <= event && violation.precision == Precision::Exact;
                 assert!(!agrees || violation.first_bad == event, "{}, not {event}", violation.first_bad);
@@ -259,7 +259,7 @@ impl<S: Specification> Online<S> {
             | Verdict::Unknown { reason: UnknownReason::Contradiction { .. }, .. } => {
                 return Standing::Unknown(contradiction);
             }
-            Verdict::Unknown { .. } => no_order(event) + "\n",
+            Verdict::Unknown { .. } => Story::of_reason(no_order(event)),
         };
         let GrowingPart { keys, order, .. } = &self.parts[part];
         let ids = order.operations.iter().map(|operation| operation.id);
@@ -269,7 +269,10 @@ impl<S: Specification> Online<S> {
         match tried {
             Tried::OneExplains => Standing::Unknown(contradiction),
             Tried::NoneExplains => without_core(Confirmation::Violation, story),
-            Tried::Spent => without_core(Confirmation::Nothing, story + UNCONFIRMED + "\n"),
+            Tried::Spent => {
+                story.remarks.push(UNCONFIRMED.to_owned());
+                without_core(Confirmation::Nothing, story)
+            }
         }
     }
 

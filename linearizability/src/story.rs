@@ -1,14 +1,12 @@
 //! Builds the description of a violation: the event that cannot be explained, the states that were
 //! possible before it, and the operations that prove the violation.
 
-use std::fmt::Write as _;
-
 use crate::{
     partition::{End, Part, PartOperation},
     printable::{printable, shorten},
     reason::Reason,
     sort,
-    verdict::Confirmation,
+    verdict::{Confirmation, Story},
 };
 
 /// The most operations in a description.
@@ -31,30 +29,28 @@ pub(crate) fn tell(
     core: &[u32],
     confirmation: Confirmation,
     reason: &Reason,
-) -> String {
-    let mut story = String::new();
-    write_line(&mut story, &reason.sentence);
+) -> Story {
+    let mut story = Story::of_reason(printable(&reason.sentence).into_owned());
     let in_question = part.operations.iter().position(|operation| operation.ended() == Some(last));
     if let Some(position) = in_question {
         let held = match states.len() {
             0 => String::new(),
             _ => format!("; the state before it could have been, for example, {}", name_states(states)),
         };
-        write_line(&mut story, &format!("{}{held}.", describe(part, position as u32, last)));
+        let remark = format!("{}{held}.", describe(part, position as u32, last));
+        story.remarks.push(printable(&remark).into_owned());
     }
     if confirmation == Confirmation::Nothing {
-        write_line(&mut story, UNCONFIRMED);
+        story.remarks.push(UNCONFIRMED.to_owned());
     }
-    write_line(
-        &mut story,
-        match confirmation {
-            Confirmation::Core => "These operations prove the violation, regardless of what the others did:",
-            Confirmation::Violation | Confirmation::Nothing => {
-                "These operations prove the violation, regardless of what the others did (this list was not \
+    let heading = match confirmation {
+        Confirmation::Core => "These operations prove the violation, regardless of what the others did:",
+        Confirmation::Violation | Confirmation::Nothing => {
+            "These operations prove the violation, regardless of what the others did (this list was not \
                  confirmed by a second search):"
-            }
-        },
-    );
+        }
+    };
+    story.remarks.push(heading.to_owned());
     // Of a long core: what the reason names, and the last of the others.
     let is_named = |position: &u32| reason.operations.binary_search(position).is_ok();
     let mut shown = core.to_vec();
@@ -63,16 +59,13 @@ pub(crate) fn tell(
     shown.drain(..hidden);
     shown.sort_unstable();
     if 0 < hidden {
-        write_line(&mut story, &format!("  ({hidden} earlier operations)"));
+        story.proof.push((None, format!("({hidden} earlier operations)")));
     }
     for position in shown {
-        write_line(&mut story, &format!("  {}", describe(part, position, last)));
+        let line = printable(&describe(part, position, last)).into_owned();
+        story.proof.push((Some(part.operations[position as usize].id), line));
     }
     story
-}
-
-fn write_line(story: &mut String, line: &str) {
-    writeln!(story, "{}", printable(line)).expect("a string takes everything");
 }
 
 /// An operation on one line, as far as it was known at the event `last`.

@@ -91,8 +91,8 @@ pub struct Violation {
     pub core: Vec<OperationId>,
     /// The extent to which a second search confirmed the violation.
     pub confirmation: Confirmation,
-    /// A multi-line explanation. The first line is the [reason](Self::reason).
-    pub story: String,
+    /// The explanation. Its text has several lines, of which the first is the [reason](Self::reason).
+    pub story: Story,
 }
 
 impl Violation {
@@ -100,7 +100,31 @@ impl Violation {
     /// no client had written `1`." If no single response reveals the violation, the sentence just
     /// states that no order explains the history.
     pub fn reason(&self) -> &str {
-        self.story.lines().next().unwrap_or_default()
+        &self.story.reason
+    }
+}
+
+/// Explains a [`Violation`] in words.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Story {
+    pub(crate) reason: String,
+    /// The sentences between the reason and the proof.
+    pub(crate) remarks: Vec<String>,
+    /// The lines that list the operations of the proof. A line without an operation counts the omitted ones.
+    pub(crate) proof: Vec<(Option<OperationId>, String)>,
+}
+
+impl Story {
+    pub(crate) fn of_reason(reason: String) -> Self {
+        Self { reason, remarks: Vec::new(), proof: Vec::new() }
+    }
+}
+
+impl fmt::Display for Story {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.reason)?;
+        self.remarks.iter().try_for_each(|remark| write!(f, "\n{remark}"))?;
+        self.proof.iter().try_for_each(|(_, line)| write!(f, "\n  {line}"))
     }
 }
 
@@ -175,7 +199,7 @@ impl fmt::Display for Verdict {
             Self::Linearizable { witness } => {
                 write!(f, "linearizable, with a witness of {} operations", witness.len())
             }
-            Self::Violation(violation) => write!(f, "{}", violation.story.trim_end()),
+            Self::Violation(violation) => write!(f, "{}", violation.story),
             Self::Unknown { reason, undecided_keys } => {
                 write!(f, "unknown: {reason} before these keys were decided: {}", list(undecided_keys))
             }

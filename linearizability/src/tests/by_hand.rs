@@ -279,7 +279,7 @@ These operations prove the violation, regardless of what the others did:
   events 5 to 6: client 1 sent `put x=2` and got `written`
   events 8 to 9: client 2 sent `get x` and got `1`
 ";
-    assert_eq!(violation.story, story);
+    assert_eq!(format!("{}\n", violation.story), story);
     // The answer of the first put is needed. Without it, the first put could take effect after the
     // second, and the read would be correct.
     assert_eq!(violation.core, [1, 3, 5].map(OperationId));

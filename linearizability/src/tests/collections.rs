@@ -207,7 +207,11 @@ fn a_queue_names_what_it_lost() {
         "client 1 dequeued `41` from q while `40` was ahead of it: the enqueue of `40` had been acknowledged \
          at event 82, and no dequeue returned it."
     );
-    assert!(found.story.contains("events 81 to 82: client 1 sent `enqueue q, 40`"), "{}", found.story);
+    assert!(
+        found.story.to_string().contains("events 81 to 82: client 1 sent `enqueue q, 40`"),
+        "{}",
+        found.story
+    );
     assert!(
         without(LENGTH - 1).reason().starts_with("client 1 found q empty while it still contained `2999`: ")
     );

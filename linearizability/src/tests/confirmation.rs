@@ -113,12 +113,12 @@ fn a_violation_says_how_much_of_it_was_confirmed() {
     let one_order = lost_in_orders(true);
     assert_eq!(one_order.confirmation, Confirmation::Violation);
     assert!(
-        one_order.story.contains("this list was not confirmed by a second search"),
+        one_order.story.to_string().contains("this list was not confirmed by a second search"),
         "{}",
         one_order.story
     );
-    assert!(!one_order.story.contains("This violation is unconfirmed"), "{}", one_order.story);
+    assert!(!one_order.story.to_string().contains("This violation is unconfirmed"), "{}", one_order.story);
     let all_orders = lost_in_orders(false);
     assert_eq!(all_orders.confirmation, Confirmation::Nothing);
-    assert!(all_orders.story.contains("This violation is unconfirmed"), "{}", all_orders.story);
+    assert!(all_orders.story.to_string().contains("This violation is unconfirmed"), "{}", all_orders.story);
 }

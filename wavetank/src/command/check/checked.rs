@@ -124,7 +124,7 @@ impl CheckedHistory<'_> {
                     .with("core", core.iter().map(|OperationId(id)| *id).collect::<Vec<_>>())
                     // Whether a second, independent search confirmed the violation.
                     .with("confirmed", *confirmation != Confirmation::Nothing)
-                    .with("story", story)
+                    .with("story", format!("{story}\n"))
             }
             Verdict::Unknown { reason, undecided_keys } => line
                 .with("reason", reason.to_string())
@@ -150,7 +150,7 @@ impl CheckedHistory<'_> {
                 let Violation { first_bad, story, core, precision, .. } = &**violation;
                 let at = if *precision == Precision::Exact { "at" } else { "at or before" };
                 output.styled(FAILED, "VIOLATION", format_args!(" {at} {first_bad}  {what}"));
-                for line in story.lines() {
+                for line in story.to_string().lines() {
                     output.line(format_args!("  {line}"));
                 }
                 // `--verbose` lists all names.
