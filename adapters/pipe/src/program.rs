@@ -104,12 +104,8 @@ impl Program {
     /// # Errors
     /// When it cannot be started.
     pub(crate) fn start(name: &str) -> Result<Self, String> {
-        let unstarted = |error: std::io::Error| {
-            // The error number is of no use to most users.
-            let error = error.to_string();
-            let reason = error.split(" (os error ").next().unwrap_or_default();
-            format!("{name} cannot be started: {}", reason.to_lowercase())
-        };
+        let unstarted =
+            |error: std::io::Error| format!("{name} cannot be started: {}", error.to_string().to_lowercase());
         let mut group = ProcessGroup::start(&command_line(name), None).map_err(unstarted)?;
         let pipes = Pipes::of(&mut group.program).map_err(unstarted)?;
         Ok(Self {

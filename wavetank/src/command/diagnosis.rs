@@ -12,7 +12,7 @@ use std::io::Write as _;
 use linearizability::printable::printable;
 use wavetank_sim::{
     checking::{checks::Violation, names},
-    cluster::{Keep, backdrop::DESPITE_HEALING, event::Event},
+    cluster::{Keep, event::Event},
     environment::client::Unsettled,
     random::run::{self, Report},
 };
@@ -78,7 +78,8 @@ impl Diagnosis {
         let mut size = count(options.cluster.voters, "server");
         size.extend(options.cluster.settings.iter().map(|(name, value)| format!(", {name}={value}")));
         let heading = format!("{} {problem}, even without faults ({size})", tested.name());
-        let message = format!("{}: {}", violation.check, violation.message.replacen(DESPITE_HEALING, "", 1));
+        let finding = violation.about.message_without_faults.as_deref().unwrap_or(&violation.message);
+        let message = format!("{}: {finding}", violation.check);
         let mut lines =
             Vec::from_iter(message.lines().map(str::to_owned).chain(clues::lines(&trial, violation)));
         // A server with a wrong address is just idle, and its stacks would push the clues off the screen.

@@ -175,11 +175,10 @@ pub(super) fn explore(arguments: &Arguments, output: &mut Output) -> Result<Exit
     let profiled = coverage.write(&code);
 
     if let Some(diagnosis) = diagnosis {
-        const WITHOUT_ALL: &str = " --without all";
         diagnosis.print(output);
         let (command, flag) = (invocation::command(), implementations::flag(tested.name()));
         // The user may have given this option already.
-        let without = if flag.ends_with(WITHOUT_ALL) { "" } else { WITHOUT_ALL };
+        let without = if implementations::are_all_faults_off() { "" } else { " --without all" };
         output.hint(format_args!(
             "to see the full trace: {command} replay {} {flag}{without} --trace",
             diagnosis.seed

@@ -107,10 +107,14 @@ pub(super) fn option_flags() -> String {
     rules().words() + &without_flag()
 }
 
+pub(super) fn are_all_faults_off() -> bool {
+    turned_off().len() == all_faults().len()
+}
+
 fn without_flag() -> String {
     match turned_off() {
         faults if faults.is_empty() => String::new(),
-        faults if faults.len() == all_faults().len() => format!(" --without {ALL_FAULTS}"),
+        _ if are_all_faults_off() => format!(" --without {ALL_FAULTS}"),
         faults => format!(" --without {}", faults.join(",")),
     }
 }

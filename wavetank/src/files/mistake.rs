@@ -90,7 +90,7 @@ impl Place {
     }
 }
 
-/// Describes an I/O error in plain language, without the OS error number.
+/// Describes an I/O error. The usual ones are in plain language, without the OS error number.
 pub(crate) fn plainly(error: &io::Error) -> String {
     match error.kind() {
         io::ErrorKind::NotFound => "no such file or directory".to_owned(),
@@ -100,11 +100,7 @@ pub(crate) fn plainly(error: &io::Error) -> String {
         io::ErrorKind::NotADirectory => "a component of the path is not a directory".to_owned(),
         io::ErrorKind::ReadOnlyFilesystem => "the file system is read-only".to_owned(),
         io::ErrorKind::InvalidFilename => "invalid file name".to_owned(),
-        // The error number is of no use to most users.
-        _ => {
-            let words = error.to_string();
-            words.split_once(" (os error ").map_or(&*words, |(words, _)| words).to_owned()
-        }
+        _ => error.to_string(),
     }
 }
 

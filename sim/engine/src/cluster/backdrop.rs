@@ -82,9 +82,6 @@ pub(super) enum Detail {
     ClientsStopped,
 }
 
-/// Follows the finding in a service's violation of liveness. The report of a run without faults leaves it out.
-pub const DESPITE_HEALING: &str = ", although all faults were healed long ago";
-
 /// The threads of one server, each with the time for which it has waited.
 pub type Stacks = Vec<(Thread, Span)>;
 

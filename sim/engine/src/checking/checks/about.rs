@@ -37,6 +37,9 @@ pub struct About {
     /// The clients' operations that the message names. The HTML trace marks the entries that hold them.
     #[serde(skip)]
     pub operations: Box<[RequestId]>,
+    /// The message for a run that had no faults, if the usual one speaks of them.
+    #[serde(skip)]
+    pub message_without_faults: Option<Box<str>>,
     /// The calls that the check of a service has named.
     #[serde(skip)]
     pub calls: Box<[RequestId]>,

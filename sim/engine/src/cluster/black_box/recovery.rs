@@ -15,8 +15,8 @@ use crate::{
         names::{self, stuck::CHANGE_UNFINISHED},
     },
     cluster::{
-        Cluster, Demands, action::Demand, backdrop::DESPITE_HEALING, black_box_state::CHECK_NOT_RUN,
-        implementation::Implementation, panics::Panic, world::World,
+        Cluster, Demands, action::Demand, black_box_state::CHECK_NOT_RUN, implementation::Implementation,
+        panics::Panic, world::World,
     },
     environment::client::Unsettled,
 };
@@ -116,28 +116,30 @@ pub(super) fn check(cluster: &mut Cluster, demand: Demand, has_status: bool) {
         reason: last_exit.as_deref().map(Box::from),
         ..About::default()
     });
-    let mut message = format!("{words}{DESPITE_HEALING}");
+    let mut details = String::new();
     let lost = cluster.lost_member().or(finally_lost);
-    message.extend(lost.map(|lost| format!(", except that {lost} stays down")));
+    details.extend(lost.map(|lost| format!(", except that {lost} stays down")));
     if !cluster.as_service().roster().damaged.is_empty() {
-        message += &format!(", except for the damage to {}", listed(&cluster.as_service().roster().damaged));
+        details += &format!(", except for the damage to {}", listed(&cluster.as_service().roster().damaged));
     }
     for id in cluster.ids() {
         match last_error(cluster, id) {
             Some(LastError::Call(error)) => {
                 let lines = Vec::from_iter(error.lines().map(str::trim).take(SHOWN_ERROR_LINES));
-                message += &format!("\n  {id} last failed with: {}", lines.join("\n    "));
+                details += &format!("\n  {id} last failed with: {}", lines.join("\n    "));
             }
-            Some(LastError::Exit(line)) => message += &format!("\n  {id} last exited with: {line}"),
+            Some(LastError::Exit(line)) => details += &format!("\n  {id} last exited with: {line}"),
             None => (),
         }
     }
-    message.extend(advice_on_timeout(cluster, kind));
+    details.extend(advice_on_timeout(cluster, kind));
     if let Some(lost) = indispensable {
-        message += &cluster
+        details += &cluster
             .spell("\n  if the service is not meant to survive the loss of a server, declare `NoFailover`");
         servers = vec![lost];
     }
+    let message = format!("{words}, although all faults were healed long ago{details}");
+    let about = About { message_without_faults: Some(format!("{words}{details}").into()), ..about };
     cluster.world.violate(names::LIVENESS, message, about.servers(servers));
 }
 
