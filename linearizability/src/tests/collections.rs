@@ -212,6 +212,9 @@ fn a_queue_names_what_it_lost() {
         "{}",
         found.story
     );
+    // The HTML report links each line to its operation.
+    let enqueue = found.story.proof.iter().find(|(_, line)| line.contains("`enqueue q, 40`"));
+    assert_eq!(enqueue.and_then(|(operation, _)| *operation), Some(OperationId(41)));
     assert!(
         without(LENGTH - 1).reason().starts_with("client 1 found q empty while it still contained `2999`: ")
     );

@@ -123,6 +123,7 @@ fn a_seed_that_fails_is_named_and_saved() {
     let failure = harness().try_play_seeds(write("4100us"), 0..10).unwrap_err();
     assert!(failure.to_string().contains("this happens with seed 1"), "{failure}");
     let Failure::Scenario(broken) = failure else { panic!("{failure}") };
+    assert_eq!(broken.case.seed, Some(1));
     assert!(matches!(harness().try_play(&broken.path), Err(Failure::Scenario(_))));
 }
 
@@ -299,5 +300,6 @@ fn a_test_plays_every_variant() {
     let failure = harness().try_play(with("n1")).unwrap_err();
     assert!(failure.to_string().contains(r#"in the variant "after a transfer""#), "{failure}");
     let Failure::Scenario(broken) = failure else { panic!("{failure}") };
+    assert_eq!(broken.case.variant.as_deref(), Some("after a transfer"));
     assert!(matches!(harness().try_play(&broken.path), Err(Failure::Scenario(_))));
 }

@@ -12,7 +12,7 @@ use wavetank::{
     checks::{Check, Fact, Finding, ObservedServer},
     harness::{Failure, Harness},
     implementation,
-    process::Role,
+    process::{ClientId, Role},
     scenario::{ScenarioCluster, Script, Server, Step},
 };
 
@@ -38,6 +38,34 @@ impl Check for OneTerm {
             _ => Finding::Holds,
         }
     }
+}
+
+/// No client gets a second response.
+struct OneAnswer;
+
+impl Check for OneAnswer {
+    fn name(&self) -> &'static str {
+        "OneAnswer"
+    }
+
+    fn check(&mut self, fact: &Fact<'_>, _position: usize, _cluster: &[ObservedServer]) -> Finding {
+        match fact {
+            Fact::Answered(answer) if 1 < answer.id.sequence => Finding::violated("a second response"),
+            Fact::Answered(_) => Finding::Holds,
+            _ => Finding::Unconcerned,
+        }
+    }
+}
+
+#[test]
+fn a_check_gets_each_response_as_a_fact() {
+    let harness = core().check(|| OneAnswer);
+    let write = r#"campaign(n1), settle, put(to: n1, key: "x", value: "1"), settle"#;
+    harness.play(write);
+    let failure = harness.try_play(format!(r#"{write}, get(to: n1, key: "x"), settle"#)).unwrap_err();
+    let Failure::Scenario(broken) = failure else { panic!("{failure}") };
+    let violation = &broken.account.violation;
+    assert_eq!((&*violation.check, violation.about.client), ("OneAnswer", Some(ClientId(1))));
 }
 
 /// The message with which a function panics.

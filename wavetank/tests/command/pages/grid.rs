@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use planted::{
-    adapters::{CommitsAnyTerm, LosesForwardedReads},
+    adapters::{CommitsAnyTerm, LosesForwardedReads, ReadsLocally},
     black_box,
 };
 use wavetank::{
@@ -113,6 +113,47 @@ fn five_logs_and_the_violated_entry_are_on_the_first_screen() {
     }
 }
 
+/// The checks of answers would end the run before its history is checked.
+const STALE_READ: &str = r#"Scenario(
+    story: "A follower that is cut off serves a read.",
+    cluster: (allow: ["answer-current", "answer-confirmed", "answer-recent"]),
+    script: [
+        campaign(n1),
+        settle,
+        put(to: n1, key: "y", value: "1"),
+        settle,
+        partition([[n3]]),
+        put(to: n1, key: "x", value: "2"),
+        settle,
+        get(to: n3, key: "x"),
+        settle,
+        expect(leader(n1)),
+    ],
+)
+"#;
+
+/// The marks must not depend on the words of the violation.
+fn reword_violation(trace: &mut Vec<Event>) {
+    for event in trace {
+        if let What::Violation { message, .. } = &mut event.what {
+            "c1 #1 has nothing to do with it".clone_into(message);
+        }
+    }
+}
+
+#[test]
+#[ignore = "needs chromium"]
+fn the_entry_of_a_write_that_a_read_has_missed_is_marked() {
+    let page = drawn_with(STALE_READ, planted::adapter::<ReadsLocally>(), reword_violation);
+    let expected = [
+        "Linearizability",
+        "n1: [1] t1 no-op committed, [2] t1 put y=1 committed, [3] t1 put x=2 committed marked",
+        "n3: [1] t1 no-op committed, [2] t1 put y=1 committed, [3] missing marked",
+    ];
+    let script = r##"found.push(text("#verdict"), log(1), log(3));"##;
+    assert_eq!(finds("stale-read", &page, script, LAPTOP), expected);
+}
+
 const FIND_SNAPSHOT: &str = r#"
 slideUntil(() => log(1).includes("y=3 committed") && log(2).includes("y=3 committed"));
 found.push(...logs());
@@ -199,7 +240,8 @@ const ELECTION: &str = r#"Scenario(
 /// Gives n1 10,000 entries of 100 terms, one at a time. n2 gets 9,998 of them at once, and n3 gets 5,000.
 fn grow_logs(trace: &mut Vec<Event>) {
     let entries = |server, durable, kept: u64, last: u64| {
-        let entry = |before: u64| EntryWords { term: Term(1 + before / 100), words: String::new() };
+        let entry =
+            |before: u64| EntryWords { term: Term(1 + before / 100), words: String::new(), request: None };
         let entries = (kept..last).map(entry).collect();
         let (server, kept) = (node(server), LogIndex(kept));
         What::Entries { server, durable, base: EntryId::ORIGIN, kept, entries, is_own: false }
