@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ::wavetank::swarm::FaultModel;
+use ::wavetank::FaultModel;
 
 use super::{
     PASSES,
