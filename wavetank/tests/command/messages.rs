@@ -25,8 +25,7 @@ fn runs_are_compared_in_steps_logs_and_values() {
     let right = file("writes-right.jsonl", &trace);
     let wrong = file(
         "writes-wrong.jsonl",
-        &trace
-            .replace("{\"term\":1,\"words\":\"c1 #1 put x=1\"}", "{\"term\":1,\"words\":\"c1 #1 put x=7\"}"),
+        &trace.replace(r#""words":"c1 #1 put x=1""#, r#""words":"c1 #1 put x=7""#),
     );
     wavetank(&["diff", &right, &wrong]).exited(1).says("committed\n  2 c1 #1 put x=1");
     wavetank(&["diff", &right, &right]).exited(0);
