@@ -10,6 +10,7 @@ mod warnings;
 mod failover;
 mod reach;
 mod signatures;
+mod recorded_logs;
 mod clients;
 mod operations;
 mod setups;
