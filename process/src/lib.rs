@@ -38,6 +38,7 @@ mod state_hasher;
 mod message_kind;
 mod observation;
 mod reasons;
+mod abort;
 mod process;
 mod recent;
 pub mod message;
@@ -56,6 +57,7 @@ mod replica;
 mod wal_store;
 mod storage;
 
+pub use abort::{Abort, CrashCause, CrashInfo, FailedCheck, LastOutput};
 pub use adapter::{
     Adapter, Boot, Committed, Outputs, Persist, ReadOutcome, Recovered, SnapshotSend, StoredSnapshot,
 };
@@ -67,11 +69,8 @@ pub use message_kind::MessageKind;
 pub use observation::{Description, FollowerProgress, Observation, Promise, Role};
 pub use options::{CommitQuorum, RaftOptions, Setup, SnapshotOptions, Tuning};
 pub use process::{
-    Choose, ClientId, Context, Control, Input, Label, LocalTime, Outcome, Output, Process, ProgramMistake,
-    RequestId, Unsupported, handle,
+    Choose, ClientId, Context, Control, Input, Label, LocalTime, Outcome, Output, Process, RequestId, handle,
 };
-#[doc(hidden)] // Internal.
-pub use process::{CrashCause, CrashInfo, StaleSnapshot};
 pub use raft_core;
 pub use raft_wal::{Values, disk};
 pub use reasons::{HaltReason, Refusal};

@@ -11,7 +11,7 @@ use serde_json::{Map, Value};
 
 use crate::logging::Level;
 pub use level::{level_of, names_assertion, names_exception};
-pub use template::{MASK, Rules, TIMEOUT, first_words};
+pub use template::{MASK, TIMEOUT, first_words, mask};
 
 /// The fields in which structured loggers put a message and its error, in the order in which they are shown.
 const TEXT_FIELDS: &str = "msg message @message @m event err error reason cause";
@@ -49,7 +49,7 @@ impl LogLine {
 
     /// Returns the part of the text that is the same each time the line is logged.
     pub fn template(&self) -> String {
-        Rules::Present.mask(&self.text)
+        mask(&self.text)
     }
 }
 
@@ -58,36 +58,26 @@ pub fn template_of(line: &str) -> String {
     LogLine::read(line).template()
 }
 
-impl Rules {
-    /// Returns the template that these rules give a line or an error.
-    pub fn template_of(self, line: &str) -> String {
-        self.mask(&LogLine::read(line).text)
-    }
-}
-
 /// Returns the part of a client's error that does not depend on the request. That of a plain timeout is [`TIMEOUT`].
-pub fn root_cause(error: &str, rules: Rules) -> String {
+pub fn root_cause(error: &str) -> String {
     let (first_line, further_lines) = error.split_once('\n').unwrap_or((error, ""));
     // By convention, each caller wraps an error as `context: cause`, so the root cause comes last.
     let mut causes = first_line.trim_end_matches('\r').rmatch_indices(": ").map(|(at, _)| at + ": ".len());
     let cause_from =
         |start: Option<usize>| first_line.trim_end_matches('\r')[start.unwrap_or(0)..].to_owned();
     let last = causes.next();
-    if rules == Rules::Version3 {
-        return cause_from(last);
-    }
     if further_lines.trim().is_empty() && is_plain_timeout(&cause_from(last)) {
         return TIMEOUT.to_owned();
     }
     // A key or a number alone says nothing, but the type of its exception does.
-    let has_word = |start: &usize| rules.mask(&cause_from(Some(*start))).contains(char::is_alphabetic);
+    let has_word = |start: &usize| mask(&cause_from(Some(*start))).contains(char::is_alphabetic);
     let root = cause_from(last.into_iter().chain(causes).find(has_word));
     format!("{root}\n{further_lines}").trim_end().to_owned()
 }
 
 /// Tells `read timeout` from `timeout waiting for a lock`, with which a server says what is wrong.
 fn is_plain_timeout(cause: &str) -> bool {
-    let template = Rules::Present.mask(cause);
+    let template = mask(cause);
     let mut words = template.split(|it: char| !it.is_alphabetic()).filter(|word| !word.is_empty());
     words.clone().any(|word| word.eq_ignore_ascii_case(TIMEOUT))
         && words.all(|word| is_listed(TIMEOUT_WORDS, word))

@@ -1,18 +1,15 @@
 //! Support for Rafts whose membership entries contain the complete new configuration. In wavetank,
 //! such an entry contains only the changes.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    panic::panic_any,
-};
+use std::collections::{BTreeMap, BTreeSet};
 
 use raft_core::{
     ConfChange, Configuration, Leave, Majority, MemberChange, NodeId, Payload, SnapshotMeta, Transition,
 };
 
 use crate::{
+    abort::Abort,
     adapter::{Boot, Recovered},
-    process::Unsupported,
 };
 
 /// The configurations in a Raft's log, by index.
@@ -79,7 +76,7 @@ impl Configurations {
     /// Panics if the entry changes several members without joint consensus.
     pub fn payload(&self, index: u64) -> Payload {
         let payload = exact_payload(self.at(index.saturating_sub(1)), self.at(index));
-        payload.unwrap_or_else(|unsupported| panic_any(unsupported))
+        payload.unwrap_or_else(|words| Abort::Unsupported(words).raise())
     }
 }
 
@@ -94,15 +91,16 @@ pub fn configuration(voters: &[u64], learners: &[u64]) -> Configuration {
         .unwrap_or_else(|error| panic!("voters {voters:?} and learners {learners:?}: {error}"))
 }
 
-/// Like [`payload`], but returns an error if no payload leads from `before` to `after`.
-pub fn exact_payload(before: &Configuration, after: &Configuration) -> Result<Payload, Unsupported> {
+/// Like [`payload`], but returns the message of an [`Abort::Unsupported`] if no payload
+/// leads from `before` to `after`.
+pub fn exact_payload(before: &Configuration, after: &Configuration) -> Result<Payload, String> {
     let payload = payload(before, after);
     if let Payload::ConfChange(change) = &payload
         && !change.apply_to(before).is_ok_and(|changed| changed.configuration == *after)
     {
         let words = "changes several members in one entry without joint consensus. The checks do not \
             support such a change: reject it in `propose_change`";
-        return Err(Unsupported(words.to_owned()));
+        return Err(words.to_owned());
     }
     Ok(payload)
 }

@@ -91,15 +91,11 @@ impl Gate {
     pub(crate) fn excuses(&self, violation: &Violation, source: Source<'_>) -> bool {
         let Some(file) = &self.file else { return false };
         // These two violations are never excused, because they make all other results unreliable.
-        // But an entry keeps matching what an earlier release reported as a crash.
-        if [names::DETERMINISM, names::UNSUPPORTED].contains(&&*violation.check)
-            && violation.about.former.is_none()
-        {
+        if [names::DETERMINISM, names::UNSUPPORTED].contains(&&*violation.check) {
             return false;
         }
-        let signature = StableSignature::of(violation);
-        self.accepts && accept::is_acceptable(&signature)
-            || file.entries.iter().any(|entry| file.matches(entry, &signature, source))
+        self.accepts && accept::is_acceptable(&StableSignature::of(violation))
+            || file.entries.iter().any(|entry| file.matches(entry, violation, source))
     }
 
     /// Returns `true` if this question is known to fail, in whichever way.
@@ -114,6 +110,8 @@ impl Gate {
         }
         let mut seen = self.seen();
         let occurrences = seen.failures.entry(StableSignature::of(violation)).or_default();
+        let entries = self.file.iter().flat_map(|file| &file.entries).map(|entry| &entry.signature);
+        occurrences.matched_by.extend(entries.filter(|entry| entry.matches(violation)).cloned());
         if occurrences.example.is_empty() {
             violation.message.lines().next().unwrap_or_default().clone_into(&mut occurrences.example);
         }

@@ -66,9 +66,9 @@ pub(crate) fn headline(violation: &Violation, trace: &[Event]) -> Option<String>
 
 fn how_it_ends(server: NodeId, kind: Option<&str>, backdrop: &Backdrop, trace: &[Event]) -> String {
     let verb = match kind {
-        Some("exited") => "exits",
-        Some("hung") => "hangs",
-        Some("out-of-memory") => "runs out of memory",
+        Some(names::EXITED) => "exits",
+        Some(names::HUNG) => "hangs",
+        Some(names::OUT_OF_MEMORY) => "runs out of memory",
         _ => "crashes",
     };
     // How the previous process has ended, and what was done to the present one.

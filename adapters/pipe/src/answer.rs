@@ -10,7 +10,7 @@ use serde::{
     de::{Error as _, MapAccess, Visitor},
 };
 use serde_json::value::RawValue;
-use wavetank_process::{FollowerProgress, Role, preemption::Preempted, service::Thread};
+use wavetank_process::{FailedCheck, FollowerProgress, Role, preemption::Preempted, service::Thread};
 
 use crate::{
     declaration::ProgramDeclaration,
@@ -58,19 +58,6 @@ pub(crate) struct ProgramAnswer<'a> {
     pub(crate) fail: Option<FailedCheck>,
     /// The fields that belong to a [`ProgramDeclaration`], unread. Only the trial reads them.
     pub(crate) declared: Vec<(&'static str, &'a RawValue)>,
-}
-
-/// A bug that a program detected in its own Raft implementation. This is also the payload of the
-/// panic that ends the run.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct FailedCheck {
-    /// The name of the check.
-    pub check: String,
-    /// A description of what the server did wrong.
-    pub message: String,
-    /// The invariant that was violated.
-    pub invariant: Option<String>,
 }
 
 /// Values of the program's own, by name.

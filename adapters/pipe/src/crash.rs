@@ -10,13 +10,12 @@ mod site;
 mod stack;
 mod messages;
 mod selection;
-pub mod legacy;
 
 use std::collections::BTreeSet;
 
 use wavetank_process::{
-    CrashInfo,
-    log_line::{Rules, names_assertion},
+    CrashInfo, LastOutput,
+    log_line::{names_assertion, template_of},
 };
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -36,6 +35,9 @@ const MAX_CONTEXT: usize = 12;
 /// The most characters of [`CrashInfo::error`] and of [`CrashInfo::whole_error`].
 const SHORT_ERROR: usize = 200;
 const WHOLE_ERROR: usize = 2_000;
+
+/// How many lines a [`LastOutput`] has. This covers a chain of exceptions, and keeps saved explorations small.
+const LAST_LINES: usize = 60;
 
 /// How a program has ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -61,31 +63,17 @@ pub struct Cause {
     /// The stack that wavetank has unwound.
     stack: Stack,
     context: Vec<String>,
-    rules: Rules,
-    of_version_3: Option<Box<Self>>,
 }
 
 impl Cause {
     /// Reads what a program has printed last.
     pub fn read(lines: &[PrintedLine<'_>], stack: &Stack) -> Self {
-        let of_version_3 = Some(Box::new(Self::read_by(Rules::Version3, lines, stack)));
-        Self { of_version_3, ..Self::read_by(Rules::Present, lines, stack) }
-    }
-
-    fn read_by(rules: Rules, lines: &[PrintedLine<'_>], stack: &Stack) -> Self {
-        let Messages { all, exit, is_fatal } = Messages::read(lines, rules);
+        let Messages { all, exit, is_fatal } = Messages::read(lines);
         let reports_end = |(start, _): (usize, usize)| all[start..].iter().any(|it| it.is_uncaught);
         let is_uncaught = exit.is_none() && messages::last_chain(&all).is_some_and(reports_end);
-        let ender = match rules {
-            Rules::Present if !is_uncaught => ender(lines, stack, exit.as_ref(), is_fatal),
-            _ => Ender::Unknown,
-        };
-        let Selection { main, mut context } = match rules {
-            _ if all.is_empty() => Selection { main: None, context: Vec::new() },
-            Rules::Version3 => selection::of_version_3(&all, is_uncaught, is_fatal),
-            Rules::Present => selection::select(&all, ender),
-        };
-        let silent = Self { site: exit, stack: stack.clone(), rules, ..Self::default() };
+        let ender = if is_uncaught { Ender::Unknown } else { ender(lines, stack, exit.as_ref(), is_fatal) };
+        let Selection { main, mut context } = selection::select(&all, ender);
+        let silent = Self { site: exit, stack: stack.clone(), ..Self::default() };
         let Some(main) = main.map(|position| &all[position]) else { return silent };
         context.retain(|template| *template != main.summary());
         context.extend(main.source.clone());
@@ -112,21 +100,15 @@ impl Cause {
 
     /// Sets the fields that make a signature.
     pub fn identify(mut self, death: &Death, crash: &mut CrashInfo) {
-        if let Some(cause) = self.of_version_3 {
-            let mut of_version_3 = CrashInfo { former: None, ..crash.clone() };
-            cause.identify(death, &mut of_version_3);
-            crash.of_version_3 = Some(Box::new(of_version_3));
-        }
         let mut line = self.line.unwrap_or_default();
         let is_bad_access = matches!(death, Death::Signal(name) if BAD_ACCESSES.contains(&name.as_str()));
-        let (helper, functions) = match self.rules {
-            Rules::Version3 => (None, self.stack.functions.clone()),
-            Rules::Present if is_bad_access || *death == Death::Limit => (None, self.stack.plain_names()),
-            Rules::Present => self.stack.after_helpers(),
+        let (helper, functions) = if is_bad_access || *death == Death::Limit {
+            (None, self.stack.plain_names())
+        } else {
+            self.stack.after_helpers()
         };
         let native = Site::of_functions(&functions, names_assertion(&line));
-        let is_native_known =
-            self.rules == Rules::Present && (self.stack.has_fatal_logger || names_failure(&self.stack));
+        let is_native_known = self.stack.has_fatal_logger || names_failure(&self.stack);
         // Without a message, nothing else tells two such functions with one caller apart.
         if line.is_empty() {
             self.context.extend(helper.map(|name| format!("through {name}")));
@@ -136,7 +118,7 @@ impl Cause {
             Death::Limit => {
                 self.site = native;
                 crash.error.clear();
-                self.context.push(self.rules.template_of(&line));
+                self.context.push(template_of(&line));
                 // The function that loops says more than the lines before it.
                 if is_native_known {
                     self.context.clear();
@@ -168,6 +150,18 @@ impl Cause {
         crash.place = self.site.as_ref().map(|site| site.place.clone());
         (crash.function, crash.caller) =
             self.site.map(|site| (site.function, site.caller)).unwrap_or_default();
+    }
+}
+
+/// Keeps the end of a program's output. `ending` says how it has ended.
+pub fn last_output(lines: &[PrintedLine<'_>], stack: &Stack, ending: &str) -> LastOutput {
+    let last = &lines[lines.len().saturating_sub(LAST_LINES)..];
+    let texts = last.iter().map(|line| shortened(line.text, WHOLE_ERROR));
+    LastOutput {
+        lines: if last.is_empty() { vec![ending.to_owned()] } else { texts.collect() },
+        recent: last.iter().filter(|line| line.age < LAST_MOMENT).count(),
+        functions: stack.functions.iter().take(2).cloned().collect(),
+        is_exit_of_service: false,
     }
 }
 

@@ -42,4 +42,4 @@ pub use program::{
     hangs, is_any_running, plain_words, set_debugged, set_first_items, start_as, stop_waiting_when,
 };
 pub use trial::cannot_start;
-pub use {answer::FailedCheck, trial::service_version, wrong::CommittedRemoved};
+pub use trial::service_version;

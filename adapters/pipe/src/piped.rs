@@ -1,7 +1,7 @@
 //! The [`Adapter`] for programs. It translates each method call into a line of input for the
 //! program.
 
-use std::{collections::BTreeSet, mem, panic::panic_any};
+use std::{collections::BTreeSet, mem};
 
 use bytes::Bytes;
 use raft_core::{
@@ -9,8 +9,8 @@ use raft_core::{
     SnapshotOutcome,
 };
 use wavetank_process::{
-    Adapter, Boot, Declaration, Description, FollowerProgress, Internals, LastingFault, Observation, Outputs,
-    ProgramMistake, Recovered, Refusal, RequestId, Role, Semantics, Setup, Threads, Values,
+    Abort, Adapter, Boot, Declaration, Description, FollowerProgress, Internals, LastingFault, Observation,
+    Outputs, Recovered, Refusal, RequestId, Role, Semantics, Setup, Threads, Values,
     preemption::{Preemption, PreemptionOrder},
     service::Thread,
 };
@@ -137,7 +137,7 @@ impl Adapter for Piped {
 
     fn start_with_store(boot: &Boot, recovered: Recovered, store: Values) -> Result<Self, String> {
         let declaration =
-            try_out(&boot.program).unwrap_or_else(|failure| panic_any(ProgramMistake(failure.words)));
+            try_out(&boot.program).unwrap_or_else(|failure| Abort::ProtocolError(failure.words).raise());
         let mut values = Vec::new();
         for (name, json) in &store {
             let json = str::from_utf8(json).map_err(|error| error.to_string())?;

@@ -14,11 +14,11 @@ mod pipes;
 pub mod earlier_hangs;
 mod subprocess;
 
-use std::{cell::RefCell, mem, num::NonZeroU64, panic::panic_any, rc::Rc, time::Duration};
+use std::{cell::RefCell, mem, num::NonZeroU64, rc::Rc, time::Duration};
 
 use litemap::LiteMap;
 use raft_core::NodeId;
-use wavetank_process::{CrashInfo, ProgramMistake, logging};
+use wavetank_process::{Abort, CrashInfo, logging};
 
 use crate::{
     answer::ProgramAnswer,
@@ -92,7 +92,7 @@ impl Program {
         if let Some(program) = running.filter(|program| is_usable(&program.borrow())) {
             return program;
         }
-        let mut started = Self::start(name).unwrap_or_else(|report| panic_any(host_problem(report)));
+        let mut started = Self::start(name).unwrap_or_else(|report| Abort::Host(report).raise());
         started.is_for_runs = true;
         let started = Rc::new(RefCell::new(started));
         RUNNING.with_borrow_mut(|running| running.insert(name.to_owned(), Rc::clone(&started)));
@@ -216,8 +216,8 @@ impl Program {
     /// Ends the run, because the program has given no answer.
     pub(crate) fn fail(&mut self, report: String) -> ! {
         match self.crash.take() {
-            Some(crash) => panic_any(CrashInfo { report, ..crash }),
-            None => panic_any(ProgramMistake(report)),
+            Some(crash) => Abort::from(CrashInfo { report, ..crash }).raise(),
+            None => Abort::ProtocolError(report).raise(),
         }
     }
 

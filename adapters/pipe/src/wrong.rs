@@ -1,22 +1,9 @@
-//! Handles answers that the adapter cannot apply. Such an answer ends the run with a panic whose
-//! payload describes the problem.
-
-use std::panic::panic_any;
+//! Handles answers that the adapter cannot apply. Such an answer ends the run with an [`Abort`].
 
 use raft_core::LogIndex;
-use wavetank_process::ProgramMistake;
+use wavetank_process::{Abort, FailedCheck};
 
-use crate::{answer::FailedCheck, program::Program};
-
-/// The panic payload used when a program removes an entry that it has already committed. This is a
-/// bug in the Raft implementation rather than a protocol error.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct CommittedRemoved {
-    /// The index of the first removed entry.
-    pub index: LogIndex,
-    /// A description of the failure.
-    pub report: String,
-}
+use crate::program::Program;
 
 /// The most letters in the name of a check.
 const MAX_NAME: usize = 40;
@@ -55,18 +42,14 @@ impl WrongAnswer {
     /// Ends the program and the run. Only an error in the protocol is reported with its lines of JSON.
     pub(crate) fn end(self, program: &mut Program) -> ! {
         match self {
-            Self::Invalid(reason) => panic_any(ProgramMistake(program.end_with_report(&reason))),
+            Self::Invalid(reason) => Abort::ProtocolError(program.end_with_report(&reason)).raise(),
             Self::Removes { kept, committed } => {
                 program.end();
-                let index = LogIndex(kept + 1);
-                let report = format!(
-                    "removed log entries starting at index {index}, but its commit index was {committed}"
-                );
-                panic_any(CommittedRemoved { index, report })
+                Abort::CommittedRemoved { index: LogIndex(kept + 1), committed: LogIndex(committed) }.raise()
             }
             Self::Fails(failed) => {
                 program.end();
-                panic_any(failed)
+                Abort::FailedCheck(failed).raise()
             }
         }
     }

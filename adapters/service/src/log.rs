@@ -8,10 +8,10 @@ use std::{
 
 use wavetank_linux::Lines;
 use wavetank_pipe::crash::{
-    Cause, Death, LAST_MOMENT, PrintedLine, Stack, has_uncaught, legacy::ServiceEnd, thread_panic,
+    Cause, Death, LAST_MOMENT, PrintedLine, Stack, has_uncaught, last_output, thread_panic,
 };
 use wavetank_process::{
-    CrashCause, CrashInfo, Service,
+    CrashCause, CrashInfo, LastOutput, Service,
     counter::Counter,
     log_line::{first_words, level_of, template_of, without_colours},
     logging::Level,
@@ -53,8 +53,6 @@ pub(crate) struct Log {
     expected_exits: &'static [String],
     is_of_binary: bool,
     unfinished: BTreeMap<Source, Lines>,
-    /// The last thing that the server has printed during the present input.
-    pub(crate) last_write: String,
     /// The number of lines that the server has printed since SIGTERM, if it has got that.
     pub(crate) lines_of_shutdown: Option<usize>,
     /// It leaves out syncs, holds, forced rests, and the time for which a pause has kept a timer from firing.
@@ -110,13 +108,7 @@ impl Log {
 
     /// Returns the lines that a write completes, without colours.
     pub(crate) fn join(&mut self, source: Source, bytes: &[u8]) -> String {
-        let lines = without_colours(&self.unfinished.entry(source).or_default().complete(bytes));
-        match source {
-            Source::Server if !self.is_of_binary => self.last_write = lossy(bytes),
-            Source::Server if !lines.is_empty() => self.last_write.clone_from(&lines),
-            _ => (),
-        }
-        lines
+        without_colours(&self.unfinished.entry(source).or_default().complete(bytes))
     }
 
     /// Returns the end of the line that a source has begun.
@@ -128,9 +120,6 @@ impl Log {
     /// Takes the unfinished lines of a program that has ended.
     pub(crate) fn flush(&mut self) -> Vec<(Source, String)> {
         let text = |lines: Lines| without_colours(&lossy(lines.unfinished()));
-        if self.is_of_binary {
-            self.last_write = self.unfinished_line(Source::Server);
-        }
         mem::take(&mut self.unfinished).into_iter().map(|(source, lines)| (source, text(lines))).collect()
     }
 
@@ -240,7 +229,8 @@ impl Log {
         let mut crash = CrashInfo { report, ..CrashInfo::default() };
         // A panic that ends a process usually gives this code, which adds nothing to a signature.
         cause.identify(&Death::Exit(1), &mut crash);
-        Some(crash)
+        // The process keeps logging, so only the panic and its place identify it.
+        Some(CrashInfo { context: None, ..crash })
     }
 
     /// Reports the size of the log now and then.
@@ -269,19 +259,15 @@ impl Log {
             age: self.uptime - it.uptime,
             begins_write: it.begins_write,
         }));
-        let unexplained = ServiceEnd {
-            crash: &end.crash.clone(),
-            has_exited: end.exit.is_some(),
-            may_be_panic: end.may_be_panic,
-            log: &log,
-            last_write: &self.last_write,
-        };
+        // What a Go service has written to its real standard error follows its log.
+        let last_errors = PrintedLine::all_in(end.last_errors.as_deref().unwrap_or_default());
+        let output = last_output(&[&log[..], &last_errors].concat(), &end.stack, &end.crash.report);
+        end.crash.last_output = Some(LastOutput { is_exit_of_service: end.exit.is_some(), ..output });
         end.crash.context.get_or_insert_default();
         if let Some(death) = end.death.take() {
             self.identify(&death, &log, end);
         }
         let crash = &mut end.crash;
-        crash.former = unexplained.describe(crash.cause);
 
         if let Some(suspect) = &end.suspect {
             crash

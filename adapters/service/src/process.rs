@@ -3,11 +3,11 @@
 
 mod calls;
 
-use std::{collections::BTreeMap, fmt::Display, mem, panic::panic_any, rc::Rc, time::Duration};
+use std::{collections::BTreeMap, fmt::Display, mem, rc::Rc, time::Duration};
 
 use wavetank_process::{
-    Boot, Context, Control, CrashCause, CrashInfo, HaltReason, Input, Label, LastError, LocalTime,
-    Observation, Output, Process, Service, ServiceProcess, Threads, Unsupported,
+    Abort, Boot, Context, Control, CrashCause, CrashInfo, HaltReason, Input, Label, LastError, LocalTime,
+    Observation, Output, Process, Service, ServiceProcess, Threads,
     counter::Counter,
     log_line::{level_of, template_of, without_colours},
     logging::{self, Level, Line},
@@ -165,7 +165,6 @@ impl Supervisor {
     /// Gives the child an input, if there is a child.
     fn deliver(&mut self, input: ServiceInput<'_>, context: &mut Context<'_>) {
         let Some(mut child) = self.child.take() else { return };
-        self.log.last_write.clear();
         // No code of the service runs during its first input.
         if let Some(event) = self.breakpoint.take_if(|_| !matches!(input, ServiceInput::Start(_))) {
             child.await_debugger(format!("{} at event {event}", self.boot.id));
@@ -246,9 +245,8 @@ impl Supervisor {
                 }
             }
             ServiceEvent::Facts(_) if MAX_NOTICES < self.notices.len() => {
-                panic_any(Unsupported(format!(
-                    "reports over {MAX_NOTICES} Raft facts without waiting for anything"
-                )));
+                let words = format!("reports over {MAX_NOTICES} Raft facts without waiting for anything");
+                Abort::Unsupported(words).raise();
             }
             ServiceEvent::Facts(lines) => {
                 for line in lines.lines().filter(|line| !line.trim().is_empty()) {
@@ -280,7 +278,7 @@ impl Supervisor {
                 let position = self.notices.partition_point(|notice| notice.file_operations == 0);
                 self.notices.insert(position, Pending { report, file_operations: 0 });
             }
-            ServiceEvent::Unsupported(what) => panic_any(Unsupported(what)),
+            ServiceEvent::Unsupported(what) => Abort::Unsupported(what).raise(),
             ServiceEvent::Declaration(_) | ServiceEvent::UseInInit(_) | ServiceEvent::Verdict(_) => (),
         }
     }
@@ -466,7 +464,7 @@ impl Supervisor {
             report +=
                 &format!("\n  if the service exits on purpose here, add a part of its last line to {field}");
         }
-        panic_any(CrashInfo { report, has_exited: exit.is_some(), ..crash })
+        Abort::from(CrashInfo { report, has_exited: exit.is_some(), ..crash }).raise()
     }
 
     /// A process that is still starting may have no handler for SIGTERM yet, so it does not count.

@@ -6,7 +6,7 @@ use std::{
     panic::{self, AssertUnwindSafe},
 };
 
-use wavetank_process::{CrashInfo, Unsupported};
+use wavetank_process::{Abort, CrashInfo};
 
 use crate::caller::caller;
 
@@ -28,8 +28,8 @@ impl Fatal {
     /// Tells the simulator. Only its own thread may call this.
     pub(crate) fn report(self) -> ! {
         match self {
-            Self::Crash(crash) => panic::panic_any(*crash),
-            Self::Unsupported(words) => panic::panic_any(Unsupported(words)),
+            Self::Crash(crash) => Abort::Crash(crash).raise(),
+            Self::Unsupported(words) => Abort::Unsupported(words).raise(),
         }
     }
 }

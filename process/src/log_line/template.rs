@@ -1,7 +1,7 @@
 //! Masks what varies between runs in a text: numbers, times, addresses, generated names and the lengths of lists.
 //!
-//! Files of known failures store templates. Before you change a rule, add a variant to [`Rules`], so that their
-//! entries keep matching.
+//! Files of known failures store templates. If you change a rule, raise the version of signatures, and keep the
+//! earlier entries matching in `sim/src/signature/earlier.rs`.
 
 use super::{METADATA_FIELDS, is_listed};
 
@@ -50,66 +50,47 @@ const TIMEOUT_WORDINGS: [&str; 13] = [
     "timed out",
 ];
 
-/// The rules by which a failure is reduced to a signature.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Rules {
-    /// Frozen, for the entries that version 3 of the file of known failures has introduced.
-    Version3,
-    #[default]
-    Present,
+/// Returns the template of a text that has no level.
+pub fn mask(text: &str) -> String {
+    // An empty list is a value like any other. A quoted value stays with its name.
+    let mut text = text.replace("[]", "[0]").replace("{}", "{0}").replace("=\"", "=");
+    unify_timeouts(&mut text);
+    let tokens = text.split(|it: char| it.is_whitespace() || SEPARATORS.contains(it));
+    let mut words = Vec::<String>::new();
+    for token in tokens.filter(|token| !["", ":", "-", "."].contains(token)) {
+        let token = token.strip_prefix("msg=").unwrap_or(token);
+        let word = match is_error_number(token, words.last().map_or("", String::as_str)) {
+            true => token.to_owned(),
+            false => masked(&without_folders(token)),
+        };
+        // Loggers add such fields, and a prefix of values, to every line.
+        let is_metadata = match word.split_once('=') {
+            Some((name, value)) => is_metadata_field(name, value),
+            None => word == MASK && words.is_empty(),
+        };
+        if !is_metadata {
+            words.push(word);
+            drop_repetition(&mut words);
+        }
+        if words.len() == MAX_WORDS {
+            break;
+        }
+    }
+    words.join(" ")
 }
 
-impl Rules {
-    /// Returns the template of a text that has no level.
-    pub fn mask(self, text: &str) -> String {
-        // An empty list is a value like any other. A quoted value stays with its name.
-        let mut text = text.replace("[]", "[0]").replace("{}", "{0}").replace("=\"", "=");
-        if self == Self::Present {
-            unify_timeouts(&mut text);
-        }
-        let tokens = text.split(|it: char| it.is_whitespace() || SEPARATORS.contains(it));
-        let mut words = Vec::<String>::new();
-        for token in tokens.filter(|token| !["", ":", "-", "."].contains(token)) {
-            let token = token.strip_prefix("msg=").unwrap_or(token);
-            let word = match is_error_number(token, words.last().map_or("", String::as_str)) {
-                true => token.to_owned(),
-                false => masked(&self.without_folders(token)),
-            };
-            // Loggers add such fields, and a prefix of values, to every line.
-            let is_metadata = match word.split_once('=') {
-                Some((name, value)) => self.is_metadata(name, value),
-                None => word == MASK && words.is_empty(),
-            };
-            if !is_metadata {
-                words.push(word);
-                drop_repetition(&mut words);
-            }
-            if words.len() == MAX_WORDS {
-                break;
-            }
-        }
-        words.join(" ")
-    }
+fn is_metadata_field(name: &str, value: &str) -> bool {
+    let is_dropped = value == MASK && (name == MASK || is_listed(ORIGIN_FIELDS, name));
+    is_dropped || is_listed(METADATA_FIELDS, name)
+}
 
-    fn is_metadata(self, name: &str, value: &str) -> bool {
-        let is_dropped = match self {
-            Self::Version3 => value == MASK,
-            Self::Present => value == MASK && (name == MASK || is_listed(ORIGIN_FIELDS, name)),
-        };
-        is_dropped || is_listed(METADATA_FIELDS, name)
-    }
-
-    fn without_folders(self, token: &str) -> String {
-        if self == Self::Version3 {
-            return without_first_folders(token).to_owned();
-        }
-        let (name, path) = token.split_at(token.find('=').map_or(0, |sign| sign + 1));
-        let path = path.strip_prefix("file://").unwrap_or(path);
-        let file = path.rsplit('/').next().unwrap_or(path);
-        let extension = file.split(':').next().and_then(|name| name.rsplit_once('.'));
-        let is_source = extension.is_some_and(|(_, extension)| is_listed(SOURCE_EXTENSIONS, extension));
-        format!("{name}{}", if is_source { file } else { without_first_folders(path) })
-    }
+fn without_folders(token: &str) -> String {
+    let (name, path) = token.split_at(token.find('=').map_or(0, |sign| sign + 1));
+    let path = path.strip_prefix("file://").unwrap_or(path);
+    let file = path.rsplit('/').next().unwrap_or(path);
+    let extension = file.split(':').next().and_then(|name| name.rsplit_once('.'));
+    let is_source = extension.is_some_and(|(_, extension)| is_listed(SOURCE_EXTENSIONS, extension));
+    format!("{name}{}", if is_source { file } else { without_first_folders(path) })
 }
 
 fn unify_timeouts(text: &mut String) {

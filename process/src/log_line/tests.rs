@@ -79,22 +79,18 @@ fn colours_are_removed() {
 
 #[test]
 fn the_root_cause_of_an_error_has_all_its_lines_and_one_word_for_timeouts() {
-    for (error, root, of_version_3) in [
-        ("put k1: dial: connection refused", "connection refused", "connection refused"),
-        ("put: KeyError: 'k1'", "KeyError: 'k1'", "'k1'"),
-        ("put: ended with:\n\tdetails = corrupt", "ended with:\n\tdetails = corrupt", "ended with:"),
-        ("put: corrupt\nraise the timeout", "corrupt\nraise the timeout", "corrupt"),
-        ("put: timeout waiting for a lock", "timeout waiting for a lock", "timeout waiting for a lock"),
-        ("put: read tcp: i/o timeout", TIMEOUT, "i/o timeout"),
-        ("TimeoutError: timed out", TIMEOUT, "timed out"),
-        ("get: Read timed out. (read timeout=0.5)", TIMEOUT, "Read timed out. (read timeout=0.5)"),
-        (
-            "context deadline exceeded (while awaiting headers)",
-            TIMEOUT,
-            "context deadline exceeded (while awaiting headers)",
-        ),
-        ("put: the timeout must be positive", "the timeout must be positive", "the timeout must be positive"),
+    for (error, root) in [
+        ("put k1: dial: connection refused", "connection refused"),
+        ("put: KeyError: 'k1'", "KeyError: 'k1'"),
+        ("put: ended with:\n\tdetails = corrupt", "ended with:\n\tdetails = corrupt"),
+        ("put: corrupt\nraise the timeout", "corrupt\nraise the timeout"),
+        ("put: timeout waiting for a lock", "timeout waiting for a lock"),
+        ("put: read tcp: i/o timeout", TIMEOUT),
+        ("TimeoutError: timed out", TIMEOUT),
+        ("get: Read timed out. (read timeout=0.5)", TIMEOUT),
+        ("context deadline exceeded (while awaiting headers)", TIMEOUT),
+        ("put: the timeout must be positive", "the timeout must be positive"),
     ] {
-        assert_eq!([Rules::Present, Rules::Version3].map(|it| root_cause(error, it)), [root, of_version_3]);
+        assert_eq!(root_cause(error), root);
     }
 }

@@ -167,7 +167,7 @@ impl Failure {
 
 /// What a file of known failures would record for this violation.
 pub(super) fn signature_of(violation: &Violation) -> String {
-    report::cut(&StableSignature::of(violation).as_entry().to_string(), report::MAX_SENTENCE)
+    report::cut(&StableSignature::of(violation).to_string(), report::MAX_SENTENCE)
 }
 
 impl FindingsText {

@@ -78,13 +78,7 @@ impl Object {
             Verdict::Pass => self.with("verdict", "pass"),
             Verdict::Fail(violation) => {
                 // The fields that are left out are for reports. The message has both.
-                let about = About {
-                    sent: None,
-                    panic: None,
-                    former: None,
-                    of_version_3: None,
-                    ..violation.about.clone()
-                };
+                let about = About { sent: None, panic: None, last_output: None, ..violation.about.clone() };
                 let violation = Violation { about, ..violation.clone() };
                 self.with("verdict", "fail").with("violation", violation)
             }

@@ -2,7 +2,8 @@
 //!
 //! Only what has run is changed: `explore` never removes a question, and `exam --only` touches only
 //! the questions that it asks. No text that a person wrote is lost: when an entry is removed, its
-//! reason and comments are moved to the end of the file.
+//! reason and comments are moved to the end of the file. An entry of an earlier version is replaced by the
+//! current signatures of its failures, and they keep that text.
 
 use std::{
     fmt,
@@ -18,7 +19,7 @@ use wavetank_sim::{checking::names, signature::StableSignature};
 use super::{
     file::{Entry, KnownFile},
     rate::Rate,
-    seen::Seen,
+    seen::{Occurrences, Seen},
 };
 use crate::{
     files::{
@@ -36,17 +37,21 @@ const LOCK_TRIES: u32 = 250;
 /// The maximum number of searches for which an entry keeps a rate. Several tests may share a file.
 const MAX_RATES: usize = 16;
 
-/// How many entries an update has added and removed.
+/// How many entries an update has added, removed, and brought to the current version.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Change {
     added: usize,
     removed: usize,
+    updated: usize,
 }
 
 impl fmt::Display for Change {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { added, removed } = *self;
+        let Self { added, removed, updated } = *self;
         write!(f, "{added} added, {removed} removed")?;
+        if 0 < updated {
+            write!(f, ", {updated} updated to the current version")?;
+        }
         if 0 < added {
             f.write_str(". Review the new entries, give each a reason, and commit the file")?;
         }
@@ -103,10 +108,11 @@ fn apply(file: &mut KnownFile, seen: &Seen) -> Change {
         file.entries.push(entry);
     }
 
+    let updated = update_outdated(&mut file.entries, seen);
     let kept = file.entries.len();
     for (signature, occurrences) in seen.failures.iter().filter(|(signature, _)| is_acceptable(signature)) {
         let position = file.entries.iter().position(|entry| entry.fits(signature)).unwrap_or_else(|| {
-            file.entries.push(new_entry(signature, &occurrences.example, &file.entries));
+            file.entries.push(new_entry(signature, seen, &file.entries));
             file.entries.len() - 1
         });
         if let Some(needs) = seen.needs.get(signature) {
@@ -129,7 +135,7 @@ fn apply(file: &mut KnownFile, seen: &Seen) -> Change {
     if seen.has_whole_exam || (file.exam.is_none() && has_questions) {
         file.exam = Some(file.questions.fingerprint.clone());
     }
-    Change { added: file.entries.len() - kept, removed }
+    Change { added: file.entries.len() - kept, removed, updated }
 }
 
 /// Removes the cases that have passed. A question goes with its last case, or the entry would match all the others.
@@ -143,12 +149,72 @@ fn remove_clean_cases(entry: &mut Entry, seen: &Seen) {
     }
 }
 
-/// Returns the entry for a new signature. It takes over the reason of a broader entry.
-fn new_entry(signature: &StableSignature, example: &str, entries: &[Entry]) -> Entry {
-    let broader = entries.iter().find(|entry| entry.signature.covers(signature));
+/// Replaces each outdated entry that has matched by current ones, in its place. Returns the number of those entries.
+fn update_outdated(entries: &mut Vec<Entry>, seen: &Seen) -> usize {
+    let updatable = Vec::from_iter(entries.iter().filter(|entry| can_be_updated(entry, seen)).cloned());
+    for Entry { signature, .. } in &updatable {
+        let Some(position) = entries.iter().position(|entry| entry.signature == *signature) else { continue };
+        let outdated = entries.remove(position);
+        let mut end = position;
+        let mut heir = None;
+        for (failure, _) in seen.covered_by(&outdated.signature) {
+            let signature = outdated.signature.updated_to(failure);
+            let existing = entries.iter().position(|entry| entry.fits(failure));
+            let current = existing.unwrap_or_else(|| {
+                let example = report::shortened(&seen.failures[failure].example);
+                entries.insert(end, Entry { example, ..Entry::new(&signature) });
+                end += 1;
+                end - 1
+            });
+            inherit_reason(&mut entries[current], &outdated);
+            heir.get_or_insert_with(|| entries[current].signature.clone());
+        }
+        if let Some(heir) = entries.iter_mut().find(|entry| Some(&entry.signature) == heir.as_ref()) {
+            inherit_records(heir, outdated);
+        }
+    }
+    updatable.len()
+}
+
+/// A question or scenario that has not run may fail with another current signature, and still needs the old entry.
+fn can_be_updated(entry: &Entry, seen: &Seen) -> bool {
+    let Occurrences { questions, scenarios, .. } = seen.occurrences(&entry.signature);
+    seen.shows_outdated(entry)
+        && entry.questions.is_subset(&questions)
+        && entry.scenarios.is_subset(&scenarios)
+}
+
+fn inherit_reason(heir: &mut Entry, outdated: &Entry) {
+    if heir.reason.is_empty() {
+        heir.reason.clone_from(&outdated.reason);
+    } else if !heir.reason.contains(&outdated.reason) {
+        heir.reason = format!("{}; {}", heir.reason, outdated.reason);
+    }
+}
+
+/// Moves what only one of the current entries takes over. An old rate is an upper bound for each of them.
+fn inherit_records(heir: &mut Entry, outdated: Entry) {
+    heir.comments.extend(outdated.comments);
+    if heir.rates.is_empty() {
+        heir.rates = outdated.rates;
+    }
+    if heir.needs.is_empty() {
+        heir.needs = outdated.needs;
+    }
+}
+
+/// Returns the entry for a new signature. It takes over the reason of a broader entry, or of an outdated one that
+/// may have been written for it.
+fn new_entry(signature: &StableSignature, seen: &Seen, entries: &[Entry]) -> Entry {
+    let broader = entries.iter().find(|entry| seen.applies(&entry.signature, signature));
+    let is_similar = |entry: &&Entry| {
+        let has_message = entry.signature.message.is_some();
+        has_message && entry.signature.is_outdated(signature) && entry.signature.resembles(signature)
+    };
+    let source = broader.or_else(|| entries.iter().find(is_similar));
     Entry {
-        reason: broader.map(|entry| entry.reason.clone()).unwrap_or_default(),
-        example: report::shortened(example),
+        reason: source.map(|entry| entry.reason.clone()).unwrap_or_default(),
+        example: report::shortened(&seen.failures[signature].example),
         ..Entry::new(signature)
     }
 }

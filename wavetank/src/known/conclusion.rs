@@ -101,7 +101,8 @@ fn unlisted_questions(file: &KnownFile, seen: &Seen) -> Option<String> {
         // The signature of an expectation is its step, which an update may have edited.
         let is_expectation = |signature: &StableSignature| signature.check == names::EXPECTATION;
         let is_alike = |entry: &&Entry| {
-            entry.signature.covers(signature) || is_expectation(signature) && is_expectation(&entry.signature)
+            seen.applies(&entry.signature, signature)
+                || is_expectation(signature) && is_expectation(&entry.signature)
         };
         let alike = || file.entries.iter().filter(is_alike);
         unlisted
@@ -128,7 +129,7 @@ pub(crate) struct EntryStatus {
     occurrences: Occurrences,
     /// Whether the entry's questions and scenarios no longer fail, and no seed has failed this way.
     is_fixed: bool,
-    /// Whether the signature of a failure that it has absorbed says more than its own.
+    /// Whether it is outdated, or the signature of a failure that it has absorbed says more than its own.
     is_broad: bool,
     absorbed: Vec<Absorbed>,
 }
@@ -158,8 +159,6 @@ impl Conclusion {
         let mut warnings = Vec::from_iter(file.entries.iter().filter_map(|entry| breadth(entry, file, seen)));
         let mut remarks = Vec::from_iter(ended_early(seen));
         remarks.extend(file.entries.iter().filter_map(|entry| how_to_avoid(entry, seen)));
-        // Scripts for earlier releases look for broad entries among the remarks.
-        remarks.extend_from_slice(&warnings);
         remarks.extend(near_misses(file, seen));
         if let Some(change) = change {
             remarks.push(format!("{path}: {change}"));
@@ -184,8 +183,7 @@ impl Conclusion {
         for entry in &self.entries {
             lines.extend([entry.line()].iter().chain(&entry.absorbed_lines()).flat_map(report::fitting));
         }
-        let remarks = self.remarks.iter().filter(|remark| !self.warnings.contains(remark));
-        lines.extend(remarks.flat_map(|remark| report::paragraph(remark)));
+        lines.extend(self.remarks.iter().flat_map(|remark| report::paragraph(remark)));
         lines.extend(self.warnings.iter().flat_map(|warning| report::warning(warning)));
         lines
     }
@@ -194,11 +192,10 @@ impl Conclusion {
 /// Lists the entries of the file, and then the failures that it does not have yet.
 fn statuses(file: &KnownFile, seen: &Seen, accepts: bool) -> Vec<EntryStatus> {
     let has = |entry: &Entry, signature| {
-        if accepts { entry.fits(signature) } else { entry.signature.covers(signature) }
+        if accepts { entry.fits(signature) } else { seen.applies(&entry.signature, signature) }
     };
     let unlisted = seen.failures.keys().filter(|new| !file.entries.iter().any(|entry| has(entry, new)));
-    let unlisted = BTreeSet::from_iter(unlisted.map(StableSignature::as_entry));
-    let unlisted = Vec::from_iter(unlisted.iter().map(Entry::new));
+    let unlisted = Vec::from_iter(unlisted.map(Entry::new));
     let status = |entry: &Entry| EntryStatus {
         signature: entry.signature.clone(),
         reason: entry.reason.clone(),
@@ -233,8 +230,16 @@ fn is_broad(entry: &Entry, seen: &Seen) -> bool {
     seen.covered_by(&entry.signature).iter().any(|(signature, _)| !entry.fits(signature))
 }
 
-/// Warns of an entry that covers more than was seen, and says how to narrow it.
+/// Warns of an entry that is outdated or covers more than was seen, and says how to narrow it.
 fn breadth(entry: &Entry, file: &KnownFile, seen: &Seen) -> Option<String> {
+    if seen.shows_outdated(entry) {
+        let has_tests = !entry.questions.is_empty() || !entry.scenarios.is_empty();
+        let condition = if has_tests { " when its questions and scenarios run" } else { "" };
+        return Some(format!(
+            "the entry {} is from an earlier version, and may also match other bugs. {ACCEPT} updates it{condition}",
+            entry.signature
+        ));
+    }
     let has_entry = |signature| file.entries.iter().any(|other| other.fits(signature));
     let advice =
         match seen.covered_by(&entry.signature).into_iter().all(|(signature, _)| has_entry(signature)) {
@@ -251,8 +256,7 @@ fn breadth(entry: &Entry, file: &KnownFile, seen: &Seen) -> Option<String> {
 
 /// Points out the new failures that may be a known bug in other circumstances.
 fn near_misses(file: &KnownFile, seen: &Seen) -> Vec<String> {
-    let is_near =
-        |new: &&StableSignature| file.entries.iter().any(|entry| entry.signature.broadened().covers(new));
+    let is_near = |new: &&StableSignature| file.entries.iter().any(|entry| entry.signature.resembles(new));
     let remark = |new| {
         format!(
             "the new failure {new} differs from a known one only in its `caller`, `symptom`, `error` or `context`. \

@@ -29,7 +29,7 @@ use std::{
 use ron::value::RawValue;
 use serde::Deserialize;
 use wavetank_sim::{
-    checking::{invariants, names},
+    checking::{checks::Violation, invariants, names},
     script::language,
     signature::StableSignature,
 };
@@ -43,9 +43,6 @@ use crate::files::{
 /// Version 1 has no rates, needs or narrowing fields, version 2 no contexts, the signatures of version 3
 /// name no version, and version 4 has no cases. All are read in the same way.
 const VERSION: u64 = 5;
-
-/// The version of the rules that produce the texts of a signature.
-const SIGNATURE_VERSION: u64 = 4;
 
 /// The names of a question and of one of its cases.
 pub(super) type Case = (String, String);
@@ -203,10 +200,11 @@ impl KnownFile {
         {
             return Some((rule, "there is no such rule: correct it, or remove the entry".to_owned()));
         }
-        if entry.signature.version.is_some_and(|version| version != SIGNATURE_VERSION) {
+        if entry.signature.version.is_some_and(|version| version != StableSignature::VERSION) {
+            let current = StableSignature::VERSION;
             return Some((
                 "version",
-                format!("a signature has `version: {SIGNATURE_VERSION}`, or none: accept its failure again"),
+                format!("a signature has `version: {current}`, or none: accept its failure again"),
             ));
         }
         if !entry.rates.iter().all(Rate::is_valid) {
@@ -224,10 +222,10 @@ impl KnownFile {
         self.exam.as_ref().is_some_and(|exam| *exam != self.questions.fingerprint)
     }
 
-    /// Returns `true` if the entry excuses a violation with this signature.
-    pub(super) fn matches(&self, entry: &Entry, signature: &StableSignature, source: Source<'_>) -> bool {
-        let is_same = entry.signature.covers(signature);
-        let is_expectation = signature.check == names::EXPECTATION;
+    /// Returns `true` if the entry excuses this violation.
+    pub(super) fn matches(&self, entry: &Entry, violation: &Violation, source: Source<'_>) -> bool {
+        let is_same = entry.signature.matches(violation);
+        let is_expectation = violation.check == names::EXPECTATION;
         match source {
             Source::Seed(_) => is_same,
             Source::Scenario(name) => is_same && (!is_expectation || entry.scenarios.contains(name)),
@@ -236,7 +234,7 @@ impl KnownFile {
             }
             // The signature of an expectation is its step, which the update may have edited.
             Source::Question(name, _) if is_expectation => {
-                entry.signature.check == signature.check && entry.questions.contains(name)
+                entry.signature.check == violation.check && entry.questions.contains(name)
             }
             Source::Question(..) => is_same,
         }
@@ -294,7 +292,7 @@ pub fn rewrite_known_failures(source: &str) -> Result<String, String> {
 impl Entry {
     pub(super) fn new(signature: &StableSignature) -> Self {
         Self {
-            signature: signature.as_entry(),
+            signature: signature.clone(),
             reason: String::new(),
             questions: BTreeSet::new(),
             cases: BTreeSet::new(),

@@ -53,6 +53,9 @@ pub(super) struct Occurrences {
     /// The first line of one violation's message.
     #[serde(skip)]
     pub(super) example: String,
+    /// The entries that have matched one of these violations. For an outdated entry, the signature does not show that.
+    #[serde(skip)]
+    pub(super) matched_by: BTreeSet<StableSignature>,
 }
 
 /// One of the failures that an entry has matched.
@@ -66,7 +69,17 @@ pub(super) struct Absorbed {
 impl Seen {
     /// Returns the failures that an entry with this signature applies to.
     pub(super) fn covered_by(&self, signature: &StableSignature) -> Vec<(&StableSignature, &Occurrences)> {
-        self.failures.iter().filter(|(seen, _)| signature.covers(seen)).collect()
+        self.failures.iter().filter(|(failure, _)| self.applies(signature, failure)).collect()
+    }
+
+    /// Returns `true` if an entry with this signature applies to a failure that has occurred.
+    pub(super) fn applies(&self, entry: &StableSignature, failure: &StableSignature) -> bool {
+        entry.covers(failure) || self.failures.get(failure).is_some_and(|it| it.matched_by.contains(entry))
+    }
+
+    /// Returns `true` if an entry has matched failures that the current version describes differently.
+    pub(super) fn shows_outdated(&self, entry: &Entry) -> bool {
+        self.covered_by(&entry.signature).iter().any(|(failure, _)| entry.signature.is_outdated(failure))
     }
 
     /// Sums the occurrences of all failures that this signature covers.
@@ -84,12 +97,12 @@ impl Seen {
 
     /// Returns the distinct failures that an entry has absorbed, each with the message of one occurrence.
     pub(super) fn absorbed_by(&self, entry: &StableSignature) -> Vec<Absorbed> {
-        let mut distinct = BTreeMap::new();
-        for (signature, Occurrences { example, seeds, .. }) in self.covered_by(entry) {
-            let new = Absorbed { signature: signature.as_entry(), example: example.clone(), seeds: 0 };
-            distinct.entry(signature.as_entry()).or_insert(new).seeds += seeds;
-        }
-        distinct.into_values().collect()
+        let absorbed = |(signature, occurrences): (&StableSignature, &Occurrences)| Absorbed {
+            signature: signature.clone(),
+            example: occurrences.example.clone(),
+            seeds: occurrences.seeds,
+        };
+        self.covered_by(entry).into_iter().map(absorbed).collect()
     }
 
     pub(super) fn rate(&self, signature: &StableSignature) -> Rate {

@@ -76,7 +76,7 @@ fn kinds<'o>(outcomes: impl Iterator<Item = &'o Outcome>) -> Vec<Vec<&'o Outcome
     failed.sort_by_key(|(_, outcome)| (outcome.events, outcome.seed));
     // Each entry that `--accept` would add gets its own report.
     let mut kinds =
-        grouped_by(failed, |violation| (Signature::of(violation), StableSignature::of(violation).as_entry()));
+        grouped_by(failed, |violation| (Signature::of(violation), StableSignature::of(violation)));
     kinds.sort_by_key(|alike| {
         let check = alike[0].check().unwrap_or_default();
         // A run that cannot be repeated makes all other failures doubtful. A crash often follows from a

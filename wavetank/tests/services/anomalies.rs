@@ -37,7 +37,7 @@ fn libraries_and_services_name_the_anomaly() {
 fn old_entries_match_what_they_matched() {
     let seen = [Bug::ForgetsValues, Bug::InventsValues].map(|bug| {
         let report = run::run_seed_of(&black_box::with(&[bug]), 0, Keep::default());
-        StableSignature::of(report.verdict.violation().unwrap())
+        report.verdict.violation().unwrap().clone()
     });
     for (fields, expected) in [
         (r#""symptom": null"#, [true, true]),
@@ -48,6 +48,6 @@ fn old_entries_match_what_they_matched() {
     ] {
         let entry = format!(r#"{{"check": "Linearizability", {fields}}}"#);
         let entry: StableSignature = serde_json::from_str(&entry).unwrap();
-        assert_eq!(seen.each_ref().map(|seen| entry.covers(seen)), expected, "{fields}");
+        assert_eq!(seen.each_ref().map(|seen| entry.matches(seen)), expected, "{fields}");
     }
 }

@@ -6,7 +6,7 @@
 use std::{mem, time::Duration};
 
 use wavetank_process::{
-    log_line::{LogLine, Rules, names_assertion, names_exception},
+    log_line::{LogLine, names_assertion, names_exception, template_of},
     logging::Level,
 };
 
@@ -67,10 +67,7 @@ pub fn thread_panic(line: &str) -> Option<&str> {
 pub fn has_uncaught(lines: &[PrintedLine<'_>]) -> bool {
     // A program may itself begin a line as Go's runtime does. Other runtimes omit the stack of some exceptions.
     let is_reported = |message: &Message| message.site.is_some() || !go_stack::names_panic(&message.line);
-    Messages::read(lines, Rules::Present)
-        .all
-        .iter()
-        .any(|message| message.is_uncaught && is_reported(message))
+    Messages::read(lines).all.iter().any(|message| message.is_uncaught && is_reported(message))
 }
 
 /// How an exception is related to the previous one.
@@ -175,12 +172,10 @@ pub(super) struct Messages {
 }
 
 impl Messages {
-    pub(super) fn read(lines: &[PrintedLine<'_>], rules: Rules) -> Self {
+    pub(super) fn read(lines: &[PrintedLine<'_>]) -> Self {
         let mut texts = Vec::from_iter(lines.iter().map(|line| line.text));
-        if rules == Rules::Present {
-            remove_margins(&mut texts);
-        }
-        let mut reader = Reader { rules, ..Reader::default() };
+        remove_margins(&mut texts);
+        let mut reader = Reader::default();
         let exit = go_stack::start_of_exit(&texts);
         let (before_exit, exit) = texts.split_at(exit.unwrap_or(texts.len()));
         let mut position = 0;
@@ -202,7 +197,6 @@ struct Reader {
     all: Vec<Message>,
     /// What earlier lines have said about the next message.
     next: Message,
-    rules: Rules,
 }
 
 fn is_indented(line: &str) -> bool {
@@ -250,10 +244,10 @@ impl Reader {
         {
             // Node.js begins the report of an uncaught exception in this way.
             self.next.is_uncaught = true;
-            self.next.source = Some(self.rules.template_of(source));
+            self.next.source = Some(template_of(source));
             return [place, source, carets].len();
         }
-        if self.rules == Rules::Present && self.take_decoration(line) {
+        if self.take_decoration(line) {
             return 1;
         }
         // A later panic of a goroutine is indented.
@@ -307,7 +301,7 @@ impl Reader {
     fn push(&mut self, line: &str) {
         let read = LogLine::read(line);
         let level = read.level.or(names_assertion(line).then_some(Level::Error));
-        let template = self.rules.mask(&read.text);
+        let template = read.template();
         self.all.push(Message { line: line.to_owned(), template, level, ..mem::take(&mut self.next) });
     }
 
@@ -328,7 +322,6 @@ impl Reader {
     fn attach_rust_caller(&mut self, backtrace: &[&str]) {
         let site = self.all.iter_mut().rev().find_map(|message| message.site.as_mut());
         if let Some(site) = site.filter(|site| rust_stack::is_in_library(&site.place))
-            && self.rules == Rules::Present
             && site.caller.is_none()
             && let Some(caller) = rust_stack::first_own_function(backtrace)
         {
@@ -349,6 +342,6 @@ impl Reader {
         self.next.site = Site::of_frames(&frames);
         let is_site = |line: &str| self.next.site.as_ref().is_some_and(|site| site.place == line.trim());
         let quoted = traceback.windows(2).rfind(|pair| is_site(pair[0]) && !frames.contains(&pair[1]));
-        self.next.source = quoted.map(|pair| self.rules.template_of(pair[1]));
+        self.next.source = quoted.map(|pair| template_of(pair[1]));
     }
 }

@@ -49,9 +49,8 @@ pub(super) struct Selection {
     pub(super) context: Vec<String>,
 }
 
-/// `all` must not be empty.
 pub(super) fn select(all: &[Message], ender: Ender) -> Selection {
-    let last = &all[all.len() - 1];
+    let Some(last) = all.last() else { return Selection { main: None, context: Vec::new() } };
     // The output of a logger may go elsewhere.
     if ender == Ender::FatalLogger && last.is_recent() && !is_farewell(last) {
         return of_fatal_logger(all);
@@ -159,13 +158,7 @@ fn repeated_templates(all: &[Message]) -> BTreeSet<&str> {
 }
 
 /// No single line tells all exits apart: an error may be harmless, and the last one may follow every cause.
-///
-/// Entries of version 3 depend on this function.
-pub(super) fn context_of_exit(
-    all: &[Message],
-    main: usize,
-    counts: impl Fn(&Message) -> bool,
-) -> Vec<String> {
+fn context_of_exit(all: &[Message], main: usize, counts: impl Fn(&Message) -> bool) -> Vec<String> {
     let is_unusual = |message: &&Message| message.is_recent() && !message.is_routine();
     let mut context = last_distinct(all.iter().filter(|it| it.is_error() && is_final(it)), LAST_ERRORS);
     if all[main].is_error() && all[main].is_recent() {
@@ -184,22 +177,4 @@ fn last_distinct<'m>(
 ) -> Vec<&'m Message> {
     let mut seen = BTreeSet::new();
     messages.rev().filter(|message| seen.insert(message.summary())).take(count).collect()
-}
-
-/// Frozen: what the entries of version 3 have selected.
-pub(super) fn of_version_3(all: &[Message], is_uncaught: bool, is_fatal: bool) -> Selection {
-    let (chain, root) = messages::last_chain(all).unzip();
-    let last_error = all.iter().rposition(|it| it.is_error() && is_final(it));
-    let main = root.filter(|_| !is_fatal).or(last_error).unwrap_or(all.len() - 1);
-    let Some(start) = chain.filter(|_| is_uncaught).or(is_fatal.then_some(main)) else {
-        return Selection { main: Some(main), context: context_of_exit(all, main, |_| true) };
-    };
-    let (before, report) = all.split_at(start);
-    let previous = before.iter().rfind(|it| it.template != report[0].template);
-    let previous = previous.filter(|it| it.is_error() && it.is_recent());
-    let report = report.iter().filter(|it| it.site.is_some() || it.is_recent() && !it.is_routine());
-    Selection {
-        main: Some(main),
-        context: previous.into_iter().chain(report).map(Message::summary).collect(),
-    }
 }

@@ -230,23 +230,6 @@ fn an_uncaught_exception_is_recognised_in_any_shape() {
     }
 }
 
-/// The hash was recorded with the release that has introduced version 3.
-#[test]
-fn the_rules_of_version_3_are_frozen() {
-    let lines = Vec::from_iter(RECORDED.lines().take(677).filter(|line| !line.trim().is_empty()));
-    let mut described = String::new();
-    for (position, window) in lines.windows(9).enumerate() {
-        let step = [0, 30, 2_000][position % 3];
-        let timed =
-            Vec::from_iter(window.iter().zip((0..9).rev()).map(|(text, rest)| (rest / 3 * step, *text)));
-        let stack = [&[][..], &["load", "main"]][position % 2];
-        let crash = exit_in(stack, &writes(&timed)).of_version_3.unwrap();
-        let error = Rules::Version3.template_of(&crash.whole_error);
-        described += &format!("{:?}", (crash.place, crash.function, crash.caller, error, crash.context));
-    }
-    assert_eq!(xxh3_64(described.as_bytes()), 0x4725_2cd1_ca8c_2341);
-}
-
 #[test]
 fn the_frames_of_a_logger_are_not_the_place() {
     let native = ["0x1f0", "google::LogMessage::Fail", "load", "main"].map(str::to_owned);
@@ -268,7 +251,6 @@ fn damaged_output_is_read_without_a_panic() {
         }
         let text = String::from_iter(&letters[..below(letters.len() + 1)]);
         assert!(crash(&text).context.is_some_and(|context| context.len() <= MAX_CONTEXT + 1));
-        legacy::of_standard_error(&text, "");
     }
 }
 

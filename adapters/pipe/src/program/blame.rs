@@ -43,6 +43,8 @@ pub(super) fn host_problem(report: String) -> CrashInfo {
 mod tests {
     use std::panic::{AssertUnwindSafe, catch_unwind};
 
+    use wavetank_process::Abort;
+
     use super::*;
     use crate::{
         input::ProgramInput,
@@ -56,7 +58,12 @@ mod tests {
             let report = program.ask(1, &ProgramInput::Stop(true)).unwrap_err();
             program.fail(report)
         };
-        catch_unwind(AssertUnwindSafe(run)).unwrap_err().downcast::<CrashInfo>().unwrap().cause
+        match *catch_unwind(AssertUnwindSafe(run)).unwrap_err().downcast().unwrap() {
+            Abort::Crash(crash) => crash.cause,
+            Abort::Host(_) => CrashCause::Host,
+            Abort::Unsupported(_) => CrashCause::Unsupported,
+            other => panic!("no crash: {other:?}"),
+        }
     }
 
     #[test]

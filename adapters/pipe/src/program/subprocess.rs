@@ -11,7 +11,7 @@ use std::{
     time::Duration,
 };
 
-use wavetank_process::{CrashCause, CrashInfo, log_line::without_colours};
+use wavetank_process::{CrashInfo, log_line::without_colours};
 
 use super::{
     blame::{cause_of, host_problem, is_killed_from_outside},
@@ -20,7 +20,7 @@ use super::{
     logs::Printed,
     pipes::{Broken, Pipes, Wait},
 };
-use crate::crash::{Cause, Death, PrintedLine, Stack, legacy, running_functions};
+use crate::crash::{Cause, Death, PrintedLine, Stack, last_output, running_functions};
 
 /// How many seconds a program may compute or sleep before it answers.
 pub static ANSWER_SECONDS: LazyLock<u64> = LazyLock::new(|| {
@@ -109,16 +109,13 @@ pub(super) fn crash_of(group: &mut ProcessGroup, pipes: &mut Pipes, what: &str) 
         CrashInfo { report: format!("{what}{status}{}", cause.describe()), ..CrashInfo::default() };
     cause.identify(&death, &mut crash);
     crash.cause = cause_of(&crash.whole_error);
-    if crash.cause == CrashCause::Implementation {
-        crash.former = Some(Box::new(legacy::of_standard_error(&printed, &status)));
-    }
+    crash.last_output = Some(last_output(&PrintedLine::all_in(&printed), &Stack::default(), &status));
     crash
 }
 
 /// Describes a program that has not answered, by the place of its loop or else by its last lines.
 pub(super) fn hang_of(group: &ProcessGroup, pipes: &mut Pipes) -> CrashInfo {
     let mut crash = CrashInfo { has_hung: true, ..CrashInfo::default() };
-    crash.former = Some(Box::new(crash.clone()));
     let functions = sample_go_stack(group, pipes).names();
     let printed = if functions.is_empty() { without_colours(&pipes.errors.kept()) } else { String::new() };
     let stack = Stack { functions, ..Stack::default() };

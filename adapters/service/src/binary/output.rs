@@ -1,7 +1,7 @@
 //! Decodes how a program ends.
 
 use wavetank_loader::protocol::{Ending, Function};
-use wavetank_pipe::crash::{Death, Stack, legacy};
+use wavetank_pipe::crash::{Death, Stack};
 use wavetank_process::{CrashCause, CrashInfo};
 
 use crate::{
@@ -34,7 +34,6 @@ pub(super) fn describe(program: &str, ending: &Ending, stack: &[Function]) -> En
         }
         Ending::Killed(number, name) => {
             let mut end = ended(CrashCause::Implementation, format!("{program} was killed by {name}"));
-            end.crash.former = Some(Box::new(legacy::of_signal(name, Function::innermost(stack.iter()))));
             end.exit = (*number == SIGTERM).then_some(TERMINATED);
             end.death = Some(Death::Signal(name.clone()));
             end.may_be_panic = *number == SIGABRT;

@@ -9,7 +9,7 @@ use std::{
 };
 
 use tokio::time::sleep;
-use wavetank_process::{CrashInfo, Unsupported};
+use wavetank_process::Abort;
 
 use super::*;
 
@@ -273,18 +273,28 @@ fn log_lines_of_threads_are_collected() {
 }
 
 /// The payload with which the simulator learns of a task that does this.
-fn fatal<T: 'static>(action: fn()) -> T {
-    fatal_on(Flavor::CurrentThread, action)
-}
-
-fn fatal_on<T: 'static>(flavor: Flavor, action: fn()) -> T {
+fn abort_on(flavor: Flavor, action: fn()) -> Abort {
     let host = Host::start(1, flavor, ());
     let run = || host.run(LocalTime(0), move || drop(tokio::spawn(async move { action() })));
     *panic::catch_unwind(AssertUnwindSafe(run)).unwrap_err().downcast().unwrap()
 }
 
+fn reported_on(flavor: Flavor, action: fn()) -> String {
+    match abort_on(flavor, action) {
+        Abort::Crash(crash) => crash.report,
+        other => panic!("no crash: {other:?}"),
+    }
+}
+
 fn reported(action: fn()) -> String {
-    fatal::<CrashInfo>(action).report
+    reported_on(Flavor::CurrentThread, action)
+}
+
+fn refused(action: fn()) -> String {
+    match abort_on(Flavor::CurrentThread, action) {
+        Abort::Unsupported(words) => words,
+        other => panic!("no refusal: {other:?}"),
+    }
 }
 
 /// One test for all panics, because all threads share the hook.
@@ -304,7 +314,7 @@ fn panics_of_tasks_are_reported_with_their_place() {
     assert!(told.ends_with("while another task runs"), "{told}");
     let told = reported(|| drop(tokio::task::spawn_blocking(|| panic!("on another thread"))));
     assert!(told.contains("tests.rs:") && told.ends_with("on another thread"), "{told}");
-    let Unsupported(told) = fatal(|| tokio::task::block_in_place(|| ()));
+    let told = refused(|| tokio::task::block_in_place(|| ()));
     assert!(told.contains("tests.rs:") && told.contains("BLOCKS_IN_PLACE"), "{told}");
     let told = reported(|| {
         panic::set_hook(Box::new(|_| ()));
@@ -326,7 +336,7 @@ fn panics_of_tasks_are_reported_with_their_place() {
     for (flavor, action) in unseen {
         // The Raft keeps our hook, and never calls it.
         let kept = panic::take_hook();
-        let told = panic::catch_unwind(|| fatal_on::<CrashInfo>(flavor, action).report);
+        let told = panic::catch_unwind(|| reported_on(flavor, action));
         panic::set_hook(kept);
         assert!(told.unwrap().contains("known only to the Raft's own panic hook"));
     }
@@ -368,7 +378,7 @@ fn time_passes_for_a_thread_that_never_waits() {
 #[test]
 fn to_wait_for_a_static_lock_of_a_waiting_thread_is_refused() {
     static LOCK: Mutex<()> = Mutex::new(());
-    let Unsupported(told) = fatal(|| {
+    let told = refused(|| {
         for _ in 0..2 {
             thread::spawn(|| {
                 let _held = LOCK.lock();

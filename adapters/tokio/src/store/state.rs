@@ -225,8 +225,8 @@ impl<E: Clone> State<E> {
 
 /// What an entry changes that lists the members `after`. It is refused if the checks know no such change.
 fn change_between(before: &Configuration, after: &Configuration) -> Payload {
-    members::exact_payload(before, after).unwrap_or_else(|unsupported| {
-        threads::with_current(|thread| thread.note(Fatal::Unsupported(unsupported.0)));
+    members::exact_payload(before, after).unwrap_or_else(|words| {
+        threads::with_current(|thread| thread.note(Fatal::Unsupported(words)));
         members::payload(before, after)
     })
 }

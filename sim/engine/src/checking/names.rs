@@ -50,6 +50,12 @@ pub const EXPECTATION: &str = "Expectation";
 pub const UNSUPPORTED: &str = "Unsupported";
 /// The kind of a panic in the client of a binary.
 pub const CLIENT: &str = "client";
+/// The kind of a crash without a known place.
+pub const EXITED: &str = "exited";
+/// The kind of a panic for a process that does not answer.
+pub const HUNG: &str = "hung";
+/// The kind of a panic for a process that exceeds its memory limit.
+pub const OUT_OF_MEMORY: &str = "out-of-memory";
 /// This stops a run as a violation does, but its report is inconclusive.
 pub(crate) const OVER_BUDGET: &str = "OverBudget";
 // A run is not the same twice.

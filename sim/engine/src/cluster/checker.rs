@@ -214,11 +214,9 @@ impl World {
     /// linearizable ends the run.
     pub(super) fn check_history(&mut self) {
         if let Some(Explanation { message, operations }) = self.recorder.judge() {
-            let about = match self.recorder.symptom() {
-                Some(symptom) => About { symptom: Some(symptom.into()), ..About::default() },
-                None => About::of_anomaly(self.recorder.anomaly()),
-            };
-            self.violate(names::LINEARIZABILITY, message, About { operations, ..about });
+            let symptom = self.recorder.symptom().or_else(|| self.recorder.anomaly());
+            let about = About { operations, symptom: symptom.map(Box::from), ..About::default() };
+            self.violate(names::LINEARIZABILITY, message, about);
         }
     }
 }

@@ -9,8 +9,7 @@ use std::{
     sync::Once,
 };
 
-use wavetank_pipe::{CommittedRemoved, FailedCheck};
-use wavetank_process::{CrashCause, CrashInfo, ProgramMistake, StaleSnapshot, Unsupported};
+use wavetank_process::{Abort, CrashCause, CrashInfo, FailedCheck};
 
 use crate::checking::{
     checks::{About, Panicked, Violation},
@@ -21,6 +20,10 @@ use crate::checking::{
 const COMMITTED_KEPT: &str = "a server never removes entries that it knows are committed";
 
 const APPLIED_KEPT: &str = "a server ignores a snapshot that ends before its applied index";
+
+/// The kinds of the violations of those two invariants.
+const COMMITTED_REMOVED: &str = "committed-entry-removed";
+const STALE_SNAPSHOT: &str = "stale-snapshot-installed";
 
 /// The kind of a violation that the host machine has caused.
 const HOST: &str = "host";
@@ -36,163 +39,14 @@ thread_local! {
 pub(crate) enum Panic {
     /// Rust code has panicked.
     InRust { words: String, place: String },
-    /// A program in another language has broken the protocol.
-    OfProgram { words: String },
-    /// Such a program, or a task on a runtime of its own, has crashed or hung.
-    Crashed(Box<CrashInfo>),
-    /// Such a program has removed a committed entry, and cannot go on.
-    Removed(CommittedRemoved),
-    /// A Raft has installed a snapshot that is older than its state machine.
-    RolledBack(StaleSnapshot),
-    /// A program in another language has checks of its own, and one of them has failed.
-    Reported(FailedCheck),
-    /// The process uses something that wavetank cannot simulate. Earlier releases may have reported a crash instead.
-    Unsupported(String, Option<Box<CrashInfo>>),
-    /// The real computer has failed to run the process.
-    OfHost(String),
+    /// The process has reported why it cannot continue.
+    Aborted(Abort),
 }
 
 impl Panic {
-    /// The check under which this is reported.
-    pub(crate) fn check(&self) -> &str {
-        match self {
-            Self::InRust { .. } | Self::OfProgram { .. } | Self::Crashed(_) => names::PANIC,
-            Self::Removed(_) | Self::RolledBack(_) => names::MONOTONIC,
-            Self::Reported(failed) => &failed.check,
-            Self::Unsupported(..) | Self::OfHost(_) => names::UNSUPPORTED,
-        }
-    }
-
-    /// Says that `who` has panicked.
-    pub(crate) fn message_for(&self, who: impl Display) -> String {
-        match self {
-            Self::InRust { words, place } => format!("{words} ({who} panicked at {place})"),
-            Self::OfProgram { words } => format!("{who} runs {words}"),
-            Self::Crashed(crash) => format!("{who} runs {}", crash.report),
-            Self::Removed(CommittedRemoved { report: words, .. })
-            | Self::Reported(FailedCheck { message: words, .. }) => format!("{who}: {words}"),
-            Self::RolledBack(StaleSnapshot { last, applied }) => {
-                format!("{who} installed a snapshot up to {last}, but had already applied index {applied}")
-            }
-            Self::Unsupported(words, _) => format!("this is a wavetank limitation, not a bug: {who} {words}"),
-            Self::OfHost(words) => format!(
-                "this is a problem of this computer, not a bug: {who} runs {words}\n  check its free memory \
-                 and its limits (`ulimit -a`), and run again, perhaps with fewer threads"
-            ),
-        }
-    }
-
-    /// What this is about, apart from its server.
-    pub(crate) fn about(&self) -> About {
-        match self {
-            Self::Removed(removed) => {
-                let (clause, kind) = (Some(COMMITTED_KEPT.into()), Some("committed-entry-removed".into()));
-                About { clause, kind, ..About::default() }.indexes([removed.index])
-            }
-            Self::RolledBack(snapshot) => About {
-                clause: Some(APPLIED_KEPT.into()),
-                kind: Some("stale-snapshot-installed".into()),
-                indexes: [snapshot.last.index, snapshot.applied].into(),
-                ..About::default()
-            },
-            Self::Reported(FailedCheck { invariant, .. }) => About {
-                clause: invariant.as_deref().map(Box::from),
-                is_self_reported: true,
-                ..About::default()
-            },
-            Self::Unsupported(_, Some(crash)) => {
-                About { former: Some(Box::new(Self::Crashed(crash.clone()).about())), ..About::default() }
-            }
-            Self::OfHost(_) => About { kind: Some(HOST.into()), ..About::default() },
-            Self::Crashed(crash) if crash.former.is_some() => {
-                let describe = |read: &CrashInfo| {
-                    let cause = crash.cause;
-                    let about =
-                        Self::Crashed(Box::new(CrashInfo { former: None, cause, ..read.clone() })).about();
-                    let kind = if crash.is_of_client { Some(names::CLIENT.into()) } else { about.kind };
-                    About { kind, context: read.context.clone().map(Box::from), ..about }
-                };
-                let former = crash.former.clone().map(|former| Box::new(Self::Crashed(former).about()));
-                let of_version_3 = crash.of_version_3.as_deref().map(describe).map(Box::new);
-                About { former, of_version_3, ..describe(crash) }
-            }
-            Self::Crashed(crash) if crash.place.is_none() => About {
-                kind: Some(exceeded_limit(crash).unwrap_or("exited").into()),
-                detail: (crash.cause == CrashCause::EndlessOutput).then(|| "endless-output".into()),
-                error: Some(crash.whole_error.as_str().into()).filter(|_| !crash.whole_error.is_empty()),
-                reason: Some(crash.error.as_str().into()),
-                ..About::default()
-            },
-            Self::Crashed(crash) if crash.has_hung => {
-                let kind = exceeded_limit(crash).map(Box::from);
-                About { kind, panic: self.details().map(Box::new), ..About::default() }
-            }
-            _ => About { panic: self.details().map(Box::new), ..About::default() },
-        }
-    }
-
-    /// What tells this panic from others; `None` if it has no place.
-    fn details(&self) -> Option<Panicked> {
-        match self {
-            Self::InRust { words, place } => {
-                let error = words.lines().next().unwrap_or_default();
-                Some(Panicked {
-                    message: words.clone(),
-                    place: place.clone(),
-                    function: None,
-                    caller: None,
-                    error: error.to_owned(),
-                    whole_error: error.to_owned(),
-                    is_program: false,
-                })
-            }
-            Self::Crashed(crash) => {
-                let CrashInfo { report, place, function, caller, error, whole_error, .. } = &**crash;
-                Some(Panicked {
-                    message: report.clone(),
-                    place: place.clone()?,
-                    function: function.clone(),
-                    caller: caller.clone(),
-                    error: error.clone(),
-                    whole_error: if whole_error.is_empty() { error } else { whole_error }.clone(),
-                    is_program: true,
-                })
-            }
-            Self::OfProgram { .. }
-            | Self::Removed(_)
-            | Self::RolledBack(_)
-            | Self::Reported(_)
-            | Self::Unsupported(..)
-            | Self::OfHost(_) => None,
-        }
-    }
-
     fn new(payload: &dyn Any, location: Option<&Location<'_>>) -> Self {
-        if let Some(ProgramMistake(words)) = payload.downcast_ref() {
-            return Self::OfProgram { words: words.clone() };
-        }
-        if let Some(removed) = payload.downcast_ref::<CommittedRemoved>() {
-            return Self::Removed(removed.clone());
-        }
-        if let Some(snapshot) = payload.downcast_ref::<StaleSnapshot>() {
-            return Self::RolledBack(*snapshot);
-        }
-        if let Some(failed) = payload.downcast_ref::<FailedCheck>() {
-            return Self::Reported(failed.clone());
-        }
-        if let Some(Unsupported(words)) = payload.downcast_ref() {
-            return Self::Unsupported(words.clone(), None);
-        }
-        if let Some(crash) = payload.downcast_ref::<CrashInfo>() {
-            return match crash.cause {
-                CrashCause::Unsupported => {
-                    Self::Unsupported(format!("runs {}", crash.report), crash.former.clone())
-                }
-                CrashCause::Host => Self::OfHost(crash.report.clone()),
-                CrashCause::Implementation | CrashCause::OutOfMemory | CrashCause::EndlessOutput => {
-                    Self::Crashed(Box::new(crash.clone()))
-                }
-            };
+        if let Some(abort) = payload.downcast_ref::<Abort>() {
+            return Self::Aborted(abort.clone());
         }
         let words = payload.downcast_ref::<&str>().copied();
         let words = words.or_else(|| payload.downcast_ref::<String>().map(String::as_str));
@@ -201,13 +55,142 @@ impl Panic {
             place: location.map_or_else(|| "an unknown location".to_owned(), ToString::to_string),
         }
     }
+
+    /// Whether wavetank or the host is the cause, and not the implementation.
+    pub(crate) fn is_limitation(&self) -> bool {
+        matches!(self, Self::Aborted(Abort::Unsupported(_) | Abort::Host(_)))
+    }
+
+    /// Returns the crash of a subprocess or of another thread, if this is one.
+    pub(crate) fn crash(&self) -> Option<&CrashInfo> {
+        let Self::Aborted(Abort::Crash(crash)) = self else { return None };
+        Some(crash)
+    }
+
+    /// The check under which this is reported.
+    pub(crate) fn check(&self) -> &str {
+        let Self::Aborted(abort) = self else { return names::PANIC };
+        match abort {
+            Abort::Crash(_) | Abort::ProtocolError(_) => names::PANIC,
+            Abort::CommittedRemoved { .. } | Abort::StaleSnapshot { .. } => names::MONOTONIC,
+            Abort::FailedCheck(failed) => &failed.check,
+            Abort::Unsupported(_) | Abort::Host(_) => names::UNSUPPORTED,
+        }
+    }
+
+    /// Says that `who` has panicked.
+    pub(crate) fn message_for(&self, who: impl Display) -> String {
+        match self {
+            Self::InRust { words, place } => format!("{words} ({who} panicked at {place})"),
+            Self::Aborted(abort) => message_of_abort(abort, who),
+        }
+    }
+
+    /// What this is about, apart from its server.
+    pub(crate) fn about(&self) -> About {
+        match self {
+            Self::InRust { words, place } => about_rust_panic(words, place),
+            Self::Aborted(abort) => about_abort(abort),
+        }
+    }
+}
+
+fn message_of_abort(abort: &Abort, who: impl Display) -> String {
+    match abort {
+        Abort::Crash(crash) => format!("{who} runs {}", crash.report),
+        Abort::ProtocolError(words) => format!("{who} runs {words}"),
+        Abort::CommittedRemoved { index, committed } => {
+            format!(
+                "{who}: removed log entries starting at index {index}, but its commit index was {committed}"
+            )
+        }
+        Abort::StaleSnapshot { last, applied } => {
+            format!("{who} installed a snapshot up to {last}, but had already applied index {applied}")
+        }
+        Abort::FailedCheck(failed) => format!("{who}: {}", failed.message),
+        Abort::Unsupported(words) => format!("this is a wavetank limitation, not a bug: {who} {words}"),
+        Abort::Host(words) => format!(
+            "this is a problem of this computer, not a bug: {who} runs {words}\n  check its free memory \
+             and its limits (`ulimit -a`), and run again, perhaps with fewer threads"
+        ),
+    }
+}
+
+fn about_rust_panic(words: &str, place: &str) -> About {
+    let error = words.lines().next().unwrap_or_default();
+    let panic = Panicked {
+        message: words.to_owned(),
+        place: place.to_owned(),
+        function: None,
+        caller: None,
+        error: error.to_owned(),
+        whole_error: error.to_owned(),
+        is_program: false,
+    };
+    About { panic: Some(Box::new(panic)), ..About::default() }
+}
+
+fn about_abort(abort: &Abort) -> About {
+    match abort {
+        Abort::Crash(crash) => about_crash(crash),
+        Abort::CommittedRemoved { index, .. } => About {
+            clause: Some(COMMITTED_KEPT.into()),
+            kind: Some(COMMITTED_REMOVED.into()),
+            indexes: [*index].into(),
+            ..About::default()
+        },
+        Abort::StaleSnapshot { last, applied } => About {
+            clause: Some(APPLIED_KEPT.into()),
+            kind: Some(STALE_SNAPSHOT.into()),
+            indexes: [last.index, *applied].into(),
+            ..About::default()
+        },
+        Abort::FailedCheck(FailedCheck { invariant, .. }) => {
+            About { clause: invariant.as_deref().map(Box::from), is_self_reported: true, ..About::default() }
+        }
+        Abort::Host(_) => About { kind: Some(HOST.into()), ..About::default() },
+        Abort::ProtocolError(_) | Abort::Unsupported(_) => About::default(),
+    }
+}
+
+fn about_crash(crash: &CrashInfo) -> About {
+    let CrashInfo { report, place, function, caller, error, whole_error, .. } = crash;
+    let kind = match place {
+        _ if crash.is_of_client => Some(names::CLIENT),
+        Some(_) => exceeded_limit(crash),
+        None => exceeded_limit(crash).or(Some(names::EXITED)),
+    };
+    let about = About {
+        kind: kind.map(Box::from),
+        context: crash.context.clone().map(Box::from),
+        last_output: crash.last_output.clone().map(Box::new),
+        ..About::default()
+    };
+    let Some(place) = place else {
+        return About {
+            detail: (crash.cause == CrashCause::EndlessOutput).then(|| "endless-output".into()),
+            error: (!whole_error.is_empty()).then(|| whole_error.as_str().into()),
+            reason: Some(error.as_str().into()),
+            ..about
+        };
+    };
+    let panic = Panicked {
+        message: report.clone(),
+        place: place.clone(),
+        function: function.clone(),
+        caller: caller.clone(),
+        error: error.clone(),
+        whole_error: if whole_error.is_empty() { error } else { whole_error }.clone(),
+        is_program: true,
+    };
+    About { panic: Some(Box::new(panic)), ..about }
 }
 
 /// The kind of the violation, if the process has exceeded one of wavetank's limits.
 pub(crate) fn exceeded_limit(crash: &CrashInfo) -> Option<&'static str> {
     match crash.cause {
-        CrashCause::OutOfMemory => Some("out-of-memory"),
-        _ => crash.has_hung.then_some("hung"),
+        CrashCause::OutOfMemory => Some(names::OUT_OF_MEMORY),
+        _ => crash.has_hung.then_some(names::HUNG),
     }
 }
 
@@ -224,7 +207,7 @@ impl Violation {
     pub fn ends_process(&self) -> bool {
         [names::PANIC, names::UNSUPPORTED].contains(&&*self.check)
             || self.about.is_self_reported
-            || matches!(self.about.clause.as_deref(), Some(COMMITTED_KEPT | APPLIED_KEPT))
+            || matches!(self.about.kind.as_deref(), Some(COMMITTED_REMOVED | STALE_SNAPSHOT))
     }
 }
 
@@ -261,9 +244,9 @@ pub(crate) fn rendered(render: impl FnOnce() -> String) -> String {
 
 #[cfg(test)]
 mod tests {
-    use std::panic::{panic_any, resume_unwind};
+    use std::panic::resume_unwind;
 
-    use super::ProgramMistake;
+    use super::Abort;
 
     #[test]
     fn a_caught_panic_has_its_message_and_location() {
@@ -272,11 +255,12 @@ mod tests {
         assert!(told.starts_with("no room for 7 (n1 panicked at ") && told.contains("panics.rs:"), "{told}");
         assert!(
             panic
-                .details()
+                .about()
+                .panic
                 .is_some_and(|details| details.message == "no room for 7" && told.contains(&details.place))
         );
-        let mistake = ProgramMistake("./raft: it has ended".to_owned());
-        let panic = super::catch(|| panic_any(mistake)).unwrap_err();
+        let error = Abort::ProtocolError("./raft: it has ended".to_owned());
+        let panic = super::catch(|| error.raise()).unwrap_err();
         assert_eq!(panic.message_for("n1"), "n1 runs ./raft: it has ended");
         assert_eq!(super::catch(|| 3), Ok(3));
     }

@@ -25,10 +25,7 @@ use wavetank_process::{
     raft_core::{ConfChange, EntryId, LogIndex, LogSlice, Payload},
 };
 
-use super::{
-    implementation::Implementation,
-    panics::{self, Panic},
-};
+use super::{implementation::Implementation, panics};
 use crate::{
     checking::{
         audit::{Advance, AuditEntry, AuditSnapshot, Auditor, DurableState, Images},
@@ -187,14 +184,9 @@ fn start(process: &mut dyn Process, disk: &mut SectorDisk, files: &Rc<RefCell<Fi
 
 /// Calls an implementation. A panic is returned in words.
 fn caught<T>(act: impl FnOnce() -> T) -> Result<T, Unread> {
-    panics::catch(act).map_err(|panic| match panic {
-        Panic::Unsupported(..) | Panic::OfHost(_) => Unread::Unsupported(panic.message_for("it")),
-        Panic::InRust { .. }
-        | Panic::OfProgram { .. }
-        | Panic::Crashed(_)
-        | Panic::Removed(_)
-        | Panic::RolledBack(_)
-        | Panic::Reported(_) => Unread::Illegible(panic.message_for("it")),
+    panics::catch(act).map_err(|panic| match panic.is_limitation() {
+        true => Unread::Unsupported(panic.message_for("it")),
+        false => Unread::Illegible(panic.message_for("it")),
     })
 }
 

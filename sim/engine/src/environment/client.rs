@@ -37,7 +37,7 @@
 
 mod options;
 mod workload;
-pub(crate) mod anomaly;
+pub mod anomaly;
 mod recorder;
 
 use std::hash::Hash;

@@ -1,7 +1,7 @@
 //! Entries of every version match the real output in `quality/logs` as they did in the releases that wrote them.
 //!
-//! `entries.jsonl` has each entry that some version wrote for a log, and all the logs that it matched with the
-//! matching of release `e1fa8d0a`. Logs are numbered from 0, in the order of `printed.txt`. That matching no longer
+//! `entries.jsonl` has each entry that some version wrote for a log, and all the logs that it matched in
+//! release `e1fa8d0a`. Logs are numbered from 0, in the order of `printed.txt`. That matching no longer
 //! exists, so never edit the file to make a test pass.
 
 use std::{collections::BTreeSet, fs};
@@ -38,7 +38,6 @@ struct Recorded {
     /// What has printed the logs.
     printer: String,
     signature: Map<String, Value>,
-    written_for: BTreeSet<usize>,
     matches: BTreeSet<usize>,
 }
 
@@ -83,11 +82,9 @@ fn assert_matches_as_recorded(printer: &str, subject: &Subject) {
         assert_eq!(statuses.len(), entries.len());
         for (entry, status) in entries.iter().zip(statuses) {
             let is_matched = status["seeds"] == 1;
-            if is_matched && !entry.matches.contains(&number) {
-                differences.push(format!("log {number} is now matched by {}", entry.to_ron()));
-            }
-            if !is_matched && entry.written_for.contains(&number) {
-                differences.push(format!("log {number} is no longer matched by {}", entry.to_ron()));
+            if is_matched != entry.matches.contains(&number) {
+                let change = if is_matched { "now" } else { "no longer" };
+                differences.push(format!("log {number} is {change} matched by {}", entry.to_ron()));
             }
         }
     }

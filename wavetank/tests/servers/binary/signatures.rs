@@ -87,27 +87,42 @@ fn before_the_same_last_line() {
 }
 
 #[test]
-fn a_broad_entry_matches_as_before_and_is_pointed_out() {
-    let entry =
+fn an_outdated_entry_is_pointed_out_once_and_updated_with_its_reason() {
+    let signature =
         r#"(check: "Panic", kind: "exited", symptom: "", message: "shutting down", error: "shutting down")"#;
+    let entry = format!("// ask Monday\n(signature: {signature}, reason: \"bug 7\")");
     let subject = shuts_down();
-    subject.write("known.ron", format!(r#"KnownFailures(version: 2, failures: [(signature: {entry})])"#));
+    subject.write("known.ron", format!("KnownFailures(version: 2, failures: [\n{entry}])"));
     let screen = subject.screen(&["explore", "--seeds=1", KNOWN]);
-    assert_contains(&screen, &["absorbed", "address in use", "warning: the entry", "is broader"]);
-    assert_eq!(screen.matches("is broader").count(), 1);
+    assert_contains(&screen, &["absorbed", "address in use", "warning: the entry"]);
+    let report = subject.explore_with(1, &[KNOWN]);
+    assert_contains(&report.is_all_known().field("known_warnings").to_string(), &["from an earlier version"]);
+    assert!(!report.field("known_remarks").to_string().contains("earlier version"), "{report}");
+    assert_eq!(report.field("known_failures")[0]["is_broad"], true);
 
     let accepted = subject.explore_with(1, &[KNOWN, "--accept"]);
-    for field in ["known_remarks", "known_warnings"] {
-        assert_contains(
-            &accepted.is_all_known().field(field).to_string(),
-            &["also match other bugs", "you can delete this one"],
-        );
-    }
-    assert_contains(&subject.read("known.ron"), &[entry, r#"message: "address in use""#]);
-    let report = subject.with(r#"env: {"SECOND": "1"}"#).explore_with(1, &[KNOWN]);
-    let entries = report.is_all_known().field("known_failures");
-    assert_eq!(entries[0]["absorbed"][0]["signature"]["message"], "log is corrupt");
-    assert_eq!([&entries[0]["is_broad"], &entries[1]["is_broad"]], [true, false]);
+    assert_contains(&accepted.field("known_remarks").to_string(), &["0 added, 0 removed, 1 updated"]);
+    let file = subject.read("known.ron");
+    assert_contains(&file, &[r#"message: "address in use""#, "version: 4)", "bug 7", "// ask Monday"]);
+    assert_eq!(file.matches("signature").count(), 1, "{file}");
+    assert!(subject.explore_with(1, &[KNOWN]).is_all_known().summary()["known_warnings"].is_null());
+    subject.with(r#"env: {"SECOND": "1"}"#).explore_with(1, &[KNOWN]).violates("Panic", &["log is corrupt"]);
+}
+
+#[test]
+fn an_outdated_entry_stays_until_its_scenario_has_run() {
+    let signature = r#"(check: "Panic", kind: "exited", message: "shutting down")"#;
+    let entry = format!(r#"(signature: {signature}, reason: "bug 7", scenarios: ["play"])"#);
+    let subject = shuts_down();
+    subject.write("known.ron", format!("KnownFailures(version: 2, failures: [{entry}])"));
+    subject.explore_with(1, &[KNOWN, "--accept"]);
+    assert_contains(&subject.read("known.ron"), &[signature, "version: 4)"]);
+
+    subject.start();
+    subject.wavetank(&["run", "play.ron", KNOWN, "--accept"]);
+    let file = subject.read("known.ron");
+    assert!(!file.contains(signature) && file.contains(r#""play""#), "{file}");
+    assert_eq!(file.matches("bug 7").count(), 1, "{file}");
 }
 
 #[test]
@@ -134,9 +149,16 @@ fn an_entry_of_version_3_matches_what_it_matched() {
     let subject =
         with_causes(&[], fail, [r#"fail("ERROR violated term=3")"#, r#"fail("ERROR violated log=3")"#]);
     subject.write("known.ron", format!("KnownFailures(version: 3, failures: [(signature: {entry})])"));
-    subject.explore_with(1, &[KNOWN, "--accept"]);
-    assert_contains(&subject.read("known.ron"), &[entry, "violated term=*"]);
-    subject.with(r#"env: {"SECOND": "1"}"#).explore_with(1, &[KNOWN]).is_all_known();
+    subject.explore_with(1, &[KNOWN]).is_all_known();
+    let subject = subject.with(r#"env: {"SECOND": "1"}"#);
+    subject.explore_with(1, &[KNOWN]).is_all_known();
+
+    let after_other_error = entry.replace("no peer", "no port");
+    subject.write(
+        "known.ron",
+        format!("KnownFailures(version: 3, failures: [(signature: {after_other_error})])"),
+    );
+    subject.explore_with(1, &[KNOWN]).violates("Panic", &[]);
 }
 
 #[test]

@@ -22,13 +22,13 @@ fn a_loop_that_takes_locks_ends_at_the_same_count() {
 }
 
 #[test]
-fn another_loop_is_not_blamed_but_its_old_entry_matches() {
+fn another_loop_is_neither_blamed_nor_excused_by_an_old_entry() {
     let subject =
         program(&POLLS.replace("pthread_mutex_lock(&lock);", "")).prefixed("WAVETANK_ANSWER_SECONDS=1");
     subject.start().violates("Unsupported", &["cannot be interrupted", "run"]);
     let entry = r#"(signature: (check: "Panic", kind: "hung"), reason: "")"#;
     subject.write("known.ron", format!("KnownFailures(version: 2, failures: [{entry}])"));
-    subject.explore_with(1, &["--known=known.ron"]).is_all_known();
+    subject.explore_with(1, &["--known=known.ron"]).violates("Unsupported", &[]);
 }
 
 #[test]

@@ -4,8 +4,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 use wavetank_process::{
-    ClientId, RequestId,
-    log_line::Rules,
+    ClientId, LastOutput, RequestId,
     raft_core::{LogIndex, NodeId, Term},
 };
 
@@ -22,15 +21,12 @@ pub struct About {
     /// The client whose latest request is involved.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub client: Option<ClientId>,
-    /// How earlier releases described this violation, so that their files of known failures still match it.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub former: Option<Box<Self>>,
-    /// The same for the entries of version 3, if their texts differ.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub of_version_3: Option<Box<Self>>,
     /// What else tells this violation from similar ones, such as the templates of the lines before a crash.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub context: Option<Box<[String]>>,
+    /// What a crashed program has printed last. Entries of earlier versions are matched against it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub last_output: Option<Box<LastOutput>>,
     /// The interval in which a server has not done what it had to.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub overdue: Option<Box<Overdue>>,
@@ -119,18 +115,6 @@ pub struct Panicked {
 }
 
 impl About {
-    /// Describes a violation whose description has templates.
-    pub(crate) fn by_rules(describe: impl Fn(Rules) -> Self) -> Self {
-        let present = describe(Rules::Present);
-        let of_version_3 = Some(describe(Rules::Version3)).filter(|earlier| *earlier != present);
-        Self { of_version_3: of_version_3.map(Box::new), ..present }
-    }
-
-    /// Describes a history that is not linearizable. Earlier releases did not name the anomaly.
-    pub(crate) fn of_anomaly(anomaly: Option<&str>) -> Self {
-        Self { symptom: anomaly.map(Box::from), former: Some(Box::default()), ..Self::default() }
-    }
-
     /// Adds these servers.
     #[must_use]
     pub fn servers(mut self, servers: impl IntoIterator<Item = NodeId>) -> Self {

@@ -39,12 +39,8 @@ impl Cluster {
             (names::LIVENESS, _) => {
                 let stuck =
                     BTreeSet::from_iter(self.ids().filter_map(|server| stuck_thread(&mut self, server)));
-                let add_threads = |about: &mut About| {
-                    let context = about.context.take().into_iter().flatten();
-                    about.context = Some(context.chain(stuck.iter().cloned()).collect());
-                };
-                add_threads(about);
-                about.of_version_3.as_deref_mut().into_iter().for_each(add_threads);
+                let context = about.context.take().into_iter().flatten();
+                about.context = Some(context.chain(stuck).collect());
             }
             _ => (),
         }
@@ -70,7 +66,6 @@ fn reread(cluster: &mut Cluster, about: &mut About) {
     calm_down(cluster);
     let symptom = missed.as_ref().and_then(|missed| fate_of(cluster, missed));
 
-    about.former = Some(Box::new(About { state: Vec::new(), ..about.clone() }));
     about.symptom = symptom.map(Box::from).or(about.symptom.take());
     let doubt = symptom.is_none().then_some("later reads are inconclusive");
     about.context =

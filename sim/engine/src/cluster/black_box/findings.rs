@@ -3,7 +3,7 @@
 use wavetank_process::{
     Service,
     counter::{Caveat, Counter},
-    log_line::Rules,
+    log_line::template_of,
     raft_core::NodeId,
     service::{Call, Finding, plain_text},
     service_branches,
@@ -30,25 +30,19 @@ pub(super) fn doubt(reason: Caveat, world: &mut World) {
 
 /// A signature masks the numbers in a reason. But those in a name that the user has chosen do not vary.
 fn named(name: &str) -> About {
-    About::by_rules(|rules| named_by(rules, name))
-}
-
-fn named_by(rules: Rules, name: &str) -> About {
-    let context = (rules.template_of(name) != name).then(|| name.to_owned());
+    let context = (template_of(name) != name).then(|| name.to_owned());
     About { reason: Some(name.into()), context: Some(context.into_iter().collect()), ..About::default() }
 }
 
 pub(super) fn forbidden_line(server: NodeId, part: &str, line: &str, service: &Service, world: &mut World) {
-    let about = About::by_rules(|rules| {
-        let about = named_by(rules, part);
-        let context = about.context.iter().flatten().cloned().chain([rules.template_of(line)]).collect();
-        About {
-            kind: Some("forbidden-log".into()),
-            clause: Some(service.spell("no server logs a line that matches `ForbiddenLogs`").into()),
-            context: Some(context),
-            ..about
-        }
-    });
+    let about = named(part);
+    let context = about.context.iter().flatten().cloned().chain([template_of(line)]).collect();
+    let about = About {
+        kind: Some("forbidden-log".into()),
+        clause: Some(service.spell("no server logs a line that matches `ForbiddenLogs`").into()),
+        context: Some(context),
+        ..about
+    };
     let message = format!("{server} logs the forbidden text \"{part}\"\n  {line}");
     world.violate(names::ASSERTION, message, about.servers([server]));
 }

@@ -3,7 +3,7 @@
 //! The history is kept outside the processes, so no crash loses a part of it.
 
 use wavetank_process::{
-    Service,
+    Abort, Service,
     counter::Counter,
     raft_core::NodeId,
     service::{Arguments, Call, Ending, Function, OperationKind, Recorded, SETUP, STARTED},
@@ -56,7 +56,7 @@ pub(super) fn reserve(server: NodeId, bytes: usize, world: &mut World) -> bool {
     let has_room = world.service.history.bytes <= MAX_MIB << 20;
     if !has_room {
         let words = format!("records a value beyond the {MAX_MIB} MiB that a history may have. Record less");
-        let limit = Panic::Unsupported(words, None);
+        let limit = Panic::Aborted(Abort::Unsupported(words));
         world.violate(limit.check(), limit.message_for(server), limit.about());
     }
     has_room

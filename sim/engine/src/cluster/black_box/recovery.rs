@@ -1,8 +1,8 @@
 //! Decides whether a service has recovered, from its clients' answers and its statuses.
 
 use wavetank_process::{
-    LastError, Service,
-    log_line::{Rules, TIMEOUT, root_cause},
+    Abort, LastError, Service,
+    log_line::{TIMEOUT, root_cause, template_of},
     raft_core::{LogIndex, MemberChange, NodeId},
     service::{Arguments, Call, FINAL, Function, Objection, SETUP, STARTED},
     service_branches,
@@ -106,16 +106,16 @@ pub(super) fn check(cluster: &mut Cluster, demand: Demand, has_status: bool) {
         LastError::Exit(line) => Some(line),
         LastError::Call(_) => None,
     });
-    let about = About::by_rules(|rules| About {
+    let about = About {
         clause: Some(if indispensable.is_some() { FAILOVER_INVARIANT } else { INVARIANT }.into()),
         kind: Some(if indispensable.is_some() { Unsettled::NO_FAILOVER } else { kind }.into()),
         symptom: symptom(cluster, kind, has_status).map(Box::from),
-        error: root_error(cluster, &servers, rules).map(Box::from),
-        context: own_error(cluster, kind, &servers, rules).map(|error| [error].into()),
+        error: root_error(cluster, &servers).map(Box::from),
+        context: own_error(cluster, kind, &servers).map(|error| [error].into()),
         // Otherwise accepting this failure would hide every other outage.
         reason: last_exit.as_deref().map(Box::from),
         ..About::default()
-    });
+    };
     let mut details = String::new();
     let lost = cluster.lost_member().or(finally_lost);
     details.extend(lost.map(|lost| format!(", except that {lost} stays down")));
@@ -160,18 +160,15 @@ fn symptom(cluster: &Cluster, kind: &str, has_status: bool) -> Option<String> {
 }
 
 /// Returns the cause with which calls fail on the blamed servers, or on all members if none is blamed.
-fn root_error(cluster: &Cluster, blamed: &[NodeId], rules: Rules) -> Option<String> {
+fn root_error(cluster: &Cluster, blamed: &[NodeId]) -> Option<String> {
     let servers =
         if blamed.is_empty() { cluster.as_service().roster().intact_members() } else { blamed.to_vec() };
     let root = |server| match last_error(cluster, server)? {
-        LastError::Call(error) => Some(root_cause(&error, rules)),
+        LastError::Call(error) => Some(root_cause(&error)),
         LastError::Exit(_) => None,
     };
     // The result must not depend on which server has which error. A timeout says the least.
-    let rank = |root: &String| match rules {
-        Rules::Version3 => (false, root.clone()),
-        Rules::Present => (root == TIMEOUT, rules.template_of(root)),
-    };
+    let rank = |root: &String| (root == TIMEOUT, template_of(root));
     servers.into_iter().filter_map(root).min_by_key(rank)
 }
 
@@ -197,7 +194,7 @@ fn advice_on_timeout(cluster: &Cluster, kind: &str) -> Option<String> {
 
 /// Returns the template of the error with which that function keeps failing. Its beginning says which of the
 /// function's steps fails, so the root cause is not enough.
-fn own_error(cluster: &Cluster, kind: &str, blamed: &[NodeId], rules: Rules) -> Option<String> {
+fn own_error(cluster: &Cluster, kind: &str, blamed: &[NodeId]) -> Option<String> {
     let name = awaited_function(cluster, kind)?;
     // A prober that is refused calls other servers.
     let is_blamed = |call: &Call| {
@@ -210,7 +207,7 @@ fn own_error(cluster: &Cluster, kind: &str, blamed: &[NodeId], rules: Rules) -> 
     let mut calls = cluster.world.service.history.calls.iter();
     let last = calls
         .rfind(|it| it.arguments.name == name && it.has_returned() && !it.is_refused && is_blamed(it))?;
-    Some(format!("{name}: {}", rules.template_of(last.error.as_ref()?)))
+    Some(format!("{name}: {}", template_of(last.error.as_ref()?)))
 }
 
 fn last_error(cluster: &Cluster, server: NodeId) -> Option<LastError> {
@@ -252,7 +249,7 @@ pub(super) fn check_history(program: &dyn Implementation, service: &Service, wor
             world.violate(names::BROKEN_CHECK, message, About::default());
         }
         Some(Objection::NotRun(report)) => {
-            let problem = Panic::OfHost(service.spell("`Check`: ") + &report);
+            let problem = Panic::Aborted(Abort::Host(service.spell("`Check`: ") + &report));
             world.violate(problem.check(), problem.message_for("wavetank"), problem.about());
         }
     }

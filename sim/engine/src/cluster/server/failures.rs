@@ -94,13 +94,13 @@ impl SimulatedServer {
         world: &World,
         outputs: &mut Vec<Output>,
     ) -> Result<(), Panic> {
-        let has_left = self.may_exit(world) && matches!(&panic, Panic::Crashed(crash) if crash.has_exited);
-        let may_end = match &panic {
-            Panic::Unsupported(..) | Panic::OfHost(_) => false,
+        let has_left = self.may_exit(world) && panic.crash().is_some_and(|crash| crash.has_exited);
+        let may_end = match panic.crash() {
+            _ if panic.is_limitation() => false,
             _ if world.service.is_damaged(self.id) => true,
             // A hang or memory exhaustion is not an acceptable way to stop, except after an
             // operator error, when nothing is guaranteed.
-            Panic::Crashed(crash) if panics::exceeded_limit(crash).is_some() => self.is_mistaken(),
+            Some(crash) if panics::exceeded_limit(crash).is_some() => self.is_mistaken(),
             _ => self.has_seen_disk_error() || self.is_mistaken() || has_left,
         };
         if !may_end {

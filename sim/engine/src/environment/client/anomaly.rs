@@ -15,6 +15,17 @@ pub(crate) const UNKNOWN_VALUE: &str = "unknown-value";
 pub(super) const WRONG_READ: &str = "wrong-read";
 pub(super) const WRONG_WRITE_RESULT: &str = "wrong-write-result";
 
+/// The names of all anomalies.
+pub const ALL: [&str; 7] = [
+    STALE_READ,
+    LOST_WRITE,
+    APPLIED_TWICE,
+    REFUSED_WRITE_SEEN,
+    UNKNOWN_VALUE,
+    WRONG_READ,
+    WRONG_WRITE_RESULT,
+];
+
 type KvOperation = Operation<Command, Reply>;
 
 /// Returns the anomaly of an impossible answer, if that answer shows the value of one key.
