@@ -220,7 +220,7 @@ impl Failure {
         match &mut self {
             Self::Scenario(broken) => describe(&mut broken.case),
             Self::Mistake { case, .. } | Self::Script { case, .. } | Self::Unjudged { case, .. } => {
-                describe(case)
+                describe(case);
             }
             _ => (),
         }
