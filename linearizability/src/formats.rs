@@ -1,7 +1,6 @@
 //! Reads and writes history files. The supported formats are Jepsen histories, JSON lines, and
 //! reports from etcd's robustness tests.
 
-mod invisible;
 mod words;
 mod order;
 mod json;
@@ -15,9 +14,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::{
     hash::Members,
     history::{ClientId, History, OperationId, RecordError},
+    printable::{revealed, shorten},
 };
-#[doc(hidden)] // Internal.
-pub use invisible::invisible_in;
 pub use order::Order;
 
 /// An error returned when a file cannot be parsed as a history.
@@ -26,7 +24,7 @@ pub use order::Order;
 pub struct ReadError {
     /// The line number, starting at 1.
     pub line: u64,
-    /// The contents of the line, truncated if it is long.
+    /// The contents of the line, shortened if it is long. Invisible characters are escaped.
     pub text: String,
     /// The problem with the line.
     pub problem: ReadProblem,
@@ -217,18 +215,13 @@ pub enum Subject {
 /// The most characters of a file in an error.
 const SHOWN_CHARACTERS: usize = 200;
 
-/// A text, shortened for an error.
+/// A text as an error quotes it. An invisible character would make an invalid line look correct.
 fn shown(text: &str) -> String {
-    text.chars().take(SHOWN_CHARACTERS).collect()
+    revealed(&shorten(text, SHOWN_CHARACTERS))
 }
 
 impl ReadError {
-    fn new(line: u64, text: &str, mut problem: ReadProblem) -> Self {
-        if let ReadProblem::Syntax { expected } = &mut problem
-            && let Some(invisible) = invisible_in(text)
-        {
-            *expected = format!("{expected}; {invisible}");
-        }
+    fn new(line: u64, text: &str, problem: ReadProblem) -> Self {
         Self { line, text: shown(text), problem }
     }
 

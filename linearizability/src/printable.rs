@@ -30,6 +30,20 @@ pub fn is_obeyed(character: char) -> bool {
         || matches!(character, '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
+/// Returns `true` for a character outside ASCII that has no shape of its own, such as a no-break space.
+pub(crate) fn is_invisible(character: char) -> bool {
+    !character.is_ascii() && 1 < character.escape_debug().len()
+}
+
+/// Escapes the invisible characters in `text`, such as `\u{a0}`.
+pub fn revealed(text: &str) -> String {
+    let reveal = |character: char| match is_invisible(character) {
+        true => character.escape_unicode().to_string(),
+        false => character.to_string(),
+    };
+    text.chars().map(reveal).collect()
+}
+
 /// Formats a value as plain words, based on its `Debug` output. For example, `Enqueue("q", 5)`
 /// becomes `enqueue q, 5`.
 pub fn words(value: &impl Debug) -> String {

@@ -24,6 +24,14 @@ const METADATA_FIELDS: &str =
 const TIMEOUT_WORDS: &str = "timeout read write connect connection request response call operation socket client \
     the was has on after while awaiting headers exceeded expired canceled error errno urlopen";
 
+/// Keeps this many characters of a text, and marks it if there were more.
+pub fn shortened(text: &str, length: usize) -> String {
+    match text.char_indices().nth(length) {
+        Some((end, _)) => format!("{}…", &text[..end]),
+        None => text.to_owned(),
+    }
+}
+
 /// See the [module documentation](self).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogLine {

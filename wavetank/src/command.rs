@@ -20,7 +20,7 @@ mod exit;
 mod invocation;
 mod style;
 mod format;
-mod file_kind;
+mod ron_file;
 mod manual;
 mod mistake;
 mod output;

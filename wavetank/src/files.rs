@@ -2,7 +2,6 @@
 //! runs](saved) record one, and [HTML traces](page) display one. The [`mistake`] module reports
 //! errors in a file, with their location.
 
-pub(crate) mod text;
 pub(crate) mod io;
 pub(crate) mod lock;
 pub(crate) mod generated;

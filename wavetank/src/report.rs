@@ -12,9 +12,8 @@ pub(crate) use crate::run_summary::{counted, describe};
 pub(crate) use line::{Line, Tone, inert};
 pub(crate) use waits::waits;
 
-use std::mem;
-
-use wavetank_process::DeclarationSyntax;
+use textwrap::{Options, WordSplitter};
+use wavetank_process::{DeclarationSyntax, log_line};
 use wavetank_sim::{
     checking::{checks::Violation, invariants},
     cluster::{
@@ -310,21 +309,8 @@ fn story_line(level: Level, line: &story::Line<'_>) -> Vec<Line> {
     // The trace has limited the length of a log line already.
     let is_logged = line.event.is_some_and(|event| matches!(event.what, What::Logged { .. }));
     let most = if is_logged { usize::MAX } else { MAX_SENTENCE };
-    let mut rest = format!("{STORY_INDENT}{}", cut(&line.text, most));
-    let mut lines = Vec::new();
-    while WIDTH < rest.chars().count() {
-        let end = split_at_width(&mut rest);
-        lines.push(styled(mem::replace(&mut rest, format!("{CONTINUED_INDENT}{end}"))));
-    }
-    lines.push(styled(rest));
-    lines
-}
-
-/// Removes the words that do not fit into a line, and returns them.
-fn split_at_width(text: &mut String) -> String {
-    let limit = text.char_indices().nth(WIDTH).map_or(text.len(), |(place, _)| place);
-    let space = text[..limit].rfind(' ').filter(|space| WIDTH / 2 < *space);
-    text.split_off(space.unwrap_or(limit)).trim_start().to_owned()
+    let layout = layout(STORY_INDENT).subsequent_indent(CONTINUED_INDENT);
+    wrap(&cut(&line.text, most), layout).into_iter().map(styled).collect()
 }
 
 /// What the words of an outline mean, and those of the state.
@@ -354,19 +340,18 @@ pub(crate) fn in_one_line(text: &str) -> String {
 
 /// A line that goes on in further ones, if it is too long. These are indented.
 pub(crate) fn fitting(line: &Line) -> Vec<Line> {
-    let mut text = line.to_string();
-    let marked = line.marked.chars().count();
+    let text = line.to_string();
     if text.chars().count() <= WIDTH {
         return vec![line.clone()];
     }
-    let end = split_at_width(&mut text);
-    let first = match text.strip_prefix(&line.marked) {
-        Some(rest) => Line::new(line.tone, &line.marked, rest),
-        None => Line::new(line.tone, text, ""),
-    };
     // A row of a table goes on in its second column.
-    let indent = " ".repeat(if line.marked.ends_with(' ') { marked } else { 2 });
-    [first].into_iter().chain(wrapped(&format!("{indent}{end}")).into_iter().map(Line::plain)).collect()
+    let indent = " ".repeat(if line.marked.ends_with(' ') { line.marked.chars().count() } else { 2 });
+    let mut lines = wrap(&text, layout("").subsequent_indent(&indent)).into_iter();
+    let first = lines.next().map(|first| match first.strip_prefix(&line.marked) {
+        Some(rest) => Line::new(line.tone, &line.marked, rest),
+        None => Line::new(line.tone, first, ""),
+    });
+    first.into_iter().chain(lines.map(Line::plain)).collect()
 }
 
 /// A text that ends with a command. It is wrapped as a shell allows, so that it can be copied: with a
@@ -400,12 +385,9 @@ pub(crate) fn command(text: &str) -> Vec<Line> {
     lines.into_iter().map(Line::plain).collect()
 }
 
+/// A text on a single line of at most this many characters.
 pub(crate) fn cut(line: &str, most: usize) -> String {
-    let text = line.replace('\n', " ");
-    match text.char_indices().nth(most) {
-        Some(_) => text.chars().take(most - 2).chain(" …".chars()).collect(),
-        None => text,
-    }
+    log_line::shortened(&line.replace('\n', " "), most - 1)
 }
 
 /// A text, wrapped.
@@ -421,41 +403,24 @@ pub(crate) fn indented(text: &str) -> Vec<Line> {
 /// A text in lines of at most [`WIDTH`] characters. All lines are indented like the first one.
 fn wrapped(text: &str) -> Vec<String> {
     let (indent, text) = text.split_at(text.len() - text.trim_start().len());
-    let mut lines = Vec::<String>::new();
-    for line in wrapped_behind(indent, text) {
-        if line.chars().count() <= WIDTH {
-            lines.push(line);
-            continue;
-        }
-        // A word is longer than a line, such as a program's answer in JSON. It begins on the line before.
-        let before = lines.pop().map(|before| format!("{} ", before.trim_start())).unwrap_or_default();
-        let letters = before.chars().chain(line.trim_start().chars()).collect::<Vec<_>>();
-        let width = WIDTH.saturating_sub(indent.len()).max(WIDTH / 2);
-        let mut rest = &letters[..];
-        while !rest.is_empty() {
-            // A list of names is broken after a comma.
-            let comma = rest.get(..width).and_then(|part| part.iter().rposition(|letter| *letter == ','));
-            let length = comma.filter(|comma| width / 2 <= *comma).map_or(width, |comma| comma + 1);
-            let (part, after) = rest.split_at(if rest.len() <= width { rest.len() } else { length });
-            lines.push(format!("{indent}{}", String::from_iter(part)));
-            rest = after;
-        }
-    }
-    lines
+    wrap(text, layout(indent))
 }
 
 /// A text in lines that all begin with `start`. Words stay whole, even if they are longer than a line.
 pub(crate) fn wrapped_behind(start: &str, text: &str) -> Vec<String> {
-    let mut lines = vec![start.to_owned()];
-    for word in text.split(' ') {
-        let line = lines.last_mut().expect("there is one");
-        match line.chars().count() + word.chars().count() {
-            _ if line == start => line.push_str(word),
-            length if length < WIDTH => *line += &format!(" {word}"),
-            _ => lines.push(format!("{start}{word}")),
-        }
-    }
-    lines
+    wrap(text, layout(start).break_words(false))
+}
+
+/// Lines that all begin with `start`. They do not end at hyphens, which are part of names and options.
+fn layout(start: &str) -> Options<'_> {
+    Options::new(WIDTH)
+        .initial_indent(start)
+        .subsequent_indent(start)
+        .word_splitter(WordSplitter::NoHyphenation)
+}
+
+fn wrap(text: &str, layout: Options<'_>) -> Vec<String> {
+    textwrap::wrap(text, layout).into_iter().map(String::from).collect()
 }
 
 impl<'a> Drawing<'a> {

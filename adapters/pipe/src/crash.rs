@@ -15,11 +15,10 @@ use std::collections::BTreeSet;
 
 use wavetank_process::{
     CrashInfo, LastOutput,
-    log_line::{names_assertion, template_of},
+    log_line::{names_assertion, shortened, template_of},
 };
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::text::shortened;
 pub(crate) use go_stack::running_functions;
 use messages::Messages;
 pub use messages::{LAST_MOMENT, PrintedLine, has_uncaught, thread_panic};

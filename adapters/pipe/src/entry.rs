@@ -4,10 +4,7 @@ use bytes::Bytes;
 use raft_core::{ConfChange, Entry, Payload, Term};
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    members::JsonChange,
-    text::{from_text, to_text},
-};
+use crate::members::JsonChange;
 
 /// An entry of the log.
 #[derive(Debug, Serialize, Deserialize)]
@@ -26,7 +23,7 @@ impl From<&Entry> for JsonEntry {
             Payload::ConfChange(change) => Some((&**change).into()),
             Payload::Noop | Payload::Command(_) => None,
         };
-        Self { term: term.0, command: payload.command().map(|command| to_text(command)), change }
+        Self { term: term.0, command: payload.command().map(hex::encode), change }
     }
 }
 
@@ -37,8 +34,8 @@ impl JsonEntry {
             return Err("a log entry has term 0, but terms start at 1".to_owned());
         }
         let command = |text: String| {
-            let bytes = from_text(&text);
-            bytes.ok_or_else(|| format!("the log contains the command {text:?}, which was never proposed"))
+            hex::decode(&text)
+                .map_err(|_| format!("the log contains the command {text:?}, which was never proposed"))
         };
         let payload = match (self.command, self.change) {
             (Some(_), Some(_)) => return Err("an entry cannot have both `command` and `change`".to_owned()),

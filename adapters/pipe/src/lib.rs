@@ -10,7 +10,6 @@
 #![expect(missing_docs, reason = "the crate is internal, and obvious names need none")]
 
 // The lines.
-mod text;
 mod members;
 mod entry;
 mod declaration;

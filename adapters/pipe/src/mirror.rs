@@ -17,7 +17,6 @@ use crate::{
     reads::OpenReads,
     snapshots::ServerSnapshots,
     store::StoreSizes,
-    text::from_text,
     writes::PendingWrites,
     wrong::WrongAnswer,
 };
@@ -277,9 +276,8 @@ impl Mirror {
     }
 
     fn refuse_late(&mut self, command: &str) -> Result<(), String> {
-        let bytes = from_text(command);
-        let bytes =
-            bytes.ok_or_else(|| format!("`refused` contains {command:?}, which was never proposed"))?;
+        let bytes = hex::decode(command)
+            .map_err(|_| format!("`refused` contains {command:?}, which was never proposed"))?;
         self.undrained.refused.push(bytes.into());
         Ok(())
     }

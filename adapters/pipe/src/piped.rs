@@ -26,7 +26,6 @@ use crate::{
     mirror::Mirror,
     program::Program,
     rendering,
-    text::to_text,
     trial::{declared_by, try_out},
 };
 
@@ -202,7 +201,7 @@ impl Adapter for Piped {
     }
 
     fn propose(&mut self, command: Bytes) -> Result<(), Refusal> {
-        let refusal = self.do_or_refuse(&ProgramInput::Propose(&to_text(&command)));
+        let refusal = self.do_or_refuse(&ProgramInput::Propose(&hex::encode(&command)));
         refusal.map_err(|_| self.not_leader())
     }
 

@@ -18,12 +18,11 @@ use std::{cell::RefCell, mem, num::NonZeroU64, rc::Rc, time::Duration};
 
 use litemap::LiteMap;
 use raft_core::NodeId;
-use wavetank_process::{Abort, CrashInfo, logging};
+use wavetank_process::{Abort, CrashInfo, log_line::shortened, logging};
 
 use crate::{
     answer::ProgramAnswer,
     input::{ProgramInput, StartInput},
-    text::shortened,
 };
 pub use aliases::{command_line, start_as};
 pub use answerers::answers_with_open;

@@ -1,9 +1,8 @@
 //! Renders a program's messages as trace lines.
 
 use serde_json::{Map, Value};
+use wavetank_process::log_line::shortened;
 use wavetank_process::message::MIN_COMMAND_BYTES;
-
-use crate::text::{from_text, shortened};
 
 /// Renders the bytes of a command.
 type Command<'c> = &'c dyn Fn(&[u8]) -> String;
@@ -70,10 +69,12 @@ fn value(content: &Value, command: Command<'_>) -> String {
     match content {
         Value::Null => "none".to_owned(),
         Value::Bool(_) | Value::Number(_) => content.to_string(),
-        Value::String(text) => match from_text(text).filter(|bytes| MIN_COMMAND_BYTES <= bytes.len()) {
-            Some(bytes) => command(&bytes),
-            None => shortened(text, SHOWN),
-        },
+        Value::String(text) => {
+            match hex::decode(text).ok().filter(|bytes| MIN_COMMAND_BYTES <= bytes.len()) {
+                Some(bytes) => command(&bytes),
+                None => shortened(text, SHOWN),
+            }
+        }
         Value::Array(elements) => {
             let texts = elements.iter().map(|element| value(element, command));
             format!("[{}]", texts.collect::<Vec<_>>().join(", "))

@@ -23,10 +23,7 @@ use std::{
 
 use serde::Deserialize;
 
-use super::{
-    Contents, Order, ReadError, ReadProblem, Recording,
-    json::{JsonValues, Object},
-};
+use super::{Contents, Order, ReadError, ReadProblem, Recording, json};
 use crate::{
     history::{ClientId, History},
     specifications::etcd::{Action, Condition, Entry, Found, Input, Output, Range},
@@ -64,8 +61,8 @@ struct Asked {
 
 /// Returns `true` if `text` is a file from an etcd robustness report.
 pub fn is_report(text: &str) -> bool {
-    let first = JsonValues::new(text).next::<Object>(&mut Contents::default());
-    let has = |names: [&str; 2]| matches!(&first, Ok(Some((_, object))) if names.iter().all(|name| object.contains_key(*name)));
+    let Some(first) = json::first_object(text) else { return false };
+    let has = |names: [&str; 2]| names.iter().all(|name| first.contains_key(*name));
     has(["Input", "Call"]) || has(["Request", "Responses"])
 }
 
@@ -78,7 +75,7 @@ impl Report {
     pub fn add(&mut self, text: &str) -> Result<(), ReadError> {
         self.contents.lines += text.lines().count() as u64;
         let mut contents = mem::take(&mut self.contents);
-        let read = JsonValues::read(text, &mut contents, |contents, line, object: serde_json::Value| {
+        let read = json::read(text, &mut contents, |contents, line, object: serde_json::Value| {
             let added = if object.get("Responses").is_some() {
                 read_object(object).map(|watch| self.watch(watch))
             } else {

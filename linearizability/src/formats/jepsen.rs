@@ -177,28 +177,23 @@ pub fn read_queues_as(
     recorder::read(text, reading, objects::QueueEvents)
 }
 
-/// Decodes a log that is not entirely valid UTF-8. Such logs occur because Java writes messages in
-/// the system's code page.
+/// Checks a log in which invalid bytes were replaced by U+FFFD. Such logs occur because Java writes
+/// messages in the system's code page.
 ///
 /// # Errors
-/// Returns an error if the key or value of an operation contains invalid bytes, because different
+/// Returns an error if the key or value of an operation had invalid bytes, because different
 /// values could then compare as equal. Also returns an error for the first event that cannot be
 /// parsed.
-pub fn decode(bytes: &[u8]) -> Result<String, ReadError> {
-    let text = String::from_utf8_lossy(bytes)
-        .trim_start_matches('\u{feff}')
-        .replace("\r\n", "\n")
-        .replace('\r', "\n");
+pub fn check_replacements(text: &str) -> Result<(), ReadError> {
     let is_damaged = |value: &super::edn::Value<'_>| value.to_string().contains(char::REPLACEMENT_CHARACTER);
-    scan::scan(&text, &mut Contents::default(), &mut |event| {
+    scan::scan(text, &mut Contents::default(), &mut |event| {
         // The value of a failure may be a message.
         let counts = event.process != event::Process::Nemesis && matches!(&*event.kind, "invoke" | "ok");
         if counts && event.key.iter().chain([&event.value]).any(is_damaged) {
             return Err(ReadProblem::expected("keys and values in UTF-8"));
         }
         Ok(())
-    })?;
-    Ok(text)
+    })
 }
 
 /// Returns the error to report for a lease history, which Jepsen's format cannot represent.

@@ -1,204 +1,141 @@
-//! Parses a sequence of JSON values. The values may be written one per line, span several lines,
-//! follow each other directly, or be wrapped in an array.
+//! Parses a sequence of JSON values, which follow each other or are wrapped in an array.
 
-use serde::de::DeserializeOwned;
-use serde_json::Deserializer;
+use std::fmt;
 
-use super::{CUT_OFF, Contents, ReadError, ReadProblem, UNCLOSED, shown, words::event_in};
+use serde::{
+    Deserializer as _,
+    de::{DeserializeOwned, SeqAccess, Visitor},
+};
+use serde_json::{Deserializer, value::RawValue};
 
-const HEADING: &str = "a line before the first event";
-
-/// An iterator over the values of a text.
-#[derive(Debug)]
-pub(super) struct JsonValues<'a> {
-    text: &'a str,
-    /// The number of bytes that were read.
-    position: usize,
-    /// The line at that position, from 1.
-    line: u64,
-    place: Place,
-    /// The number of values that were read.
-    taken: u64,
-}
-
-/// The position of the next value.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Place {
-    /// Not in an array.
-    Alone,
-    /// First in an array.
-    First,
-    /// In an array, after another value and a comma.
-    Behind,
-    /// After the end of the array, where nothing may follow.
-    Closed,
-}
+use super::{CUT_OFF, Contents, ReadError, ReadProblem, UNCLOSED, shown};
 
 /// An object of JSON.
 pub(super) type Object = serde_json::Map<String, serde_json::Value>;
 
-/// The most lines of a heading.
-const MAX_HEADING_LINES: usize = 20;
+/// Collects the text of each value. It keeps those before an error, since a file may be cut off.
+#[derive(Default)]
+struct Parts<'a>(Vec<&'a str>);
 
-/// The length of the heading in bytes: the lines before the first value. They can be part of
-/// neither a value nor an event in words.
-fn heading(text: &str) -> usize {
-    let mut bytes = 0;
-    for line in text.split_inclusive('\n').take(MAX_HEADING_LINES) {
-        if line.trim_start().starts_with(['{', '[']) {
-            return bytes;
+impl<'a> Parts<'a> {
+    fn add_all(&mut self, text: &'a str) -> serde_json::Result<()> {
+        let mut parser = Deserializer::from_str(text);
+        if text.trim_start().starts_with('[') {
+            parser.deserialize_seq(self)?;
+            return parser.end();
         }
-        if line.contains(['{', '}', '"']) || event_in(line).is_some() {
-            return 0;
-        }
-        bytes += line.len();
-    }
-    0
-}
-
-/// Whether a text consists of JSON objects, perhaps after a heading.
-pub(super) fn is_json(text: &str) -> bool {
-    let text = text[heading(text)..].trim_start();
-    let object = text.strip_prefix('[').unwrap_or(text).trim_start().strip_prefix('{');
-    object.is_some_and(|object| object.trim_start().starts_with('"'))
-}
-
-impl<'a> JsonValues<'a> {
-    pub(super) fn new(text: &'a str) -> Self {
-        let mut values = Self { text, position: 0, line: 1, place: Place::Alone, taken: 0 };
-        values.pass(heading(text));
-        values.skip_blanks();
-        if values.take('[') {
-            values.place = Place::First;
-        }
-        values
-    }
-
-    /// Calls a function with every value of a text, and the line in which the value begins.
-    pub(super) fn read<T: DeserializeOwned>(
-        text: &'a str,
-        contents: &mut Contents,
-        mut record: impl FnMut(&mut Contents, u64, T) -> Result<(), ReadProblem>,
-    ) -> Result<(), ReadError> {
-        let mut values = Self::new(text);
-        values.leave_out_heading(contents);
-        while let Some((line, value)) = values.next(contents)? {
-            record(contents, line, value).map_err(|problem| ReadError::at(text, line, problem))?;
+        for value in parser.into_iter::<&RawValue>() {
+            self.0.push(value?.get());
         }
         Ok(())
     }
+}
 
-    /// Records the heading as left out. Call this before any value is read.
-    fn leave_out_heading(&self, contents: &mut Contents) {
-        let lines = (1..).zip(self.text[..self.position].lines()).filter(|(_, line)| !line.trim().is_empty());
-        lines.filter(|(_, line)| line.trim() != "[").for_each(|(line, _)| contents.leave_out(HEADING, line));
+impl<'a> Visitor<'a> for &mut Parts<'a> {
+    type Value = ();
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("an array")
     }
 
-    /// Reads the next value. Returns it with the line in which it begins. A value is left out if the
-    /// text ends within it, and in the middle of a line.
-    pub(super) fn next<T: DeserializeOwned>(
-        &mut self,
-        contents: &mut Contents,
-    ) -> Result<Option<(u64, T)>, ReadError> {
-        self.skip_blanks();
-        if self.is_at_end(contents)? {
-            return Ok(None);
+    fn visit_seq<A: SeqAccess<'a>>(self, mut array: A) -> Result<(), A::Error> {
+        while let Some(value) = array.next_element::<&RawValue>()? {
+            self.0.push(value.get());
         }
-        let line = self.line;
-        let rest = &self.text[self.position..];
-        let mut stream = Deserializer::from_str(rest).into_iter::<T>();
-        match stream.next() {
-            Some(Ok(value)) => {
-                self.pass(stream.byte_offset());
-                self.taken += 1;
-                if self.place == Place::First {
-                    self.place = Place::Behind;
-                }
-                Ok(Some((line, value)))
-            }
-            Some(Err(error)) if error.is_eof() && is_cut_off(self.text) => {
-                self.position = self.text.len();
-                contents.leave_out(CUT_OFF, line);
-                Ok(None)
-            }
-            Some(Err(error)) => Err(self.error(&error)),
-            None => Ok(None),
-        }
+        Ok(())
     }
+}
 
-    /// Whether there are no more values. In an array, this also reads the comma between two values.
-    fn is_at_end(&mut self, contents: &mut Contents) -> Result<bool, ReadError> {
-        if self.place == Place::Alone {
-            if 0 < self.taken && self.take(',') {
-                self.skip_blanks();
-            }
-            return Ok(self.position == self.text.len());
-        }
-        let has_comma = self.place == Place::Behind && self.take(',');
-        self.skip_blanks();
-        // A comma after the last value is accepted: people leave one when they delete the value
-        // after it.
-        if self.place != Place::Closed && self.take(']') {
-            self.place = Place::Closed;
-            self.skip_blanks();
-        }
-        let is_over = self.position == self.text.len();
-        let expected = match self.place {
-            Place::Closed if is_over => return Ok(true),
-            Place::Closed => "no more input after the array",
-            _ if is_over && is_cut_off(self.text) => {
-                contents.leave_out(UNCLOSED, self.line);
-                return Ok(true);
-            }
-            _ if !is_over && (has_comma || self.place == Place::First) => return Ok(false),
-            _ => "a `,` or the closing `]` of the array",
-        };
-        Err(ReadError::at(self.text, self.line, ReadProblem::expected(expected)))
-    }
+/// Returns the text from its first value on.
+fn from_first_value(text: &str) -> &str {
+    let text = text.trim_start();
+    text.strip_prefix('[').unwrap_or(text).trim_start()
+}
 
-    fn take(&mut self, character: char) -> bool {
-        let is_next = self.text[self.position..].starts_with(character);
-        self.position += if is_next { character.len_utf8() } else { 0 };
-        is_next
-    }
+/// Whether a text begins with a JSON object.
+pub(super) fn is_json(text: &str) -> bool {
+    from_first_value(text).strip_prefix('{').is_some_and(|object| object.trim_start().starts_with('"'))
+}
 
-    fn skip_blanks(&mut self) {
-        let rest = &self.text[self.position..];
-        self.pass(rest.len() - rest.trim_start().len());
-    }
+pub(super) fn first_object(text: &str) -> Option<Object> {
+    take_object(&mut from_first_value(text)).ok()
+}
 
-    fn pass(&mut self, bytes: usize) {
-        let passed = &self.text.as_bytes()[self.position..self.position + bytes];
-        self.line += passed.iter().filter(|byte| **byte == b'\n').count() as u64;
-        self.position += bytes;
-    }
+/// Returns the values before the first error.
+pub(super) fn values<T: DeserializeOwned>(text: &str) -> impl Iterator<Item = T> {
+    let mut parts = Parts::default();
+    _ = parts.add_all(text);
+    parts.0.into_iter().map_while(|part| serde_json::from_str(part).ok())
+}
 
-    /// An error of the JSON parser, with its place in the whole text.
-    fn error(&self, error: &serde_json::Error) -> ReadError {
-        let message = error.to_string();
-        let message = shown(message.split(" at line ").next().unwrap_or_default());
-        let before = self.text[..self.position].rfind('\n').map_or(0, |end| end + 1);
-        let indented = self.text[before..self.position].chars().count();
-        let (line, column) = match (error.line() as u64, error.column()) {
-            (0 | 1, column) => (self.line, if column == 0 { 0 } else { column + indented }),
-            (line, column) => (self.line + line - 1, column),
-        };
-        if error.column() == 0 && 1 < error.line() && message.starts_with("control character") {
-            // A string goes on after the end of its line: its writer was stopped, and started again.
-            let expected = "a complete event, but this line is cut off";
-            return ReadError::at(self.text, line - 1, ReadProblem::expected(expected));
-        }
-        // An error about the value as a whole has no column.
-        let place = if 0 < column { format!(", column {column}") } else { String::new() };
-        let text = self.text.lines().nth(line as usize - 1).unwrap_or_default();
-        let quotes = if text.contains(['“', '”']) {
-            "; replace the “curly” quotes with \"straight\" ones"
-        } else {
-            ""
-        };
-        let expected = format!("a JSON event ({message}{place}{quotes})");
-        ReadError::new(line, text, ReadProblem::Syntax { expected })
+/// A position in a text.
+#[derive(Clone, Copy)]
+struct Position {
+    offset: usize,
+    /// From 1.
+    line: u64,
+}
+
+impl Position {
+    const START: Self = Self { offset: 0, line: 1 };
+
+    /// Moves forward to where this part of the text begins.
+    fn advance_to(&mut self, part: &str, text: &str) {
+        let offset = part.as_ptr().addr() - text.as_ptr().addr();
+        self.line += text[self.offset..offset].matches('\n').count() as u64;
+        self.offset = offset;
     }
+}
+
+/// Calls a function with every value of a text, and the line in which the value begins. The last value is
+/// left out if the text ends within it, and in the middle of a line.
+pub(super) fn read<T: DeserializeOwned>(
+    text: &str,
+    contents: &mut Contents,
+    mut record: impl FnMut(&mut Contents, u64, T) -> Result<(), ReadProblem>,
+) -> Result<(), ReadError> {
+    let mut parts = Parts::default();
+    let ending = parts.add_all(text);
+    let mut position = Position::START;
+    let mut unread = from_first_value(text);
+    for part in parts.0 {
+        position.advance_to(part, text);
+        let value = serde_json::from_str(part).map_err(|error| placed(&error, position, text))?;
+        record(contents, position.line, value)
+            .map_err(|problem| ReadError::at(text, position.line, problem))?;
+        unread = &text[position.offset + part.len()..];
+    }
+    let Err(error) = ending else { return Ok(()) };
+    if !(error.is_eof() && is_cut_off(text)) {
+        return Err(placed(&error, Position::START, text));
+    }
+    let unfinished = unread.trim_start_matches(|letter: char| letter == ',' || letter.is_whitespace());
+    position.advance_to(unfinished, text);
+    contents.leave_out(if unfinished.is_empty() { UNCLOSED } else { CUT_OFF }, position.line);
+    Ok(())
+}
+
+/// The parser's message without its position, which it offers no other way to omit.
+fn message_of(error: &serde_json::Error) -> String {
+    let message = error.to_string();
+    let position = format!(" at line {} column {}", error.line(), error.column());
+    shown(message.strip_suffix(&position).unwrap_or(&message))
+}
+
+/// Places an error in the whole text. The parser has counted from `start`.
+fn placed(error: &serde_json::Error, start: Position, text: &str) -> ReadError {
+    let message = message_of(error);
+    let line = start.line + error.line().saturating_sub(1) as u64;
+    let start_of_line = text[..start.offset].rfind('\n').map_or(0, |end| end + 1);
+    let (line, place) = match (error.line(), error.column()) {
+        // The error is about the value as a whole.
+        (0 | 1, 0) => (line, String::new()),
+        // The parser has just passed a line break, for example in a string that a stopped writer never closed.
+        (_, 0) => (line - 1, ", at the end of the line".to_owned()),
+        (1, column) => (line, format!(", column {}", start.offset - start_of_line + column)),
+        (_, column) => (line, format!(", column {column}")),
+    };
+    ReadError::at(text, line, ReadProblem::Syntax { expected: format!("a JSON event ({message}{place})") })
 }
 
 /// Reads the object with which a text begins.
@@ -211,9 +148,7 @@ pub(super) fn take_object(rest: &mut &str) -> Result<Object, ReadProblem> {
         }
         Some(Err(error)) => {
             *rest = if error.is_eof() { "" } else { *rest };
-            let message = error.to_string();
-            let message = shown(message.split(" at line ").next().unwrap_or_default());
-            Err(ReadProblem::Syntax { expected: format!("a JSON event ({message})") })
+            Err(ReadProblem::Syntax { expected: format!("a JSON event ({})", message_of(&error)) })
         }
         None => Err(ReadProblem::expected("a JSON event")),
     }
@@ -228,41 +163,51 @@ pub(super) fn is_cut_off(text: &str) -> bool {
 mod tests {
     use super::*;
 
-    fn all(text: &str) -> Result<Vec<(u64, u64)>, String> {
-        let (mut values, mut contents) = (JsonValues::new(text), Contents::default());
+    /// Returns each value with its line, and the line of what was left out.
+    fn all(text: &str) -> Result<(Vec<(u64, u64)>, Vec<(u64, &'static str)>), ReadError> {
+        let mut contents = Contents::default();
         let mut found = Vec::new();
-        while let Some(value) = values.next(&mut contents).map_err(|error| error.to_string())? {
-            found.push(value);
-        }
-        found.extend(contents.left_out.iter().map(|cut_off| (cut_off.first_line, u64::MAX)));
-        Ok(found)
+        read(text, &mut contents, |_, line, value| {
+            found.push((line, value));
+            Ok(())
+        })?;
+        Ok((found, contents.left_out.iter().map(|it| (it.first_line, it.what)).collect()))
     }
 
     #[test]
     fn values_may_stand_in_lines_or_in_an_array() {
-        for text in ["1\n2 \n\n", "[1,\n2]\n", "[1\n, 2\n, ]", "1\n2", "1,\n2,\n", "two numbers:\n[1,\n2]"] {
-            assert_eq!(
-                all(text).unwrap().iter().map(|(_, value)| *value).collect::<Vec<_>>(),
-                [1, 2],
-                "{text}"
-            );
+        for text in ["1\n2 \n\n", "[1,\n2]\n", "[1\n, 2\n]", "1\n2"] {
+            assert_eq!(all(text), Ok((vec![(1, 1), (2, 2)], vec![])), "{text}");
         }
-        // An array that is not closed is cut off.
-        assert_eq!(
-            all(" [ 1 ,\n 2").unwrap().iter().map(|(_, value)| *value).collect::<Vec<_>>(),
-            [1, 2, u64::MAX]
-        );
-        // An array that is not closed is noted as cut off.
-        assert_eq!(all(" [ 1 ,\n 2"), Ok(vec![(1, 1), (2, 2), (2, u64::MAX)]));
-        assert_eq!(all("\n [\n1,\n\n2]"), Ok(vec![(3, 1), (5, 2)]));
-        assert_eq!([all(""), all("[]"), all("[ ]\n")], [Ok(vec![]), Ok(vec![]), Ok(vec![])]);
+        assert_eq!(all("\n [\n1,\n\n2]").unwrap().0, [(3, 1), (5, 2)]);
+        for text in ["", "[]", "[ ]\n"] {
+            assert_eq!(all(text), Ok((vec![], vec![])), "{text}");
+        }
     }
 
     #[test]
-    fn separators_between_values_are_validated() {
-        for (text, line) in [("[1 2]", 1), ("[1,\n2\n", 3), ("[1]\n3", 2), ("[1]]", 1), ("[\n", 2)] {
-            let error = all(text).expect_err(text);
-            assert!(error.starts_with(&format!("line {line}: ")), "{text}: {error}");
+    fn the_end_of_a_text_that_is_cut_off_is_left_out() {
+        assert_eq!(all(" [ 1 ,\n 2"), Ok((vec![(1, 1), (2, 2)], vec![(2, UNCLOSED)])));
+        for text in ["1\n\n{\"a\":\n", "[1,\n\n{\"a\":\n"].map(|text| format!("{text}3")) {
+            assert_eq!(all(&text), Ok((vec![(1, 1)], vec![(3, CUT_OFF)])), "{text}");
+        }
+    }
+
+    #[test]
+    fn an_error_names_its_line() {
+        for (text, line) in [
+            ("[1 2]", 1),
+            ("[1,\n2\n", 2),
+            ("[1]\n3", 2),
+            ("[1]]", 1),
+            ("[\n", 1),
+            ("1\n2,\n3\n", 2),
+            ("[1,\n2,\n]", 3),
+            ("numbers:\n1\n", 1),
+            ("1\n\"cut\n2\n", 2),
+            ("1\n\n true\n", 3),
+        ] {
+            assert_eq!(all(text).expect_err(text).line, line, "{text}");
         }
     }
 }

@@ -25,7 +25,7 @@
 //!
 //! Blank lines are skipped.
 
-use std::{io, iter};
+use std::io;
 
 use serde::{
     Deserialize, Deserializer, Serialize,
@@ -33,10 +33,7 @@ use serde::{
 };
 use serde_json::Value;
 
-use super::{
-    Contents, ReadError, ReadProblem, Recording, Subject,
-    json::{JsonValues, is_json},
-};
+use super::{Contents, ReadError, ReadProblem, Recording, Subject, json};
 use crate::{
     hash::Lookup,
     history::{ClientId, Ending, EventKind, History, Note, Operation, OperationId, RecordError},
@@ -174,20 +171,19 @@ where
 {
     let (mut history, mut contents) = (History::default(), Contents::of(text));
     let mut names = Lookup::default();
-    JsonValues::read(text, &mut contents, |_, _, event| record(&mut history, &mut names, &can_have, event))?;
+    json::read(text, &mut contents, |_, _, event| record(&mut history, &mut names, &can_have, event))?;
     Recording::new(history, contents)
 }
 
 /// Returns `true` if `text` starts like a file in this format. The file may still contain errors.
 pub fn is_history(text: &str) -> bool {
-    is_json(text)
+    json::is_json(text)
 }
 
 /// Infers from the first request which kind of object a history operates on.
 pub fn subject(text: &str) -> Subject {
-    let (mut values, mut contents) = (JsonValues::new(text), Contents::default());
-    let mut events = iter::from_fn(|| values.next::<Value>(&mut contents).ok()?);
-    let Some((_, event)) = events.find(|(_, event)| event["event"] == "invoke") else { return Subject::Map };
+    let mut events = json::values::<Value>(text);
+    let Some(event) = events.find(|event| event["event"] == "invoke") else { return Subject::Map };
     let input = &event["input"];
     let name = input.as_object().and_then(|input| input.keys().next()).map(String::as_str);
     match name.or(input.as_str()) {

@@ -12,7 +12,7 @@ use wavetank_process::BlackBox as _;
 use wavetank_service::{BinaryService, FileHash, Problem, ServiceFile};
 use wavetank_sim::cluster::implementation::UPGRADED_TO;
 
-use super::{duration::parse_duration, file_kind::FileKind, mistake::Mistake, programs};
+use super::{duration::parse_duration, mistake::Mistake, programs, ron_file::RonFile};
 use crate::files::{
     io,
     mistake::{self, Place},
@@ -41,8 +41,8 @@ pub(super) fn is_service_file(name: &str, is_implementation: bool) -> bool {
     if !has_extension(name) || !path.is_file() {
         return is_implementation && has_extension(name) && programs::is_missing_path(name);
     }
-    let kind = io::read(path, MAX_BYTES).ok().and_then(|text| FileKind::guess(&text));
-    kind.map_or(is_implementation && !programs::is_executable(path), |kind| kind == FileKind::Service)
+    let kind = io::read(path, MAX_BYTES).ok().and_then(|text| RonFile::of(&text));
+    kind.map_or(is_implementation && !programs::is_executable(path), |kind| kind == RonFile::Service)
 }
 
 fn read(path: &str) -> Result<BinaryService, Mistake> {

@@ -14,15 +14,15 @@ use std::{
 use clap::{Args, ValueEnum};
 use linearizability::{
     Budget, Verdict,
-    formats::{ReadError, ReadProblem, Subject, invisible_in, jepsen, json_lines},
+    formats::{ReadError, ReadProblem, Subject, jepsen, json_lines},
     printable::printable,
 };
+use wavetank_process::log_line::shortened;
 use wavetank_sim::limits::stopwatch::Stopwatch;
 
 use super::{
     duration::parse_duration,
     exit::{Exit, exit_codes},
-    file_kind::FileKind,
     files::{self, OutputKind},
     format::Format,
     input::parse_count,
@@ -227,12 +227,8 @@ fn check_file(arguments: &Arguments, path: &Path, output: &mut Output) -> Result
         return Err(Mistake::new(format!("{} is empty", files[0].display())));
     }
     let format = arguments.format.or_else(|| Format::recognise(&files[0], text)).ok_or_else(|| {
-        let advice = FileKind::guess(text).map(FileKind::advice);
-        let problem = format!("cannot detect the format of {}{}", path.display(), invisible(text));
-        Mistake::with_advice(
-            problem,
-            advice.as_deref().unwrap_or("specify it with --format jepsen or json-lines"),
-        )
+        let problem = format!("cannot detect the format of {}{}", path.display(), beginning(text));
+        Mistake::with_advice(problem, "if it is a history, specify --format jepsen or json-lines")
     })?;
     let seen = match format {
         Format::Jepsen => jepsen::subject(text),
@@ -244,11 +240,11 @@ fn check_file(arguments: &Arguments, path: &Path, output: &mut Output) -> Result
     task.judge(subject, output)
 }
 
-/// The end of a message about a whole file: where it has a character that its reader cannot see.
-fn invisible(text: &str) -> String {
-    let mut lines = text.lines().zip(1..);
-    let found = lines.find_map(|(line, number)| Some(format!("; on line {number}, {}", invisible_in(line)?)));
-    found.unwrap_or_default()
+/// The end of a message about a whole file. It shows if the file is of another kind, or in another encoding.
+fn beginning(text: &str) -> String {
+    const SHOWN_CHARACTERS: usize = 60;
+    let first_line = text.lines().find(|line| !line.trim().is_empty()).unwrap_or_default();
+    format!("; the file begins with {:?}", shortened(first_line, SHOWN_CHARACTERS))
 }
 
 /// The most nodes to search for each other reading of a file. The limit is low because the result is
@@ -319,15 +315,13 @@ impl Task<'_> {
         let problem = format!("{}: {error}", self.path.display());
         if error.text.is_empty() {
             // This is about the whole file.
-            return Mistake::new(problem + &invisible(&self.texts[0]));
+            return Mistake::new(problem + &beginning(&self.texts[0]));
         }
         // No other format has Jepsen's events, and lines before the error had the right format.
         let is_certain =
             self.arguments.format.is_some() || Format::of_text(&self.texts[0]) == Some(Format::Jepsen);
         let page = manual::page("histories.md");
-        let advice = if invisible_in(&error.text).is_some() {
-            "remove that character or replace it with a space, unless it is inside a string".to_owned()
-        } else if self.format == Format::JsonLines && matches!(error.problem, ReadProblem::Record(_)) {
+        let advice = if self.format == Format::JsonLines && matches!(error.problem, ReadProblem::Record(_)) {
             // Timestamps cannot repair this: they may be equal, and a client's clock may be set back.
             "each `op` needs one `invoke`, and then at most one end, before its client's next `invoke`. This also \
              holds with --by-time, which only changes the order between clients"

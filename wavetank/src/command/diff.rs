@@ -29,13 +29,13 @@ use wavetank_sim::{
 
 use super::{
     exit::Exit,
-    file_kind::FileKind,
     files::{self, OutputKind},
     format::Format,
     input::{self, implementation_parser},
     mistake::Mistake,
     output::Output,
     render::{self, Object},
+    ron_file::RonFile,
     style::{FAILED, HEADING, PASSED},
     target::Target,
 };
@@ -231,7 +231,7 @@ impl TracedRun {
 
     /// One run on two implementations. Also returns the [settings] that were changed for both.
     fn on_two(text: &str, [one, other]: [Option<&str>; 2]) -> Result<([Self; 2], Vec<String>), Mistake> {
-        let is_scenario = |text: String| FileKind::guess(&text) == Some(FileKind::Scenario);
+        let is_scenario = |text: String| RonFile::of(&text) == Some(RonFile::Scenario);
         let is_file = input::seed(text).is_none() && Path::new(text).is_file();
         if !is_file || !files::read_text(Path::new(text), MAX_RUN_BYTES).is_ok_and(is_scenario) {
             return Ok(([Self::find(text, one)?, Self::find(text, other)?], Vec::new()));
@@ -332,7 +332,7 @@ fn read_trace(path: &Path, text: &str) -> Result<Vec<Value>, Mistake> {
     if is_history {
         return Err(Mistake::with_advice(
             format!("{} does not contain a run", path.display()),
-            FileKind::History.advice(),
+            format!("check a history with `{} check FILE`", super::invocation::command()),
         ));
     }
     let lines = lines?;

@@ -110,7 +110,7 @@ fn write_all(dump: &Dump, report: &Report, folder: &Path) -> io::Result<()> {
     for (time, servers, message) in &dump.messages {
         capture.add(Duration::from_nanos(EPOCH + time.0), servers.map(NodeId::number), message);
     }
-    fs::write(folder.join("traffic.pcap"), capture.bytes)?;
+    fs::write(folder.join("traffic.pcap"), capture.into_bytes())?;
     fs::write(folder.join("history.jsonl"), &dump.history)?;
     let calls = dump.calls.iter().map(|call| Ok(serde_json::to_string(call)? + "\n"));
     fs::write(folder.join("calls.jsonl"), calls.collect::<io::Result<String>>()?)?;

@@ -7,11 +7,11 @@ use clap::{Args, ValueEnum};
 
 use super::{
     exit::{Exit, exit_codes},
-    file_kind::FileKind,
     files,
     input::{files_and_implementation, implementation_parser},
     mistake::Mistake,
     output::Output,
+    ron_file::RonFile,
     run::scenario_files,
     style::{OPEN, write_styled},
     target::Target,
@@ -85,7 +85,7 @@ pub(super) fn export(arguments: &Arguments, output: &mut Output) -> Result<Exit,
     for file in paths {
         let path = file.display().to_string();
         let text = files::read_text(&file, MAX_RUN_BYTES)?;
-        let target = Target::in_text(&path, &text, implementation, FileKind::Scenario)?;
+        let target = Target::in_text(&path, &text, implementation, RonFile::Scenario)?;
         let Some(scenario) = target.scenario() else {
             return Err(Mistake::new(format!("{path} is a saved run, not a scenario: run `shrink` first")));
         };

@@ -13,8 +13,8 @@ use wavetank_sim::{
 use crate::files::mistake::{self, plainly};
 
 use super::{
-    file_kind::FileKind,
     manual,
+    ron_file::RonFile,
     style::{ERROR, HINT, write_styled},
 };
 
@@ -53,12 +53,6 @@ pub(super) enum Mistake {
 /// Where files of runs come from.
 fn how_to_save() -> String {
     format!("create a saved run with `{} replay SEED --save FILE`", super::invocation::command())
-}
-
-/// What to do with a file that was taken for something else.
-fn other_kind(mistake: &mistake::Mistake, taken_for: FileKind) -> Option<String> {
-    let kind = FileKind::guess(mistake.source())?;
-    (kind != taken_for).then(|| kind.advice())
 }
 
 impl Mistake {
@@ -119,16 +113,15 @@ impl Mistake {
                 let scope = "a scope is a scenario with a section such as `may: (campaign: 2, put: 1)`";
                 Some(format!("{scope}; see {}", manual::page("exhaustive.md")))
             }
-            Self::Scenario(mistake) => other_kind(mistake, FileKind::Scenario).or_else(|| {
-                let is_foreign = !mistake.source().is_empty() && FileKind::guess(mistake.source()).is_none();
+            Self::Scenario(mistake) => {
+                let is_foreign =
+                    !mistake.source().is_empty() && RonFile::of(mistake.source()) != Some(RonFile::Scenario);
                 let example = r#"`Scenario(story: "…", script: [elect(server: n1), recover])`"#;
                 is_foreign
                     .then(|| format!("this does not look like a scenario, which has the form {example}"))
-            }),
-            Self::Saved(mistake) => other_kind(mistake, FileKind::SavedRun).or_else(|| Some(how_to_save())),
-            Self::Service(mistake) => other_kind(mistake, FileKind::Service),
-            Self::Unrunnable(_) => Some(how_to_save()),
-            Self::Known(_) | Self::Break(_) | Self::UnknownImplementation(_) => None,
+            }
+            Self::Saved(_) | Self::Unrunnable(_) => Some(how_to_save()),
+            Self::Service(_) | Self::Known(_) | Self::Break(_) | Self::UnknownImplementation(_) => None,
             Self::Other { advice, .. } => advice.clone(),
         }
     }

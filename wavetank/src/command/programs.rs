@@ -7,7 +7,7 @@
 //! a shell. If a file names a folder, that folder is not built.
 
 use std::{
-    env, fs,
+    fs,
     io::Read as _,
     os::unix::fs::PermissionsExt as _,
     path::{Path, PathBuf},
@@ -182,8 +182,7 @@ pub(super) fn is_executable(path: &Path) -> bool {
 
 /// The program of this name that a shell would start.
 pub(super) fn installed(name: &str) -> Option<PathBuf> {
-    let folders = env::var_os("PATH").filter(|_| !name.contains('/'))?;
-    env::split_paths(&folders).map(|folder| folder.join(name)).find(|path| is_executable(path))
+    if name.contains('/') { None } else { which::which(name).ok() }
 }
 
 /// The usual interpreter of a script, by its ending.

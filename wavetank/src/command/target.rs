@@ -14,7 +14,7 @@ use crate::{
     warning::Warning,
 };
 use clap::Args;
-use linearizability::{formats::invisible_in, printable::printable};
+use linearizability::printable::{printable, revealed};
 use wavetank_sim::{
     checking::{invariants::Warnings, names},
     cluster::{Entry, Journal, Keep, Subject, implementation::Implementation},
@@ -27,13 +27,12 @@ use wavetank_sim::{
 };
 
 use super::{
-    binaries,
-    file_kind::FileKind,
-    files,
+    binaries, files,
     implementations::{self, Implementations, Unstarted},
     input::{self, Named},
     invocation,
     mistake::Mistake,
+    ron_file::RonFile,
     shell::quoted,
 };
 
@@ -103,7 +102,7 @@ impl Target {
     /// When there is no such run.
     pub(super) fn find(text: &str, implementation: Option<&str>) -> Result<Self, Mistake> {
         let Some(seed) = input::seed(text) else {
-            return Self::in_text(text, &read(text)?, implementation, FileKind::SavedRun);
+            return Self::in_text(text, &read(text)?, implementation, RonFile::SavedRun);
         };
         let implementation = implementation.map_or_else(implementations::usual, str::to_owned);
         Ok(Self::of_seed(&implementations::tested(&implementation)?, seed))
@@ -137,7 +136,7 @@ impl Target {
         self.seed().or(self.saved_seed.filter(|_| self.missed_hash(report).is_none()))
     }
 
-    /// The run in the text of a file. If it looks like neither kind of file with a run, it is read as
+    /// The run in the text of a file. If it begins like neither kind of file with a run, it is read as
     /// one of the `usual` kind.
     ///
     /// # Errors
@@ -146,13 +145,13 @@ impl Target {
         path: &str,
         text: &str,
         implementation: Option<&str>,
-        usual: FileKind,
+        usual: RonFile,
     ) -> Result<Self, Mistake> {
-        let kind = FileKind::guess(text)
-            .filter(|kind| matches!(kind, FileKind::Scenario | FileKind::SavedRun))
+        let kind = RonFile::of(text)
+            .filter(|kind| matches!(kind, RonFile::Scenario | RonFile::SavedRun))
             .unwrap_or(usual);
         let known = implementations::known();
-        let (options, source) = if kind == FileKind::Scenario {
+        let (options, source) = if kind == RonFile::Scenario {
             let scenario = scenario::parse(path, text).map_err(Mistake::Scenario)?;
             let named = implementation.or_else(|| named_by(&scenario, &known));
             let options =
@@ -172,10 +171,8 @@ impl Target {
         };
         let in_file = |name: &str, problem: String, advice: &str| {
             let place = Place::find(text, Place::whole(text), name);
-            let invisible = invisible_in(name).map(|named| format!("in the implementation name, {named}"));
-            let advice = invisible.as_deref().unwrap_or(advice);
-            let mistake = crate::files::mistake::Mistake::new(path, text, place, problem, advice);
-            if kind == FileKind::Scenario { Mistake::Scenario(mistake) } else { Mistake::Saved(mistake) }
+            let mistake = crate::files::mistake::Mistake::new(path, text, place, revealed(&problem), advice);
+            if kind == RonFile::Scenario { Mistake::Scenario(mistake) } else { Mistake::Saved(mistake) }
         };
         for name in options.programs.iter().filter(|_| implementation.is_none()) {
             let admitted = known.admit(Path::new(path), name);

@@ -4,11 +4,9 @@ use std::{
     fs::{self, File},
     io::{self, Read as _, Write as _},
     iter,
+    os::unix::fs::PermissionsExt as _,
     path::{Path, PathBuf},
-    process,
 };
-
-use super::text;
 
 /// The most bytes of a scenario or a saved run. The longest random runs need a tenth of this.
 pub(crate) const MAX_RUN_BYTES: u64 = 1 << 26;
@@ -16,15 +14,34 @@ pub(crate) const MAX_RUN_BYTES: u64 = 1 << 26;
 /// Linux follows at most this many links.
 const MAX_LINKS: usize = 41;
 
+/// The permissions of a new file, before the umask is applied.
+const USUAL_MODE: u32 = 0o666;
+
 /// The path that stands for standard input.
 const STANDARD_INPUT: &str = "-";
 
-/// Reads a text file, or standard input if the path is `-`, [in any common encoding](super::text). All its line endings become `\n`.
+/// Reads a file in UTF-8, or standard input if the path is `-`. All its line endings become `\n`.
 ///
 /// # Errors
 /// When the file cannot be read, has more than `most` bytes, or is not text.
 pub(crate) fn read(path: &Path, most: u64) -> io::Result<String> {
-    text::decode(read_bytes(path, most)?)
+    let bytes = read_bytes(path, most)?;
+    let text = str::from_utf8(&bytes).map_err(|error| {
+        let line = 1 + bytes[..error.valid_up_to()].iter().filter(|byte| **byte == b'\n').count();
+        not_utf8(line)
+    })?;
+    // Some editors begin UTF-8 with a byte order mark.
+    Ok(with_line_feeds(text.strip_prefix('\u{feff}').unwrap_or(text)))
+}
+
+pub(crate) fn not_utf8(line: usize) -> io::Error {
+    let problem = format!("line {line} is not UTF-8: save the file as uncompressed text in UTF-8");
+    io::Error::new(io::ErrorKind::InvalidData, problem)
+}
+
+/// Turns all line endings into `\n`.
+pub(crate) fn with_line_feeds(text: &str) -> String {
+    if text.contains('\r') { text.replace("\r\n", "\n").replace('\r', "\n") } else { text.to_owned() }
 }
 
 /// Like [`read`], for a file that need not be text.
@@ -98,33 +115,20 @@ fn replace(path: &Path, text: Option<&str>) -> io::Result<()> {
     if before.as_ref().is_some_and(fs::Permissions::readonly) {
         return Err(io::ErrorKind::PermissionDenied.into());
     }
-    let (beside, mut new) = create_beside(&file)?;
-    let Some(text) = text else { return fs::remove_file(&beside) };
-    let mut fill = || {
-        before.clone().map_or(Ok(()), |permissions| new.set_permissions(permissions))?;
-        new.write_all(text.as_bytes())?;
-        new.sync_all()?;
-        fs::rename(&beside, &file)
-    };
-    let written = fill();
+    let folder = Path::new(".").join(file.with_file_name(""));
+    // It is removed when it is dropped.
+    let mut new = tempfile::Builder::new()
+        .suffix(".new")
+        .permissions(fs::Permissions::from_mode(USUAL_MODE))
+        .tempfile_in(&folder)?;
+    let Some(text) = text else { return Ok(()) };
+    if let Some(permissions) = before {
+        new.as_file().set_permissions(permissions)?;
+    }
+    new.as_file_mut().write_all(text.as_bytes())?;
+    new.as_file().sync_all()?;
+    new.persist(&file)?;
     // This makes the rename durable. Some file systems cannot sync a folder.
-    _ = File::open(Path::new(".").join(file.with_file_name(""))).and_then(|folder| folder.sync_all());
-    if written.is_err() {
-        _ = fs::remove_file(&beside);
-    }
-    written
-}
-
-/// Creates a file in the same folder, under a name that is free.
-fn create_beside(file: &Path) -> io::Result<(PathBuf, File)> {
-    let mut number = u64::from(process::id());
-    loop {
-        let mut name = file.file_name().unwrap_or_default().to_owned();
-        name.push(format!(".{number}.new"));
-        let beside = file.with_file_name(name);
-        match File::create_new(&beside) {
-            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => number += 1,
-            created => return Ok((beside, created?)),
-        }
-    }
+    _ = File::open(folder).and_then(|folder| folder.sync_all());
+    Ok(())
 }

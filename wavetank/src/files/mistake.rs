@@ -3,13 +3,11 @@
 
 mod wording;
 mod brackets;
-mod invisible;
-mod lookalikes;
 
 use std::{fmt, io};
 
 use annotate_snippets::{AnnotationKind, Level, Renderer, Snippet};
-use linearizability::printable::printable;
+use linearizability::printable::{printable, shorten};
 use ron::{
     Error,
     error::{Position, SpannedError},
@@ -173,11 +171,7 @@ impl Mistake {
         label: impl Into<String>,
     ) -> Self {
         let (path, source) = (path.to_owned(), source.to_owned());
-        let [title, label] =
-            [title.into(), label.into()].map(|words| match words.char_indices().nth(MAX_WORDS) {
-                Some((end, _)) => format!("{}…", &words[..end]),
-                None => words,
-            });
+        let [title, label] = [title.into(), label.into()].map(|words| shorten(&words, MAX_WORDS));
         Self { path, source, place, title, label, cause: Cause::File }
     }
 
@@ -192,10 +186,6 @@ impl Mistake {
         if source.trim().is_empty() {
             return Self::new(path, source, Place::whole(source), title, "the file is empty");
         }
-        // The parser's own words would be about something that looks right.
-        if let Some((place, label)) = invisible::in_code(source).or_else(|| lookalikes::in_code(source)) {
-            return Self::new(path, source, place, title, label);
-        }
         // A missing bracket confuses the parser. For every other error, its own message is better.
         let misfit = wording::is_about_brackets(&error.code).then(|| brackets::misfit(source)).flatten();
         let place = match &error.code {
@@ -203,9 +193,14 @@ impl Mistake {
             Error::NoSuchEnumVariant { found, .. } => Place::find(source, part, found),
             _ => Place::of_error(source, part, error),
         };
-        let cause = misfit.or_else(|| invisible::within(source, place));
-        let (place, label) = cause.unwrap_or_else(|| (place, wording::words(&error.code)));
-        Self::new(path, source, place, title, label)
+        let (place, label) = misfit.unwrap_or_else(|| (place, wording::words(&error.code)));
+        let mistake = Self::new(path, source, place, title, label);
+        // The parser may have stopped at a character that looks right, or cannot be seen.
+        let next = [place.start, place.end].map(|offset| source.get(offset..)?.chars().next());
+        match next.into_iter().flatten().find(|character| !character.is_ascii()) {
+            Some(character) => mistake.with(&format!("{character:?} is not ASCII")),
+            None => mistake,
+        }
     }
 
     /// Adds to what was expected.

@@ -337,35 +337,22 @@ fn an_expectation_that_does_not_hold_fails_with_what_is_the_case_instead() {
 }
 
 #[test]
-fn a_character_that_cannot_be_seen_is_named() {
-    for (script, column, text, name) in [
-        ("settle,\u{a0}expect(no_leader)", 8, "\u{a0}", "column 8 has a no-break space (U+00A0)"),
-        ("set\u{200b}tle", 4, "\u{200b}", "column 4 has a zero-width space"),
-        ("get(key: \"\u{a0}\"),\u{2003}settle", 15, "\u{2003}", "column 15 has a non-ASCII space"),
-        ("run_for(\"1\u{200b}s\")", 11, "\u{200b}", "column 11 has a zero-width space"),
+fn a_character_outside_ascii_is_named_where_the_parser_stops() {
+    for (script, character) in [
+        ("settle,\u{a0}expect(no_leader)", r"'\u{a0}'"),
+        ("set\u{200b}tle", r"'\u{200b}'"),
+        ("get(key: \"\u{a0}\"),\u{2003}settle", r"'\u{2003}'"),
+        ("run_for(“1s”),", "'“'"),
+        ("settle， heal,", "'，'"),
     ] {
         let found = mistake(&file("", script));
-        assert_eq!((found.line(), found.column(), found.text()), (4, column, text), "{found}");
-        assert!(found.expected().starts_with(name), "{found}");
+        assert_eq!(found.line(), 4, "{found}");
+        assert!(found.expected().ends_with(&format!("{character} is not ASCII")), "{found}");
     }
     let harmless = mistake(&file("", "// a\u{a0}remark\nget(key: \"\u{a0}\"),\u{200e} campain(n1)"));
-    assert!(harmless.expected().contains("did you mean `campaign`?"), "{harmless}");
+    assert!(harmless.expected().ends_with("did you mean `campaign`?"), "{harmless}");
     let saved = internal::SavedRun::parse("run.ron", "(\u{a0}hash: None)").expect_err("it is none");
-    assert!(saved.expected().contains("a no-break space"), "{saved}");
-}
-
-#[test]
-fn typographic_punctuation_is_named() {
-    for (script, wrong, label) in [
-        ("run_for(“1s”),", "“", "a curly quote"),
-        ("run_for(\"1s”),", "”", "a curly quote"),
-        ("run_for(‘1s’),", "‘", "a curly single quote"),
-        ("settle， heal,", "，", "a full-width comma"),
-    ] {
-        let mistake = mistake(&file("", script));
-        assert_eq!((mistake.line(), mistake.text()), (4, wrong), "{mistake}");
-        assert!(mistake.expected().contains(label), "{mistake}");
-    }
+    assert!(saved.expected().contains("is not ASCII"), "{saved}");
     let in_a_string = "Scenario(story: \"A “quoted” word.\", script: [setle])";
     assert_eq!(mistake(in_a_string).text(), "setle");
 }

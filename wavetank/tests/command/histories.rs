@@ -176,7 +176,7 @@ fn a_broken_history_is_refused_with_its_line_and_the_others_are_judged() {
     assert_eq!(told.json().len(), 2);
     wavetank(&["check", &file("void.jsonl", "\n")]).exited(2).complains("is empty");
     fs::write(path("bytes.jsonl"), [b'{', 0xff]).unwrap();
-    wavetank(&["check", &path("bytes.jsonl")]).exited(2).complains("invalid UTF-8 at byte 2");
+    wavetank(&["check", &path("bytes.jsonl")]).exited(2).complains("line 1 is not UTF-8");
 }
 
 #[test]
@@ -434,19 +434,36 @@ fn an_undecided_history_names_the_value_that_made_a_search_necessary() {
 }
 
 #[test]
+fn a_history_with_a_byte_order_mark_is_read_in_that_encoding() {
+    let text = format!("\u{feff}{}", history("\"2\"").replace('\n', "\r\n"));
+    for (name, bytes) in [
+        ("utf8.jsonl", text.clone().into_bytes()),
+        ("utf16le.jsonl", text.encode_utf16().flat_map(u16::to_le_bytes).collect()),
+        ("utf16be.jsonl", text.encode_utf16().flat_map(u16::to_be_bytes).collect()),
+    ] {
+        fs::write(path(name), bytes).unwrap();
+        wavetank(&["check", &path(name)]).exited(1);
+    }
+}
+
+#[test]
 fn a_character_that_cannot_be_seen_is_named() {
     let event = r#"{"event":"invoke","op":1,"client":1,"input":{"get":{"key":"x"}}}"#;
     let write = answered("write", "1", "1");
     for (name, text, cause) in [
-        ("nbsp.jsonl", event.replace(":\"inv", ":\u{a0}\"inv"), "column 10 has a no-break space (U+00A0)"),
-        ("em.jsonl", event.replace(',', ",\u{2003}"), "a non-ASCII space (U+2003)"),
-        ("mark.jsonl", format!("{event}\n\u{feff}{event}"), "column 1 has a byte order mark"),
-        ("zero-first", format!("\u{200b}{event}"), "on line 1, column 1 has a zero-width space"),
-        ("zero-first.txt", format!("\u{200b}{event}"), "on line 1, column 1 has a zero-width space"),
-        ("zero-value.txt", answered("write", "1\u{200b}", "1"), "a zero-width space (U+200B)"),
+        ("nbsp.jsonl", event.replace(":\"inv", ":\u{a0}\"inv"), r"\u{a0}"),
+        ("em.jsonl", event.replace(',', ",\u{2003}"), r"\u{2003}"),
+        ("mark.jsonl", format!("{event}\n\u{feff}{event}"), r"\u{feff}"),
+        ("zero-first", format!("\u{200b}{event}"), r"\u{200b}"),
+        ("zero-first.txt", format!("\u{200b}{event}"), r"\u{200b}"),
+        ("zero-value.txt", answered("write", "1\u{200b}", "1"), r"\u{200b}"),
         // These lines must not be left out as having no event.
-        ("zero-words.txt", write.clone() + &answered("read", "nil", "2").replace(' ', "\u{200b}"), "U+200B"),
-        ("zero-map.txt", write + "{\u{2060}:process 1, :type :invoke, :f :read}", "U+2060"),
+        (
+            "zero-words.txt",
+            write.clone() + &answered("read", "nil", "2").replace(' ', "\u{200b}"),
+            r"\u{200b}",
+        ),
+        ("zero-map.txt", write + "{\u{2060}:process 1, :type :invoke, :f :read}", r"\u{2060}"),
     ] {
         wavetank(&["check", &file(name, &(text + "\n"))]).exited(2).complains(cause);
     }

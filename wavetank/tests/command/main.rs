@@ -159,7 +159,7 @@ fn wrong_usage_exits_with_2_and_says_what_would_be_right() {
 }
 
 #[test]
-fn a_file_given_to_the_wrong_subcommand_gets_a_hint() {
+fn a_file_given_to_the_wrong_subcommand_is_refused_with_what_was_expected() {
     let folder = std::path::Path::new(env!("CARGO_TARGET_TMPDIR"));
     let written = |name: &str, text: &str| {
         let path = folder.join(name);
@@ -170,10 +170,10 @@ fn a_file_given_to_the_wrong_subcommand_gets_a_hint() {
     let run = written("misplaced_run.ron", "(\n    hash: None,\n    done: [],\n)\n");
     let history = written("misplaced_history.jsonl", "{\"process\": 0}\n");
     for (subcommand, file, advice) in [
-        ("run", &history, "`wavetank check FILE`"),
-        ("replay", &history, "`wavetank check FILE`"),
-        ("check", &scenario, "`wavetank run FILE`"),
-        ("check", &run, "`wavetank replay FILE`"),
+        ("run", &history, "does not look like a scenario"),
+        ("replay", &history, "create a saved run with"),
+        ("check", &scenario, "the file begins with \"Scenario(\""),
+        ("check", &run, "if it is a history, specify --format"),
     ] {
         wavetank(&[subcommand, file]).exited(2).complains(advice);
     }

@@ -2,6 +2,8 @@
 
 use std::{collections::BTreeMap, mem};
 
+use wildmatch::WildMatchPattern;
+
 use super::{Kernel, Remark};
 use crate::{disk::Disk, lines::Lines};
 
@@ -54,12 +56,8 @@ fn path_of(file: u64, disk: &Disk) -> Option<String> {
 
 /// In the pattern, `*` stands for any characters.
 fn matches(pattern: &str, path: &str) -> bool {
-    let Some((start, rest)) = pattern.split_once('*') else { return pattern == path };
-    let (middle, end) = rest.rsplit_once('*').unwrap_or(("", rest));
-    let inner = path.strip_prefix(start).and_then(|rest| rest.strip_suffix(end));
-    inner
-        .and_then(|inner| middle.split('*').try_fold(inner, |rest, part| Some(rest.split_once(part)?.1)))
-        .is_some()
+    // No path contains NUL, which takes the place of `?` as the wildcard for one character.
+    WildMatchPattern::<'*', '\0'>::new(pattern).matches(path)
 }
 
 fn is_text(bytes: &[u8]) -> bool {

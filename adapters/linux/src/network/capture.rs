@@ -2,18 +2,17 @@
 
 use std::{collections::BTreeMap, mem, net::SocketAddrV4, time::Duration};
 
+use etherparse::{IpHeaders, PacketBuilder, PacketBuilderStep, TcpHeader, TcpOptionElement};
+use pcap_file::{
+    DataLink, Endianness,
+    pcap::{PcapHeader, PcapPacket, PcapTsResolution, PcapWriter},
+};
+
 use super::segment::{Kind, Segment};
 use crate::call::Id;
 
-/// The magic number for nanoseconds, version 2.4, two unused words, the longest packet, and the link type for raw IP.
-const FILE_HEADER: [u32; 6] = [0xa1b2_3c4d, 0x0004_0002, 0, 0, 65_535, 101];
-const IP_HEADER_BYTES: usize = 20;
-const UDP_HEADER_BYTES: usize = 8;
 const MAX_PAYLOAD: usize = 65_000;
-
-/// Each protocol has its number, and the offset of the checksum in its header.
-const TCP: (u8, usize) = (6, 16);
-const UDP: (u8, usize) = (17, 6);
+const TIME_TO_LIVE: u8 = 64;
 
 const FIN: u8 = 0x01;
 const SYN: u8 = 0x02;
@@ -21,7 +20,8 @@ const RST: u8 = 0x04;
 const ACK: u8 = 0x10;
 /// The shift count of TCP's window scale option (RFC 7323).
 const WINDOW_SCALE: u8 = 8;
-const SCALE_OPTION: [u8; 4] = [1, 3, 3, WINDOW_SCALE];
+const SCALE_OPTION: [TcpOptionElement; 2] =
+    [TcpOptionElement::Noop, TcpOptionElement::WindowScale(WINDOW_SCALE)];
 
 type Ends = [SocketAddrV4; 2];
 
@@ -44,8 +44,7 @@ struct Sent {
 /// A capture that is being written.
 #[derive(Debug)]
 pub struct Capture {
-    /// The content of the file.
-    pub bytes: Vec<u8>,
+    file: PcapWriter<Vec<u8>>,
     /// Keyed by the server and the socket that opened the connection.
     connections: BTreeMap<(u64, Id), Connection>,
     /// Keyed by the ends, and by the first sequence number.
@@ -54,26 +53,22 @@ pub struct Capture {
 
 impl Default for Capture {
     fn default() -> Self {
+        let header = PcapHeader {
+            datalink: DataLink::RAW,
+            ts_resolution: PcapTsResolution::NanoSecond,
+            endianness: Endianness::Little,
+            ..PcapHeader::default()
+        };
         Self {
-            bytes: FILE_HEADER.map(u32::to_le_bytes).concat(),
+            file: PcapWriter::with_header(Vec::new(), header).expect("a vector takes everything"),
             connections: BTreeMap::new(),
             sent: BTreeMap::new(),
         }
     }
 }
 
-/// See RFC 1071.
-fn checksum(bytes: &[u8]) -> [u8; 2] {
-    let words = bytes.chunks(2).map(|pair| u16::from_be_bytes([pair[0], *pair.get(1).unwrap_or(&0)]));
-    let sum = words.fold(0_u16, |sum, word| {
-        let (sum, carries) = sum.overflowing_add(word);
-        sum + u16::from(carries)
-    });
-    (!sum).to_be_bytes()
-}
-
-fn ports(ends: Ends) -> Vec<u8> {
-    ends.map(|end| end.port().to_be_bytes()).concat()
+fn ip_packet([from, to]: Ends) -> PacketBuilderStep<IpHeaders> {
+    PacketBuilder::ipv4(from.ip().octets(), to.ip().octets(), TIME_TO_LIVE)
 }
 
 impl Capture {
@@ -82,13 +77,10 @@ impl Capture {
         for segment in Segment::decode_all(message) {
             match (segment.kind, segment.addresses()) {
                 (Kind::Datagram, Some((from, to, data))) => {
-                    let length = (UDP_HEADER_BYTES + data.len()) as u16;
-                    self.add_packet(
-                        time,
-                        [from, to],
-                        UDP,
-                        [&ports([from, to])[..], &length.to_be_bytes(), &[0; 2], data].concat(),
-                    );
+                    let mut packet = Vec::new();
+                    let headers = ip_packet([from, to]).udp(from.port(), to.port());
+                    headers.write_to_vec(&mut packet, data).expect("the kernel refuses longer datagrams");
+                    self.add_packet(time, &packet);
                 }
                 (Kind::Open, Some((from, to, _))) => {
                     let new = Connection { ends: [from, to], first_sequence: time.as_micros() as u32 };
@@ -148,21 +140,23 @@ impl Capture {
         let acknowledged = if flags & ACK == 0 { 0 } else { number_of(segment.acknowledged) };
         let scale = if flags & SYN == 0 { WINDOW_SCALE } else { 0 };
         let window = segment.window_end.saturating_sub(segment.acknowledged).div_ceil(1 << scale);
-        let header_words = 5 + options.len() as u8 / 4;
+        let window = u16::try_from(window).unwrap_or(u16::MAX);
         loop {
             let (part, rest) = data.split_at(data.len().min(MAX_PAYLOAD));
-            let fields: [&[u8]; 8] = [
-                &ports(ends),
-                &sequence.to_be_bytes(),
-                &acknowledged.to_be_bytes(),
-                &[header_words << 4, if rest.is_empty() { flags } else { ACK }],
-                &u16::try_from(window).unwrap_or(u16::MAX).to_be_bytes(),
-                // The checksum and the urgent pointer.
-                &[0; 4],
-                options,
-                part,
-            ];
-            self.add_packet(time, ends, TCP, fields.concat());
+            let flags = if rest.is_empty() { flags } else { ACK };
+            let has = |flag| flags & flag != 0;
+            let mut header = TcpHeader {
+                acknowledgment_number: acknowledged,
+                fin: has(FIN),
+                syn: has(SYN),
+                rst: has(RST),
+                ack: has(ACK),
+                ..TcpHeader::new(ends[0].port(), ends[1].port(), sequence, window)
+            };
+            header.set_options(options).expect("the options are short");
+            let mut packet = Vec::new();
+            ip_packet(ends).tcp_header(header).write_to_vec(&mut packet, part).expect("a part fits a packet");
+            self.add_packet(time, &packet);
             if rest.is_empty() {
                 return;
             }
@@ -171,28 +165,13 @@ impl Capture {
         }
     }
 
-    fn add_packet(
-        &mut self,
-        time: Duration,
-        ends: Ends,
-        (protocol, checksum_at): (u8, usize),
-        mut content: Vec<u8>,
-    ) {
-        const VERSION_AND_LENGTH: u8 = 0x45;
-        const DO_NOT_FRAGMENT: u8 = 0x40;
-        const TIME_TO_LIVE: u8 = 64;
-        let addresses = ends.map(|end| end.ip().octets()).concat();
-        let with_pseudo_header =
-            [&addresses[..], &[0, protocol], &(content.len() as u16).to_be_bytes(), &content].concat();
-        content[checksum_at..][..2].copy_from_slice(&checksum(&with_pseudo_header));
+    fn add_packet(&mut self, time: Duration, packet: &[u8]) {
+        let packet = PcapPacket::new(time, packet.len() as u32, packet).expect("a run ends before 2106");
+        self.file.write_packet(&packet).expect("the file takes every IP packet");
+    }
 
-        let length = (IP_HEADER_BYTES + content.len()) as u16;
-        let [high, low] = length.to_be_bytes();
-        let start = [VERSION_AND_LENGTH, 0, high, low, 0, 0, DO_NOT_FRAGMENT, 0, TIME_TO_LIVE, protocol];
-        let record = [time.as_secs() as u32, time.subsec_nanos(), length.into(), length.into()];
-        self.bytes.extend(record.map(u32::to_le_bytes).concat());
-        self.bytes.extend(
-            [&start[..], &checksum(&[&start[..], &addresses].concat()), &addresses, &content].concat(),
-        );
+    /// Returns the content of the file.
+    pub fn into_bytes(self) -> Vec<u8> {
+        self.file.into_inner()
     }
 }

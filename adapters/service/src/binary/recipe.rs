@@ -79,8 +79,7 @@ fn find_client(folder: &Path, name: &str) -> Result<String, Problem> {
         let path = folder.join(name).display().to_string();
         return images::at(&path).map(|_| path).map_err(|message| Problem::new(name, &message));
     }
-    let folders = env::var_os("PATH").unwrap_or_default();
-    let mut paths = env::split_paths(&folders).map(|folder| folder.join(name).display().to_string());
+    let mut paths = which::which_all(name).into_iter().flatten().map(|path| path.display().to_string());
     let advice = "there is no such executable on the PATH. Write ./NAME for one beside this file, and name the \
         interpreter of a script";
     paths

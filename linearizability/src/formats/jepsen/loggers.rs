@@ -210,7 +210,7 @@ fn begins_with_map(line: &str) -> bool {
 mod tests {
     use crate::formats::{
         NOT_FROM_WRITER,
-        jepsen::{Reading, decode, read, read_as},
+        jepsen::{Reading, check_replacements, read, read_as},
     };
 
     /// How loggers begin their lines.
@@ -333,7 +333,9 @@ mod tests {
     fn bytes_of_another_code_page_matter_only_in_keys_and_values() {
         let log = |value: &[u8]| {
             let write = b"INFO my.db - d\xe9j\xe0 vu\r\nINFO jepsen.util - 4 :invoke :write ";
-            decode(&[write, value, b"\r\nINFO jepsen.util - 4 :info :write nil refus\xe9\r\n\xa9"].concat())
+            let failure = b"\r\nINFO jepsen.util - 4 :info :write nil refus\xe9\r\n\xa9";
+            let text = String::from_utf8_lossy(&[write, value, failure].concat()).into_owned();
+            check_replacements(&text).map(|()| text)
         };
         assert_eq!(read(&log(b"6").unwrap()).unwrap().history.counts().abandoned, 1);
         let error = log(b"\"\xe9\"").unwrap_err().to_string();

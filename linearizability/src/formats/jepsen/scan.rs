@@ -4,14 +4,14 @@ use super::{
     super::{
         CUT_OFF, Contents, NOT_FROM_WRITER, ReadError, ReadProblem, UNCLOSED,
         edn::{self, NIL, Value},
-        invisible,
-        json::{self, JsonValues, Object, is_cut_off},
+        json::{self, is_cut_off},
         words::event_in,
     },
     event::{JepsenEvent, Process},
     loggers::{Loggers, has_event},
     syntax::{begins_event, entries_of_json, map_in, take_value},
 };
+use crate::printable::is_invisible;
 
 /// A function that is called with every event of a text.
 pub(super) type Record<'r, 'a> = dyn FnMut(JepsenEvent<'a>) -> Result<(), ReadProblem> + 'r;
@@ -23,7 +23,7 @@ pub(super) fn scan<'a>(
     record: &mut Record<'_, 'a>,
 ) -> Result<(), ReadError> {
     if json::is_json(text) {
-        return JsonValues::read(text, contents, |_, _, event| {
+        return json::read(text, contents, |_, _, event| {
             JepsenEvent::of_map(entries_of_json(event)).and_then(&mut *record)
         });
     }
@@ -34,8 +34,7 @@ pub(super) fn scan<'a>(
 /// Whether a text contains an event, even one with errors.
 pub(super) fn is_history(text: &str) -> bool {
     if json::is_json(text) {
-        let first = JsonValues::new(text).next::<Object>(&mut Contents::default());
-        return matches!(first, Ok(Some((_, object))) if object.contains_key("process"));
+        return json::first_object(text).is_some_and(|object| object.contains_key("process"));
     }
     is_edn(text) || text.lines().any(|line| event_in(line).is_some() || has_event_map(line))
 }
@@ -59,9 +58,14 @@ fn is_last_event(text: &str) -> bool {
         && !text.lines().skip(1).any(|line| event_in(line).is_some_and(begins_event))
 }
 
-/// Whether a line looks like an event, but has none because of invisible characters.
+/// Whether a line looks like an event, but has none because of invisible characters. Skipping such a line
+/// could hide a violation.
 fn hides_event(line: &str) -> bool {
-    let Some(seen) = invisible::as_seen(line) else { return false };
+    if line.is_ascii() || !line.contains(is_invisible) {
+        return false;
+    }
+    // A reader sees each of these characters as a space, or not at all.
+    let seen = [" ", ""].map(|seen| line.replace(is_invisible, seen));
     let is_comment = line.trim_start().starts_with([';', '#']);
     !is_comment && !has_event(line) && seen.iter().any(|seen| has_event(seen))
 }

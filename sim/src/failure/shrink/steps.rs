@@ -206,8 +206,7 @@ pub(super) fn ask(recorder: &dyn Recorder, client: ClientId, bytes: &Bytes, to: 
             let words = recorder.request(bytes).ok()?;
             // If the workload cannot read its own words, the step has the bytes as hexadecimal digits.
             let understood = recorder.parse(&words).is_ok_and(|parsed| parsed == bytes);
-            let digits = || bytes.iter().map(|byte| format!("{byte:02x}")).collect();
-            Step::Ask { client, to, command: if understood { words } else { digits() } }
+            Step::Ask { client, to, command: if understood { words } else { hex::encode(bytes) } }
         }
     })
 }

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use crate::{
-    command::{file_kind::FileKind, mistake::Mistake, target::Target},
+    command::{mistake::Mistake, ron_file::RonFile, target::Target},
     files::{
         io,
         mistake::{Mistake as FileMistake, Place},
@@ -32,7 +32,7 @@ impl Case {
         let source =
             io::read(path, io::MAX_RUN_BYTES).map_err(|error| FileMistake::unreadable(file.clone(), &error));
         let target = source.and_then(|source| {
-            let target = Target::in_text(&file, &source, implementation, FileKind::Scenario);
+            let target = Target::in_text(&file, &source, implementation, RonFile::Scenario);
             target.map_err(|mistake| in_file(&file, &source, mistake))
         });
         match target.map(Target::into_cases) {

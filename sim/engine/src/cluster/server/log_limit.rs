@@ -5,7 +5,10 @@
 
 use std::{env, sync::LazyLock};
 
-use wavetank_process::logging::{Level, Line};
+use wavetank_process::{
+    log_line::shortened,
+    logging::{Level, Line},
+};
 
 /// The environment variable that removes the limits if it is `all`.
 const VARIABLE: &str = "WAVETANK_LOGS";
@@ -41,9 +44,7 @@ impl LogLimit {
         let has_too_many = MAX_LINES < lines.len();
         lines.truncate(MAX_LINES);
         for Line { message, .. } in &mut lines {
-            if let Some((end, _)) = message.char_indices().nth(most_characters) {
-                message.replace_range(end.., "…");
-            }
+            *message = shortened(message, most_characters);
             self.logged_bytes += message.len();
         }
         if MAX_BYTES < self.logged_bytes {

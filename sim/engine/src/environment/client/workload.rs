@@ -114,9 +114,8 @@ pub trait Workload: Clone + fmt::Debug + Send + Sync + 'static {
     /// # Errors
     /// Returns an error if the string is not a valid request.
     fn parse(text: &str) -> Result<Self::Input, String> {
-        let digits = text.as_bytes().chunks(2).map(|pair| str::from_utf8(pair).ok());
-        let bytes = digits.map(|pair| u8::from_str_radix(pair?, 16).ok()).collect::<Option<Vec<_>>>();
-        Self::decode_input(&bytes.ok_or("expected the encoded request in hexadecimal")?)
+        let bytes = hex::decode(text).map_err(|_| "expected the encoded request in hexadecimal")?;
+        Self::decode_input(&bytes)
     }
 
     /// Decodes a response.
