@@ -1,7 +1,5 @@
 //! Parses a program's answers. The program writes one line for each input.
 
-mod usual;
-
 use std::{collections::BTreeMap, fmt};
 
 use raft_core::NodeId;
@@ -28,8 +26,6 @@ pub(crate) struct ProgramAnswer<'a> {
     pub(crate) commit: u64,
     /// The members by which the server counts.
     pub(crate) members: Option<JsonMembers>,
-    /// Their JSON, if the answer was a usual one.
-    pub(crate) members_text: Option<&'a str>,
     /// A leader's indexes for its followers.
     pub(crate) progress: Vec<FollowerProgress>,
     pub(crate) log: Option<NewEntries>,
@@ -112,11 +108,6 @@ fn raw_json<'a, D: Deserializer<'a>>(value: D) -> Result<&'a str, D::Error> {
 impl<'a> ProgramAnswer<'a> {
     pub(crate) fn read(line: &'a str) -> Result<Self, String> {
         serde_json::from_str(line).map_err(|error| error.to_string())
-    }
-
-    /// Like [`read`](Self::read), but faster. If `members_text` is `known_members`, `members` is left out.
-    pub(crate) fn read_after(line: &'a str, known_members: &str) -> Result<Self, String> {
-        usual::read(line, known_members).map_or_else(|| Self::read(line), Ok)
     }
 }
 

@@ -35,8 +35,6 @@ pub(crate) struct Mirror {
     pub(crate) members: Option<Configuration>,
     /// The members that the program has reported in its last answer.
     pub(crate) reported_members: Option<Configuration>,
-    /// Their JSON, or an empty string if that is not known.
-    members_text: String,
     /// The indexes for its followers that it has reported there.
     pub(crate) progress: Vec<FollowerProgress>,
     pub(crate) snapshots: ServerSnapshots,
@@ -95,7 +93,6 @@ impl Mirror {
             ticks: 1,
             members: (declaration.takes_snapshots() || declaration.common.members_change).then_some(members),
             reported_members: None,
-            members_text: String::new(),
             progress: Vec::new(),
             snapshots: ServerSnapshots::new(snapshot),
             writes: PendingWrites::none(log.last_index(), commit),
@@ -122,8 +119,7 @@ impl Mirror {
         input: &ProgramInput<'_>,
         line: &str,
     ) -> Result<Option<String>, WrongAnswer> {
-        let answer = ProgramAnswer::read_after(line, &self.members_text);
-        let mut answer = answer.map_err(|error| format!("invalid answer: {error}"))?;
+        let mut answer = ProgramAnswer::read(line).map_err(|error| format!("invalid answer: {error}"))?;
         if let Some(failed) = answer.fail {
             return Err(WrongAnswer::of_check(failed));
         }
@@ -135,7 +131,8 @@ impl Mirror {
             self.applied.own_digest = xxh3_128(format!("{index} {state}").as_bytes());
         }
         self.ticks = answer.ticks.unwrap_or(1).max(1);
-        self.note_members(&mut answer)?;
+        let members = answer.members.take().map(Configuration::try_from).transpose();
+        self.reported_members = members.map_err(|error| format!("invalid `members` in answer: {error}"))?;
         self.watch_operator(input, &answer);
         self.write(&mut answer)?;
         for message in answer.send {
@@ -155,17 +152,6 @@ impl Mirror {
         self.threads = answer.threads;
         self.progress = answer.progress;
         Ok(answer.refuse)
-    }
-
-    /// Takes the members out of an answer, unless they are the same as in the last one.
-    fn note_members(&mut self, answer: &mut ProgramAnswer<'_>) -> Result<(), String> {
-        if answer.members_text == Some(self.members_text.as_str()) {
-            return Ok(());
-        }
-        let members = answer.members.take().map(Configuration::try_from).transpose();
-        self.reported_members = members.map_err(|error| format!("invalid `members` in answer: {error}"))?;
-        answer.members_text.unwrap_or_default().clone_into(&mut self.members_text);
-        Ok(())
     }
 
     /// Counts for how long a server that is not the leader keeps an operator waiting. The time of a
