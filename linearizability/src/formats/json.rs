@@ -163,8 +163,10 @@ pub(super) fn is_cut_off(text: &str) -> bool {
 mod tests {
     use super::*;
 
-    /// Returns each value with its line, and the line of what was left out.
-    fn all(text: &str) -> Result<(Vec<(u64, u64)>, Vec<(u64, &'static str)>), ReadError> {
+    type WithLines<T> = Vec<(u64, T)>;
+
+    /// Returns the values, and what was left out.
+    fn all(text: &str) -> Result<(WithLines<u64>, WithLines<&'static str>), ReadError> {
         let mut contents = Contents::default();
         let mut found = Vec::new();
         read(text, &mut contents, |_, line, value| {
