@@ -124,18 +124,31 @@ fn message_of(error: &serde_json::Error) -> String {
 
 /// Places an error in the whole text. The parser has counted from `start`.
 fn placed(error: &serde_json::Error, start: Position, text: &str) -> ReadError {
-    let message = message_of(error);
     let line = start.line + error.line().saturating_sub(1) as u64;
     let start_of_line = text[..start.offset].rfind('\n').map_or(0, |end| end + 1);
-    let (line, place) = match (error.line(), error.column()) {
+    let (line, column) = match (error.line(), error.column()) {
         // The error is about the value as a whole.
-        (0 | 1, 0) => (line, String::new()),
-        // The parser has just passed a line break, for example in a string that a stopped writer never closed.
-        (_, 0) => (line - 1, ", at the end of the line".to_owned()),
-        (1, column) => (line, format!(", column {}", start.offset - start_of_line + column)),
-        (_, column) => (line, format!(", column {column}")),
+        (0 | 1, 0) => (line, None),
+        // The parser has just passed the end of the line.
+        (_, 0) => (line - 1, None),
+        (1, column) => (line, Some(start.offset - start_of_line + column)),
+        (_, column) => (line, Some(column)),
     };
-    ReadError::at(text, line, ReadProblem::Syntax { expected: format!("a JSON event ({message}{place})") })
+    let content = text.lines().nth(line as usize - 1).unwrap_or_default();
+    // A string goes on after the end of its line if its writer was stopped, and started again.
+    let is_in_string = error.is_syntax() && column == Some(content.len()) && content.contains('"');
+    let expected = match column {
+        _ if is_in_string && is_unfinished(content) => {
+            "a complete event, but this line is cut off".to_owned()
+        }
+        Some(column) => format!("a JSON event ({}, column {column})", message_of(error)),
+        None => format!("a JSON event ({})", message_of(error)),
+    };
+    ReadError::new(line, content, ReadProblem::Syntax { expected })
+}
+
+fn is_unfinished(value: &str) -> bool {
+    serde_json::from_str::<&RawValue>(value).is_err_and(|error| error.is_eof())
 }
 
 /// Reads the object with which a text begins.

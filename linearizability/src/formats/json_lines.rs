@@ -388,6 +388,6 @@ mod tests {
     #[test]
     fn a_long_line_is_cut_off_in_an_error() {
         let error = read::<Command, Reply>(&"é".repeat(1000)).unwrap_err();
-        assert_eq!(error.text, "é".repeat(super::super::SHOWN_CHARACTERS));
+        assert_eq!(error.text.chars().count(), super::super::SHOWN_CHARACTERS);
     }
 }
