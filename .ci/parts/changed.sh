@@ -17,7 +17,7 @@ parts_for_path() {
         adapters/go/internal/hooks/* | adapters/go/facts/* | adapters/go/cmd/*/facts.go) echo go hooks:small ;;
         quality/services/on-etcd/*) echo go hooks:small ;;
         # The example for etcd's library imports these.
-        adapters/go/lines/* | adapters/go/internal/pipe/* | adapters/go/internal/fastjson/*) echo go smoke ;;
+        adapters/go/lines/* | adapters/go/internal/pipe/*) echo go smoke ;;
         adapters/go/* | examples/hashicorp-*/* | quality/services/*) echo go ;;
         adapters/loader/* | quality/binaries/* | wavetank/embedded/service/*) echo binaries units ;;
         adapters/service/* | adapters/linux/* | quality/linux/*) echo more-tests units go binaries ;;

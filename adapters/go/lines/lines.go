@@ -3,7 +3,7 @@
 // guide, and examples/etcd-raft for a whole adapter.
 //
 // A loop around a json.Decoder and a json.Encoder exchanges the same bytes, but its runs take
-// considerably longer.
+// longer, since it writes each answer separately and involves Go's scheduler in each read.
 package lines
 
 import (

@@ -7,12 +7,12 @@ package pipe
 
 import (
 	"bufio"
+	"encoding/json"
 	"fmt"
 	"io"
 	"math"
 	"os"
-
-	"wavetank/internal/fastjson"
+	"reflect"
 )
 
 // bufferBytes is what a pipe usually holds.
@@ -20,9 +20,9 @@ const bufferBytes = 64 << 10
 
 // A Conn exchanges lines with wavetank.
 type Conn struct {
-	inputs *bufio.Scanner
-	unsent *bufio.Writer
-	codec  fastjson.Codec
+	inputs  *bufio.Scanner
+	unsent  *bufio.Writer
+	answers *json.Encoder // writes to unsent
 }
 
 // Standard returns the connection on the standard streams. The program must have only one processor
@@ -35,6 +35,7 @@ func Standard() *Conn {
 // New returns a connection on these streams.
 func New(inputs io.Reader, answers io.Writer) *Conn {
 	c := &Conn{unsent: bufio.NewWriterSize(answers, bufferBytes)}
+	c.answers = json.NewEncoder(c.unsent)
 	c.inputs = bufio.NewScanner(flushingReader{inputs, c})
 	// A start contains a whole log, so no line is too long.
 	c.inputs.Buffer(make([]byte, bufferBytes), math.MaxInt)
@@ -49,7 +50,9 @@ func (c *Conn) Read(input any) error {
 		}
 		return io.EOF
 	}
-	if err := c.codec.Unmarshal(c.inputs.Bytes(), input); err != nil {
+	// Unmarshal would keep the fields that the line lacks, and overwrite what the others refer to.
+	reflect.ValueOf(input).Elem().SetZero()
+	if err := json.Unmarshal(c.inputs.Bytes(), input); err != nil {
 		return fmt.Errorf("this program is meant to be started by wavetank: try `wavetank exam %s` (%w)", os.Args[0], err)
 	}
 	return nil
@@ -57,12 +60,8 @@ func (c *Conn) Read(input any) error {
 
 // Write adds an answer to those that are not sent yet.
 func (c *Conn) Write(answer any) error {
-	line, err := c.codec.Append(c.unsent.AvailableBuffer(), answer)
-	if err != nil {
-		return fmt.Errorf("cannot encode an answer as JSON: %w", err)
-	}
-	if _, err := c.unsent.Write(append(line, '\n')); err != nil {
-		return fmt.Errorf("writing an answer: %w", err)
+	if err := c.answers.Encode(answer); err != nil {
+		return fmt.Errorf("cannot encode an answer as JSON, or write it: %w", err)
 	}
 	return nil
 }

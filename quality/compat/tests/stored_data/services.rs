@@ -75,7 +75,8 @@ fn settings_coverage_and_known_failures_of_version_2_are_read() {
         wavetank(folder, &["run", "broken.ron", "./setting"], &[1]);
         wavetank(folder, &["merge", "explored", "--shrink", "0"], &[1]);
         wavetank(folder, &["merge", "explored", "--known", "known.ron", "--coverage", "new.out"], &[0]);
-        let read = |name| fs::read_to_string(folder.join(name)).unwrap();
+        // Zeros before the first line number mark a profile as wavetank's. Earlier releases wrote none.
+        let read = |name| fs::read_to_string(folder.join(name)).unwrap().replacen(".go:0000", ".go:", 1);
         assert_eq!(read("new.out"), read("cover.out"));
         let said = wavetank(folder, &["merge", "explored", "--known", "known.ron", "--json"], &[0]);
         assert_fields_remain(&folder.join("merge.json"), &said);
