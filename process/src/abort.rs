@@ -5,7 +5,7 @@
 
 use std::panic::panic_any;
 
-use raft_core::{EntryId, LogIndex};
+use raft_types::{EntryId, LogIndex};
 use serde::{Deserialize, Serialize};
 
 /// Why a process cannot continue. Reports show this without the adapter's source location.

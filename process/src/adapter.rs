@@ -19,7 +19,7 @@ mod internals;
 use std::{collections::BTreeSet, mem};
 
 use bytes::Bytes;
-use raft_core::{
+use raft_types::{
     ConfChange, Configuration, ConfigurationError, EntryId, HardState, LogIndex, LogSlice, Majority, NodeId,
     SnapshotMeta, SnapshotOutcome,
 };

@@ -3,7 +3,7 @@
 use std::{cell::RefCell, collections::BTreeMap, fmt, io};
 
 use bytes::Bytes;
-use raft_core::LogIndex;
+use raft_types::LogIndex;
 use xxhash_rust::xxh3::xxh3_128;
 
 use crate::{

@@ -16,7 +16,7 @@
 //! share the same layout.
 
 use bytes::{Bytes, BytesMut};
-use raft_core::EntryId;
+use raft_types::EntryId;
 use serde::{Deserialize, Serialize};
 
 /// What one replica sends another.

@@ -71,7 +71,8 @@ pub use options::{CommitQuorum, RaftOptions, Setup, SnapshotOptions, Tuning};
 pub use process::{
     Choose, ClientId, Context, Control, Input, Label, LocalTime, Outcome, Output, Process, RequestId, handle,
 };
-pub use raft_core;
+#[doc(inline)]
+pub use raft_types as raft_core;
 pub use raft_wal::{Values, disk};
 pub use reasons::{HaltReason, Refusal};
 pub use replica::{Replica, branches, frame_command, request_in, unframe_command};

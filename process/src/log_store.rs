@@ -2,7 +2,7 @@
 //! crash.
 
 use bytes::Bytes;
-use raft_core::{EntryId, LogIndex, SnapshotMeta};
+use raft_types::{EntryId, LogIndex, SnapshotMeta};
 use raft_wal::{
     Values,
     disk::{DiskResult, Request, RequestId},

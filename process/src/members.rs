@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use raft_core::{
+use raft_types::{
     ConfChange, Configuration, Leave, Majority, MemberChange, NodeId, Payload, SnapshotMeta, Transition,
 };
 
@@ -133,7 +133,7 @@ pub fn payload(before: &Configuration, after: &Configuration) -> Payload {
 
 #[cfg(test)]
 mod tests {
-    use raft_core::{Entry, EntryId, HardState, LogIndex, LogSlice, SnapshotHandle, Term};
+    use raft_types::{Entry, EntryId, HardState, LogIndex, LogSlice, SnapshotHandle, Term};
 
     use super::*;
     use crate::{RaftOptions, StoredSnapshot};

@@ -1,6 +1,6 @@
 //! The views of processes and messages that are exposed to the checks.
 
-use raft_core::{EntryId, LogIndex, NodeId, Term};
+use raft_types::{EntryId, LogIndex, NodeId, Term};
 use serde::{Deserialize, Serialize};
 
 use crate::message_kind::MessageKind;

@@ -5,7 +5,7 @@
 use std::{cell::RefCell, collections::BTreeMap, fmt, rc::Rc};
 
 use bytes::Bytes;
-use raft_core::{ConfChange, Configuration, EntryId, LogIndex, LogSlice, NodeId, SnapshotMeta};
+use raft_types::{ConfChange, Configuration, EntryId, LogIndex, LogSlice, NodeId, SnapshotMeta};
 use raft_wal::disk;
 use serde::{Deserialize, Serialize};
 

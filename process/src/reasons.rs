@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use raft_core::NodeId;
+use raft_types::NodeId;
 
 /// The reason an implementation refused a request. A refused request has no effect.
 #[derive(Clone, Debug, PartialEq, Eq)]

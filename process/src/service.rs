@@ -8,7 +8,7 @@ mod process;
 
 use std::{net::SocketAddrV4, sync::Arc};
 
-use raft_core::{LogIndex, MemberChange, NodeId};
+use raft_types::{LogIndex, MemberChange, NodeId};
 
 pub use calls::*;
 pub use declaration::*;

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, fmt};
 
 use bytes::Bytes;
-use raft_core::{LogIndex, NodeId};
+use raft_types::{LogIndex, NodeId};
 
 use crate::process::RequestId;
 

@@ -2,7 +2,7 @@
 
 use std::{collections::VecDeque, io};
 
-use raft_core::{EntryId, HardState, LogIndex, LogSlice, SnapshotMeta};
+use raft_types::{EntryId, HardState, LogIndex, LogSlice, SnapshotMeta};
 use raft_wal::disk::{DiskResult, RequestId};
 
 use crate::{

@@ -14,7 +14,7 @@
 use std::{collections::BTreeMap, mem};
 
 use bytes::Bytes;
-use raft_core::{EntryId, NodeId, Term};
+use raft_types::{EntryId, NodeId, Term};
 
 use crate::{
     adapter::SnapshotSend,

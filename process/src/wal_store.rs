@@ -3,7 +3,7 @@
 use std::{collections::VecDeque, mem};
 
 use bytes::Bytes;
-use raft_core::{EntryId, LogIndex, LogSlice, SnapshotMeta};
+use raft_types::{EntryId, LogIndex, LogSlice, SnapshotMeta};
 use raft_wal::{
     AppendError, Completed, Opening, Progress, Record, Values, Wal, WalError,
     disk::{DiskResult, RequestId},
@@ -196,7 +196,7 @@ impl WalStore {
 mod tests {
     use std::collections::BTreeMap;
 
-    use raft_core::{Configuration, Entry, HardState, NodeId, Payload, SnapshotHandle, Term};
+    use raft_types::{Configuration, Entry, HardState, NodeId, Payload, SnapshotHandle, Term};
     use raft_wal::disk::{DiskError, FileName, Request, Response};
 
     use super::*;

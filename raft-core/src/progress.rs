@@ -10,6 +10,7 @@ use crate::{
     digest::Digest,
     id::{ByteCount, LogIndex, Ticks},
     message::ReadPosition,
+    snapshot::SnapshotOutcome,
 };
 
 /// A leader's view of one follower.
@@ -29,15 +30,6 @@ pub struct Progress {
     /// When the leader sent the latest heartbeat that the follower has answered, in ticks of the
     /// leader's clock.
     answered_heartbeat: Option<Ticks>,
-}
-
-/// The outcome of sending a snapshot.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum SnapshotOutcome {
-    /// The follower's driver received the snapshot and passed it to its replica.
-    Sent,
-    /// The snapshot did not arrive.
-    Failed,
 }
 
 /// Determines how the leader sends entries to a follower.

@@ -1,7 +1,7 @@
 //! Encodes records as frames. This is the inverse of [`recover`](crate::recover).
 
 use bytes::Bytes;
-use raft_core::{EntryId, HardState, LogIndex};
+use raft_types::{EntryId, HardState, LogIndex};
 
 use crate::{
     frame::{self, Record},

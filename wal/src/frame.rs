@@ -5,7 +5,7 @@
 //! frame.
 
 use bytes::Bytes;
-use raft_core::{HardState, LogIndex, LogSlice};
+use raft_types::{HardState, LogIndex, LogSlice};
 
 use crate::{disk::SECTOR, snapshot_file::NamedSnapshot, values::ValueChange};
 
@@ -138,7 +138,7 @@ pub(crate) fn encode(
 
 #[cfg(test)]
 mod tests {
-    use raft_core::{Configuration, Entry, EntryId, NodeId, Payload, SnapshotHandle, SnapshotMeta, Term};
+    use raft_types::{Configuration, Entry, EntryId, NodeId, Payload, SnapshotHandle, SnapshotMeta, Term};
 
     use super::*;
     use crate::snapshot_file::SnapshotPlace;

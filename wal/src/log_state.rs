@@ -1,6 +1,6 @@
 //! The state that results from applying a log's records in order.
 
-use raft_core::{Entry, EntryId, HardState, LogIndex, LogSlice, Term};
+use raft_types::{Entry, EntryId, HardState, LogIndex, LogSlice, Term};
 
 use crate::{frame::Record, snapshot_file::NamedSnapshot};
 
@@ -165,7 +165,7 @@ pub struct Uncovered {
 
 #[cfg(test)]
 mod tests {
-    use raft_core::{NodeId, Payload, SnapshotHandle, SnapshotMeta, configuration::Configuration};
+    use raft_types::{NodeId, Payload, SnapshotHandle, SnapshotMeta, configuration::Configuration};
 
     use super::*;
     use crate::snapshot_file::SnapshotPlace;

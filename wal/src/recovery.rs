@@ -1,7 +1,7 @@
 //! Recovers a log from its files. Returns either the contents or the reason why the server must not
 //! start.
 
-use raft_core::{EntryId, HardState, LogIndex, LogSlice};
+use raft_types::{EntryId, HardState, LogIndex, LogSlice};
 
 use crate::{
     disk::SECTOR,

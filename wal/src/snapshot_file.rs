@@ -5,7 +5,7 @@
 //! mistaken for the referenced snapshot.
 
 use bytes::{BufMut, Bytes, BytesMut};
-use raft_core::{EntryId, SnapshotMeta};
+use raft_types::{EntryId, SnapshotMeta};
 
 use crate::disk::{FileName, SECTOR};
 
@@ -86,7 +86,7 @@ pub(crate) fn decode(file: &Bytes, named: &NamedSnapshot) -> Option<Bytes> {
 
 #[cfg(test)]
 mod tests {
-    use raft_core::{NodeId, SnapshotHandle, configuration::Configuration};
+    use raft_types::{NodeId, SnapshotHandle, configuration::Configuration};
 
     use super::*;
 

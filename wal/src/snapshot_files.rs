@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
-use raft_core::EntryId;
+use raft_types::EntryId;
 
 use crate::{
     disk::{Request, RequestId, Response},

@@ -28,7 +28,7 @@ pub(crate) fn all(values: &Values) -> Vec<ValueChange> {
 
 #[cfg(test)]
 mod tests {
-    use raft_core::{
+    use raft_types::{
         Configuration, Entry, EntryId, HardState, LogIndex, LogSlice, NodeId, Payload, SnapshotHandle,
         SnapshotMeta, Term,
     };

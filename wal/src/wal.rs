@@ -14,7 +14,7 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use bytes::Bytes;
-use raft_core::{EntryId, HardState, LogIndex, SnapshotMeta};
+use raft_types::{EntryId, HardState, LogIndex, SnapshotMeta};
 
 use crate::{
     disk::{DiskError, DiskResult, FileName, Request, RequestId, Response},
@@ -339,7 +339,7 @@ pub enum AppendError {
 
 #[cfg(test)]
 mod tests {
-    use raft_core::{LogSlice, Term};
+    use raft_types::{LogSlice, Term};
 
     use super::*;
 

@@ -46,7 +46,7 @@
 //!
 //! Later versions may add variants to enums, and fields to structs that implement `Default`. End each
 //! `match` with a `_ =>` arm, use `..` in struct patterns, and build such structs with
-//! `..Default::default()`. Build a `raft_core::Config` with `..Config::new(id)`.
+//! `..Default::default()`.
 
 mod cargo;
 mod shell;

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, fmt};
 
-use raft_core::NodeId;
+use raft_types::NodeId;
 use serde::{
     Deserialize, Deserializer,
     de::{Error as _, MapAccess, Visitor},

@@ -1,7 +1,7 @@
 //! The JSON representation of a log entry, used in both inputs and answers.
 
 use bytes::Bytes;
-use raft_core::{ConfChange, Entry, Payload, Term};
+use raft_types::{ConfChange, Entry, Payload, Term};
 use serde::{Deserialize, Serialize};
 
 use crate::members::JsonChange;

@@ -2,7 +2,7 @@
 
 use std::slice;
 
-use raft_core::NodeId;
+use raft_types::NodeId;
 use serde::{Serialize, Serializer};
 use serde_json::value::RawValue;
 use wavetank_process::RaftOptions;

@@ -1,6 +1,6 @@
 //! A copy of the log that the program holds in memory for one server.
 
-use raft_core::{ConfChange, Entry, EntryId, LogSlice, Payload};
+use raft_types::{ConfChange, Entry, EntryId, LogSlice, Payload};
 
 use crate::{answer::NewEntries, entry::JsonEntry};
 

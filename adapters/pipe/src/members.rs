@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use raft_core::{
+use raft_types::{
     ConfChange, Configuration, EntryId, Leave, Majority, MemberChange, NodeId, SnapshotHandle, SnapshotMeta,
     Transition, Voters,
 };

@@ -3,7 +3,7 @@
 use std::{borrow::Cow, rc::Rc};
 
 use bytes::Bytes;
-use raft_core::{LogIndex, NodeId, Term};
+use raft_types::{LogIndex, NodeId, Term};
 use serde::Deserialize;
 use serde_json::Value;
 use wavetank_process::{

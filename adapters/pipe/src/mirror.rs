@@ -1,7 +1,7 @@
 //! Applies a program's answers to a copy of the server's state.
 
 use bytes::Bytes;
-use raft_core::{Configuration, EntryId, HardState, LogIndex, LogSlice, SnapshotMeta, Term};
+use raft_types::{Configuration, EntryId, HardState, LogIndex, LogSlice, SnapshotMeta, Term};
 use wavetank_process::{
     Committed, FollowerProgress, Observation, Outputs, Persist, Role, SnapshotSend, Values, branches,
     preemption::Preemption, service::Thread,

@@ -4,7 +4,7 @@
 use std::{collections::BTreeSet, mem};
 
 use bytes::Bytes;
-use raft_core::{
+use raft_types::{
     ConfChange, Configuration, EntryId, LogIndex, LogSlice, MemberChange, NodeId, SnapshotMeta,
     SnapshotOutcome,
 };

@@ -17,7 +17,7 @@ mod subprocess;
 use std::{cell::RefCell, mem, num::NonZeroU64, rc::Rc, time::Duration};
 
 use litemap::LiteMap;
-use raft_core::NodeId;
+use raft_types::NodeId;
 use wavetank_process::{Abort, CrashInfo, log_line::shortened, logging};
 
 use crate::{

@@ -1,7 +1,7 @@
 //! Tracks the read requests that a program has not answered yet.
 
 use litemap::LiteMap;
-use raft_core::LogIndex;
+use raft_types::LogIndex;
 use wavetank_process::{ClientId, ReadOutcome, RequestId};
 
 use crate::answer::ReadAnswer;

@@ -2,7 +2,7 @@
 
 use std::mem;
 
-use raft_core::{Configuration, EntryId, NodeId, SnapshotMeta};
+use raft_types::{Configuration, EntryId, NodeId, SnapshotMeta};
 
 /// What a server knows about snapshots. The program never sees their bytes.
 #[derive(Debug)]

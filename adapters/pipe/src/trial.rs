@@ -8,7 +8,7 @@
 use std::sync::{LazyLock, Mutex, PoisonError};
 
 use litemap::LiteMap;
-use raft_core::NodeId;
+use raft_types::NodeId;
 
 use crate::{
     answer::ProgramAnswer,

@@ -1,6 +1,6 @@
 //! Handles answers that the adapter cannot apply. Such an answer ends the run with an [`Abort`].
 
-use raft_core::LogIndex;
+use raft_types::LogIndex;
 use wavetank_process::{Abort, FailedCheck};
 
 use crate::program::Program;

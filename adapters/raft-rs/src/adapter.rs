@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use raft::{INVALID_ID, RawNode, StateRole, eraftpb::MessageType};
-use raft_core::{
+use raft_types::{
     ConfChange, Configuration, EntryId, LogIndex, LogSlice, NodeId, SnapshotMeta, SnapshotOutcome,
 };
 use wavetank_process::{

@@ -1,7 +1,7 @@
 //! Proposes membership changes to raft-rs and applies them.
 
 use raft::{GetEntriesContext, RawNode, StateRole};
-use raft_core::{ConfChange, EntryId};
+use raft_types::{ConfChange, EntryId};
 use wavetank_process::Refusal;
 
 use crate::{log, members, storage::MemoryStorage};

@@ -6,7 +6,7 @@ use raft::{
     GetEntriesContext, RaftLog,
     eraftpb::{self, EntryType},
 };
-use raft_core::{ConfChange, Entry, EntryId, LogIndex, LogSlice, Payload, Term};
+use raft_types::{ConfChange, Entry, EntryId, LogIndex, LogSlice, Payload, Term};
 use wavetank_process::Committed;
 
 use crate::{members, storage::MemoryStorage};

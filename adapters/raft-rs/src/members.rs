@@ -6,7 +6,7 @@ use raft::{
     RawNode,
     eraftpb::{ConfChangeSingle, ConfChangeTransition, ConfChangeType, ConfChangeV2, ConfState},
 };
-use raft_core::{ConfChange, Configuration, Leave, Majority, MemberChange, NodeId, Transition, Voters};
+use raft_types::{ConfChange, Configuration, Leave, Majority, MemberChange, NodeId, Transition, Voters};
 
 use crate::storage::MemoryStorage;
 

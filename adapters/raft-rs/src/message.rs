@@ -8,7 +8,7 @@ use raft::{
     CAMPAIGN_TRANSFER, Raft,
     eraftpb::{self, Message, MessageType},
 };
-use raft_core::{EntryId, LogIndex, NodeId, Term};
+use raft_types::{EntryId, LogIndex, NodeId, Term};
 use wavetank_process::{Description, MessageKind, Promise, SnapshotSend, message::Recent};
 
 use crate::{log::log_slice, snapshot, storage::MemoryStorage};

@@ -1,7 +1,7 @@
 //! Exposes the state of raft-rs to the checks. All reported values are exact.
 
 use raft::{Raft, StateRole};
-use raft_core::{EntryId, LogIndex, NodeId, Term};
+use raft_types::{EntryId, LogIndex, NodeId, Term};
 use wavetank_process::{Observation, Role};
 use xxhash_rust::xxh3::Xxh3;
 

@@ -7,7 +7,7 @@ use raft::{
     SnapshotStatus,
     eraftpb::{Message, Snapshot, SnapshotMetadata},
 };
-use raft_core::{EntryId, NodeId, SnapshotHandle, SnapshotMeta, SnapshotOutcome};
+use raft_types::{EntryId, NodeId, SnapshotHandle, SnapshotMeta, SnapshotOutcome};
 use wavetank_process::SnapshotSend;
 
 use crate::members;

@@ -4,7 +4,7 @@ use raft::{
     Config, RawNode,
     eraftpb::{ConfState, HardState},
 };
-use raft_core::{EntryId, LogIndex, NodeId};
+use raft_types::{EntryId, LogIndex, NodeId};
 use slog::Drain as _;
 use wavetank_process::{Boot, RaftOptions, Recovered, logging::SlogDrain};
 

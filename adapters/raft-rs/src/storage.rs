@@ -8,7 +8,7 @@ use raft::{
     Error, GetEntriesContext, RaftState, Storage, StorageError,
     eraftpb::{ConfState, Entry, HardState, Snapshot},
 };
-use raft_core::EntryId;
+use raft_types::EntryId;
 
 /// The log after its base, term and vote, and a snapshot without bytes.
 #[derive(Default)]

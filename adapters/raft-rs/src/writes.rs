@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 use raft::{RawNode, Ready};
-use raft_core::{EntryId, HardState, LogIndex, NodeId, Term};
+use raft_types::{EntryId, HardState, LogIndex, NodeId, Term};
 use wavetank_process::{Outputs, Persist};
 
 use crate::{log, message, snapshot, storage::MemoryStorage};

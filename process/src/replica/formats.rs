@@ -22,7 +22,7 @@
 //! versions understand and include in their snapshots. `wavetank-store` uses a client session for
 //! this, which ends when the member restarts.
 
-use raft_core::{LogSlice, Payload};
+use raft_types::{LogSlice, Payload};
 
 use super::{Replica, Running, branches, frame_command, unframe_command};
 use crate::{

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use raft_core::{ConfChange, Configuration, EntryId, Leave};
+use raft_types::{ConfChange, Configuration, EntryId, Leave};
 
 use super::{Replica, Running, branches};
 use crate::{

@@ -1,6 +1,6 @@
 //! What a service may report about its Raft groups. `docs/facts.md` describes each fact and its JSON.
 
-use raft_core::{EntryId, LogIndex, Term};
+use raft_types::{EntryId, LogIndex, Term};
 use serde::{Deserialize, Deserializer, Serialize, de::Error};
 use serde_json::Value;
 use xxhash_rust::xxh3::xxh3_64;

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use raft_core::{
+    AppendOutcome, Entry, EntryId, Envelope, HardState, Leave, LogIndex, LogSlice, Message, NodeId, Payload,
+    Term,
+};
 use wavetank_process::{
     Adapter, Boot, Bytes, ClientId, Committed, Observation, Outputs, Persist, ReadOutcome, Recovered,
     Refusal, RequestId, Role,
-    raft_core::{
-        AppendOutcome, Entry, EntryId, Envelope, HardState, Leave, LogIndex, LogSlice, Message, NodeId,
-        Payload, Term,
-    },
 };
 use wavetank_raft_core::RaftCore;
 

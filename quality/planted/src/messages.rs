@@ -1,10 +1,8 @@
 //! Implementations that misread what they are told, or say what is not so.
 
 use bytes::Bytes;
-use wavetank_process::{
-    Adapter, Outputs, Role,
-    raft_core::{AppendOutcome, Entry, EntryId, Envelope, LogIndex, LogSlice, Message, Payload, Term},
-};
+use raft_core::{AppendOutcome, Entry, EntryId, Envelope, LogIndex, LogSlice, Message, Payload, Term};
+use wavetank_process::{Adapter, Outputs, Role};
 use wavetank_raft_core::RaftCore;
 
 use crate::twist::Twist;

@@ -8,7 +8,7 @@ use raft_core::{
 };
 use wavetank_process::{
     Adapter, Boot, Description, Internals, Observation, Outputs, Recovered, Refusal, RequestId, Semantics,
-    StateHasher, raft_core,
+    StateHasher,
 };
 use wavetank_raft_core::RaftCore;
 

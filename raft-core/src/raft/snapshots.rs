@@ -9,9 +9,10 @@ use crate::{
     event::Event,
     id::{EntryId, LogIndex, NodeId},
     message::{AppendOutcome, Message},
-    progress::{ProgressState, SnapshotOutcome},
+    progress::ProgressState,
     role::Role,
     snapshot::SnapshotMeta,
+    snapshot::SnapshotOutcome,
 };
 
 impl Raft {

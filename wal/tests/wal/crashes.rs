@@ -9,7 +9,7 @@ use proptest::{
     prelude::*,
     test_runner::{RngSeed, TestRunner},
 };
-use raft_core::{EntryId, LogIndex, LogSlice, Term};
+use raft_types::{EntryId, LogIndex, LogSlice, Term};
 use raft_wal::{
     Beginning, BlockingWal, Completed, Contents, FileDisk, LogFile, Opening, Progress, Record, Wal,
     disk::{Disk, DiskResult, FileName, Request, RequestId, Response},

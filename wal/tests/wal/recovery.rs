@@ -2,7 +2,7 @@
 
 use crate::support::{Fate, Pick, State, in_term, recover_first, snapshot, synced_file, tear};
 use proptest::{collection::vec, prelude::*};
-use raft_core::{EntryId, LogIndex};
+use raft_types::{EntryId, LogIndex};
 use raft_wal::{Damage, Encoder, LogFile, Misfit, NamedSnapshot, Record, SECTOR, SnapshotPlace, recover};
 
 fn picks(len: impl Into<prop::collection::SizeRange>) -> impl Strategy<Value = Vec<Pick>> {
@@ -239,7 +239,7 @@ fn a_record_that_recovery_would_refuse_is_not_written() {
     let unchanged = encoder.clone();
     let beyond = Record { commit: LogIndex(1), ..in_term(1) };
     encoder.encode(&beyond, 0).unwrap_err();
-    let entries = raft_core::LogSlice::empty(EntryId::new(1, 1));
+    let entries = raft_types::LogSlice::empty(EntryId::new(1, 1));
     encoder.encode(&Record { entries: Some(entries), ..in_term(1) }, 0).unwrap_err();
     assert_eq!(encoder, unchanged);
 }

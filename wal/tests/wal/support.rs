@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
-use raft_core::{
+use raft_types::{
     ConfChange, Configuration, Entry, EntryId, HardState, LogIndex, LogSlice, MemberChange, NodeId, Payload,
     SnapshotHandle, SnapshotMeta, Term,
 };

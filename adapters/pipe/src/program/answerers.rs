@@ -6,7 +6,7 @@ use std::{
     path::Path,
 };
 
-use raft_core::NodeId;
+use raft_types::NodeId;
 
 use super::Program;
 use crate::input::{ProgramInput, StartInput};

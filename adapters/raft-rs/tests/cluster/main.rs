@@ -5,7 +5,7 @@ mod support;
 use bytes::Bytes;
 use wavetank_process::{
     Adapter, Boot, Outputs, Promise, RaftOptions, ReadOutcome, Recovered, Refusal, Role,
-    raft_core::{self, EntryId, HardState, LogIndex, LogSlice, Payload, Term},
+    raft_core::{EntryId, HardState, LogIndex, LogSlice, Payload, Term},
 };
 use wavetank_raft_rs::RaftRs;
 
@@ -488,7 +488,7 @@ fn invalid_settings_and_logs_are_refused() {
     refused(boot(1, 3, RaftOptions { max_inflight_messages: usize::MAX, ..options() }), blank());
 
     let log = |prev, term| {
-        let entry = raft_core::Entry { term: Term(term), payload: Payload::Noop };
+        let entry = raft_types::Entry { term: Term(term), payload: Payload::Noop };
         LogSlice::new(prev, vec![entry]).unwrap()
     };
     let recovered = |term, commit, log| Recovered {

@@ -7,7 +7,7 @@ mod wal;
 
 use std::{collections::BTreeMap, ops::Range, rc::Rc, sync::Arc};
 
-use raft_core::{ConfChange, Entry, EntryId, LogIndex, NodeId, Term};
+use raft_types::{ConfChange, Entry, EntryId, LogIndex, NodeId, Term};
 use wavetank_process::{Process, disk::FileName};
 
 use crate::{

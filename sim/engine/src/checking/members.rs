@@ -6,7 +6,7 @@
 
 use std::{collections::BTreeSet, fmt};
 
-use raft_core::{ConfChange, Configuration, Leave, Majority, MemberChange, NodeId, Transition};
+use raft_types::{ConfChange, Configuration, Leave, Majority, MemberChange, NodeId, Transition};
 use wavetank_process::CommitQuorum;
 
 use crate::environment::order::inserted;

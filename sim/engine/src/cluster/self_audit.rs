@@ -193,7 +193,7 @@ fn caught<T>(act: impl FnOnce() -> T) -> Result<T, Unread> {
 /// The state that a process shows, with this log, in the form that auditors use.
 fn state_of(process: &dyn Process, log: &LogSlice) -> Result<DurableState, Unread> {
     let found = process.observe().ok_or_else(|| Unread::illegible("it does not report any state"))?;
-    let change = |(EntryId { index, .. }, entry): (EntryId, &raft_core::Entry)| match &entry.payload {
+    let change = |(EntryId { index, .. }, entry): (EntryId, &raft_types::Entry)| match &entry.payload {
         Payload::ConfChange(change) => Some((index, (**change).clone())),
         Payload::Noop | Payload::Command(_) => None,
     };

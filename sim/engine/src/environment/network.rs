@@ -21,7 +21,7 @@ mod interceptor;
 use std::{fmt, sync::Arc};
 
 use litemap::{Entry, LiteMap};
-use raft_core::NodeId;
+use raft_types::NodeId;
 use serde::{Deserialize, Serialize};
 use wavetank_process::{ClientId, Label};
 

@@ -44,7 +44,7 @@
 
 use std::{collections::BTreeMap, num::NonZeroU64, ops::Range, sync::Arc};
 
-use raft_core::{ConfChange, EntryId, LogIndex, NodeId, Payload, Term};
+use raft_types::{ConfChange, EntryId, LogIndex, NodeId, Payload, Term};
 use serde::Deserialize;
 use wavetank_process::disk::FileName;
 use xxhash_rust::xxh3::xxh3_64_with_seed;

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use proptest::{collection::vec, prelude::*, test_runner::RngSeed};
-use raft_core::Entry;
+use raft_types::Entry;
 
 use super::*;
 

@@ -33,14 +33,16 @@ impl HardState {
     }
 
     /// Enters a later term, in which the server has not voted yet.
-    pub(crate) fn enter_term(&mut self, later: Term) {
+    #[inline]
+    pub fn enter_term(&mut self, later: Term) {
         let earlier = core::mem::replace(self, Self::recovered(later, None)).term;
         assert!(earlier < later, "terms must increase, but {later} follows {earlier}");
     }
 
     /// Votes for a candidate in the current term. Returns whether the vote is new. A candidate
     /// whose reply was lost may ask for the same vote again, and gets it.
-    pub(crate) fn cast_vote(&mut self, candidate: NodeId) -> bool {
+    #[inline]
+    pub fn cast_vote(&mut self, candidate: NodeId) -> bool {
         let before = self.vote.replace(candidate);
         assert!(
             before.is_none_or(|supported| supported == candidate),

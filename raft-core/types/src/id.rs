@@ -47,7 +47,8 @@ impl Term {
     pub const MAX: Self = Self(u64::MAX >> 1);
 
     /// The term after this one.
-    pub(crate) const fn next(self) -> Self {
+    #[inline]
+    pub const fn next(self) -> Self {
         Self(self.0 + 1)
     }
 }
@@ -158,7 +159,7 @@ impl fmt::Display for Ticks {
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Incarnation(pub u64);
 
-/// Identifies a read request made with [`Raft::read_index`](crate::Raft::read_index). Ids are
+/// Identifies a read request made with `Raft::read_index`. Ids are
 /// unique within an incarnation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]

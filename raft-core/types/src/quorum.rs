@@ -172,7 +172,8 @@ impl Voters {
     }
 
     /// [`agreed`](Self::agreed) for log indexes.
-    pub(crate) fn agreed_index(&self, matched: impl Fn(NodeId) -> LogIndex) -> LogIndex {
+    #[inline]
+    pub fn agreed_index(&self, matched: impl Fn(NodeId) -> LogIndex) -> LogIndex {
         self.agreed(matched).unwrap_or_default()
     }
 }

@@ -135,8 +135,10 @@ impl LogSlice {
         Ok(Self { prev, entries, range })
     }
 
-    /// A slice of a log. The log has already checked the order of its entries.
-    pub(crate) fn of_log(prev: EntryId, entries: impl ExactSizeIterator<Item = Entry>) -> Self {
+    /// Creates a slice of a log that has already checked the order of its entries. Otherwise, use
+    /// [`new`](Self::new).
+    #[inline]
+    pub fn of_log(prev: EntryId, entries: impl ExactSizeIterator<Item = Entry>) -> Self {
         let range = 0..entries.len();
         let entries = (!range.is_empty()).then(|| entries.collect());
         Self { prev, entries, range }
@@ -204,7 +206,8 @@ impl LogSlice {
 
     /// The `count` entries after `prev`, if `prev` is in the slice or directly before it, and all
     /// of these entries are in the slice.
-    pub(crate) fn part(&self, prev: EntryId, count: usize) -> Option<Self> {
+    #[inline]
+    pub fn part(&self, prev: EntryId, count: usize) -> Option<Self> {
         let skip = usize::try_from(prev.index.0.checked_sub(self.prev.index.0)?).ok()?;
         let start = self.range.start + skip;
         let range = start..start + count;
@@ -212,7 +215,8 @@ impl LogSlice {
     }
 
     /// This slice with at most `count` entries.
-    pub(crate) fn truncated(mut self, count: usize) -> Self {
+    #[inline]
+    pub fn truncated(mut self, count: usize) -> Self {
         self.range.end = self.range.start + count.min(self.len());
         self
     }

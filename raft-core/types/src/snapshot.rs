@@ -6,12 +6,12 @@
 //!
 //! 1. The driver creates a snapshot and assigns it a [handle](SnapshotHandle) for looking up the
 //!    data later. It then reports the snapshot to the replica with
-//!    [`Raft::snapshot_available`](crate::Raft::snapshot_available).
+//!    `Raft::snapshot_available`.
 //! 2. When a follower needs compacted entries, the leader sends it a message with the snapshot's
 //!    metadata. The driver sends the data separately, using any transport.
 //! 3. Once the follower's driver has received all of the data, it passes the message to its
 //!    replica.
-//! 4. The replica returns a [`Write`](crate::Write) that contains the snapshot. The driver persists
+//! 4. The replica returns a `Write` that contains the snapshot. The driver persists
 //!    the data and restores the state machine from it, then returns the write's receipt to confirm
 //!    both. Until then, the replica does not apply entries, acknowledge them or start an election.
 
@@ -33,4 +33,13 @@ pub struct SnapshotMeta {
     pub configuration: Configuration,
     /// The handle that the driver uses to locate the snapshot data.
     pub handle: SnapshotHandle,
+}
+
+/// The outcome of sending a snapshot.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SnapshotOutcome {
+    /// The follower's driver received the snapshot and passed it to its replica.
+    Sent,
+    /// The snapshot did not arrive.
+    Failed,
 }

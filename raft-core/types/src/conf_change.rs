@@ -22,7 +22,7 @@ use crate::{
 
 /// A single step of a membership change. Each step is idempotent.
 ///
-/// A server that is added with an empty disk needs [a new id](crate#server-ids).
+/// A server that is added with an empty disk needs an id that was never used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum MemberChange {
@@ -165,7 +165,7 @@ impl ConfChange {
     }
 
     /// A byte string to hash, different for different changes.
-    pub(crate) fn to_hashable_bytes(&self) -> Vec<u8> {
+    pub fn to_hashable_bytes(&self) -> Vec<u8> {
         let Self { transition, changes, context } = self;
         let mut bytes = Vec::from([*transition as u8]);
         bytes.extend((changes.len() as u64).to_le_bytes());
