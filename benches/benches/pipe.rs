@@ -7,7 +7,6 @@
 use std::{fs, time::Duration};
 
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
-use wavetank::implementation;
 use wavetank_sim::run::{self, Keep};
 
 const PROGRAM: &str = concat!("node '", env!("CARGO_MANIFEST_DIR"), "/../examples/js-raft/raft.js'");
@@ -20,7 +19,7 @@ fn processor_time() -> Duration {
 }
 
 fn piped_runs(c: &mut Criterion) {
-    let program = implementation::piped(PROGRAM);
+    let program = wavetank_built_in::piped(PROGRAM);
     // The same ten runs each time.
     let runs = || (0..10).map(|seed| run::run_seed_of(&program, seed, Keep::default()).events).sum::<u64>();
     let mut group = c.benchmark_group("pipe");

@@ -15,7 +15,6 @@ use wavetank_sim::{
     choices::{Choices, Random},
     client::ClientOptions,
     cluster::{Cluster, ClusterOptions},
-    implementation,
     run::{self, Keep},
 };
 
@@ -35,7 +34,12 @@ fn random_run(c: &mut Criterion) {
 }
 
 fn one_run(implementation: &str, seed: u64) -> u64 {
-    run::run_seed(implementation, seed, Keep::default()).expect("it comes with the simulator").events
+    run::run_seed_of(
+        &wavetank_built_in::find(&[implementation.to_owned()]).expect("it comes with the simulator")[0],
+        seed,
+        Keep::default(),
+    )
+    .events
 }
 
 /// The number of events that a cluster with busy clients runs for.
@@ -67,7 +71,7 @@ fn judging(c: &mut Criterion) {
 fn busy(checks: Vec<Box<dyn Check>>) -> Cluster {
     let client = ClientOptions { keys: 10, values: None, operations: u64::MAX, ..ClientOptions::default() };
     let options = ClusterOptions { voters: 5, clients: vec![client; 5], ..ClusterOptions::default() };
-    let programs = implementation::find(&["raft-core".to_owned()]).expect("it comes with the simulator");
+    let programs = wavetank_built_in::find(&["raft-core".to_owned()]).expect("it comes with the simulator");
     let mut cluster = Cluster::new(options, &programs, checks, Choices::new(Random::new(1)), Keep::default());
     while cluster.events() < BUSY_EVENTS && cluster.step() {}
     assert_eq!(cluster.violation(), None);

@@ -23,8 +23,9 @@ pub mod signature;
 pub mod random;
 pub mod failure;
 
-pub use wavetank_engine::black_box;
-pub use wavetank_engine::{checking, environment, exhaustive, limits, script};
+pub use wavetank_engine::{checking, environment, limits};
+pub use wavetank_runs::black_box;
+pub use wavetank_runs::{exhaustive, script};
 
 // Short paths for tests. Code in this crate and in `wavetank` names the module's real place.
 pub use checking::{audit, checks, invariants, members};

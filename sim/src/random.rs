@@ -9,7 +9,5 @@ pub mod explore;
 #[cfg(feature = "proptest")]
 pub mod strategies;
 
-pub use wavetank_engine::{
-    cluster::trial,
-    random::{fault_injector, model, run, swarm},
-};
+pub use wavetank_engine::cluster::trial;
+pub use wavetank_runs::random::{fault_injector, model, run, swarm};

@@ -170,8 +170,8 @@ pub fn main() -> ExitCode {
     if wavetank_pipe::is_any_running() {
         // The threads of the pool never end, so their programs would be killed without notice.
         rayon::in_place_scope(|threads| {
-            threads.spawn_broadcast(|_, _| wavetank_pipe::end_programs());
-            wavetank_pipe::end_programs();
+            threads.spawn_broadcast(|_, _| wavetank_built_in::end_programs());
+            wavetank_built_in::end_programs();
         });
     }
     exit

@@ -17,9 +17,9 @@ pub(crate) const MAX_HANGS: u64 = 3;
 
 /// Does a run on this thread. Also returns whether a subprocess has hung in it.
 pub(crate) fn noticed<T>(run: impl FnOnce() -> T) -> (T, bool) {
-    let before = wavetank_pipe::hangs();
+    let before = wavetank_process::waiting::hangs();
     let result = run();
-    (result, before < wavetank_pipe::hangs())
+    (result, before < wavetank_process::waiting::hangs())
 }
 
 /// Counts the runs in which a program has hung.

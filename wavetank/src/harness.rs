@@ -327,14 +327,14 @@ impl Harness {
 
     /// Creates a test for a blocking log store, using a correct Raft and a key-value store.
     pub fn storage<S: Storage>() -> Self {
-        Self::implementation(implementation::storage::<S>()).without_snapshots()
+        Self::implementation(wavetank_built_in::storage::<S>()).without_snapshots()
     }
 
     /// Creates a test for an on-disk state machine, such as a database, using a correct Raft. If
     /// the state machine accepts the commands of the [key-value store](crate::kv), pass
     /// [`KvWorkload::default`] as the workload.
     pub fn database<D: Database>(workload: impl Workload) -> Self {
-        Self { adapt: for_blocking, ..Self::new(implementation::database::<D>(), workload) }
+        Self { adapt: for_blocking, ..Self::new(wavetank_built_in::database::<D>(), workload) }
             .faults(FaultModel::default())
     }
 
@@ -359,7 +359,7 @@ impl Harness {
     /// Creates a test for any implementation that accepts the client operations of the [key-value
     /// store](crate::kv).
     pub fn implementation(program: Arc<dyn Implementation>) -> Self {
-        Self { others: implementation::built_in(), ..Self::new(program, KvWorkload::default()) }
+        Self { others: wavetank_built_in::built_in(), ..Self::new(program, KvWorkload::default()) }
     }
 
     /// Creates a test for a [built-in](implementation::built_in) implementation such as `raft-core`, or for a Raft in
@@ -369,7 +369,7 @@ impl Harness {
     /// Panics if there is no such implementation.
     #[track_caller]
     pub fn named(name: &str) -> Self {
-        match implementation::find(&[name.to_owned()]) {
+        match wavetank_built_in::find(&[name.to_owned()]) {
             Ok(mut found) => Self::implementation(found.remove(0)),
             Err(unknown) => panic!("{unknown}"),
         }

@@ -2,6 +2,11 @@
 //! [`Harness::new`](crate::Harness::new). The other constructors of a harness call these functions for you.
 
 #[doc(inline)]
+pub use wavetank_built_in::built_in;
+#[cfg(feature = "pipe")]
+#[doc(inline)]
+pub use wavetank_built_in::piped;
+#[doc(inline)]
 pub use wavetank_sim::cluster::implementation::{
-    Audit, Implementation, Upgrade, built_in, custom_replica, piped, replica, server,
+    Audit, Implementation, Upgrade, custom_replica, replica, server,
 };

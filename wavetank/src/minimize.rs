@@ -120,7 +120,8 @@ pub(crate) fn of_report<'a>(
     {
         *events /= BINARY_WORK_DIVISOR;
     }
-    let run = FailingRun { options, subject, violation, recording: &whole.recording, script };
+    let reference = &wavetank_built_in::reference();
+    let run = FailingRun { reference, options, subject, violation, recording: &whole.recording, script };
     let of_service = seed.and_then(|seed| limit.cutoff.enter(|| shrink::script_of_seed(&run, seed)));
     minimize(&FailingRun { script: script.or(of_service.as_ref()), ..run }, &limit, progress)
 }
@@ -161,7 +162,7 @@ pub(crate) fn minimize(
     let Searched { reduced, is_rebuilt, others, suits_other_rafts } =
         limit.of_search(&time_of_play).enter(|| shrink::reduce_run(run, *work, go_on))?;
 
-    let hangs_before = wavetank_pipe::hangs();
+    let hangs_before = wavetank_process::waiting::hangs();
     // Describing the steps matters more than finding the required faults, so it may use the time
     // reserved for that search.
     let played = limit.of_replay.as_ref().unwrap_or(end).delayed(TIME_TO_DESCRIBE).apply(|| {
@@ -170,9 +171,9 @@ pub(crate) fn minimize(
         Some((found, account))
     });
     let (mut found, mut account) = played.unwrap_or_else(|| unplayed(reduced, violation))?;
-    let has_hung = hangs_before < wavetank_pipe::hangs();
+    let has_hung = hangs_before < wavetank_process::waiting::hangs();
     let until_hangs = || {
-        if wavetank_pipe::hangs() - hangs_before <= MOST_HANGS {
+        if wavetank_process::waiting::hangs() - hangs_before <= MOST_HANGS {
             ControlFlow::Continue(())
         } else {
             ControlFlow::Break(())

@@ -13,10 +13,7 @@ use wavetank::{
     internal,
     scenario::{self, Condition, RoleName, Scenario, Server, Step},
 };
-use wavetank_sim::{
-    implementation,
-    run::{Subject, Verdict},
-};
+use wavetank_sim::run::{Subject, Verdict};
 
 fn scenario_folder() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../scenarios")
@@ -34,7 +31,7 @@ fn scenarios() -> Vec<Scenario> {
 }
 
 fn core() -> [Arc<dyn Implementation>; 1] {
-    [implementation::built_in().remove(0)]
+    [wavetank_built_in::reference()]
 }
 
 /// The scenarios, once they are known to pass. Otherwise a changed expectation would fail for another reason.
@@ -161,7 +158,7 @@ const OTHERWISE: [(&str, &str); 3] = [
 #[cfg(feature = "raft-rs")]
 #[test]
 fn another_implementation_plays_them_as_well() {
-    let programs = implementation::find(&["raft-rs".to_owned()]).expect("the feature brings it");
+    let programs = wavetank_built_in::find(&["raft-rs".to_owned()]).expect("the feature brings it");
     let fails =
         |scenario: &Scenario| internal::play(scenario, Subject::new(&programs)).verdict != Ok(Verdict::Pass);
     let scenarios = scenarios();
@@ -174,7 +171,7 @@ fn another_implementation_plays_them_as_well() {
 #[cfg(feature = "raft-rs")]
 #[test]
 fn bugs_found_in_published_code_are_not_in_the_core() {
-    let mut programs = implementation::find(&["raft-rs".to_owned()]).expect("the feature brings it");
+    let mut programs = wavetank_built_in::find(&["raft-rs".to_owned()]).expect("the feature brings it");
     found::assert_only_in(programs.remove(0), "raft-rs");
 }
 

@@ -37,8 +37,8 @@ mod piped;
 pub use piped::Piped;
 // For the simulator and its command.
 pub use program::{
-    ANSWER_SECONDS, FirstItem, Subprocess, answers_with_open, command_line, earlier_hangs, end_programs,
-    hangs, is_any_running, plain_words, set_debugged, set_first_items, start_as, stop_waiting_when,
+    ANSWER_SECONDS, FirstItem, Subprocess, answers_with_open, command_line, end_programs, is_any_running,
+    plain_words, set_first_items, start_as,
 };
 pub use trial::cannot_start;
 pub use trial::service_version;

@@ -11,7 +11,6 @@ mod blame;
 mod errors;
 mod logs;
 mod pipes;
-pub mod earlier_hangs;
 mod subprocess;
 
 use std::{cell::RefCell, mem, num::NonZeroU64, rc::Rc, time::Duration};
@@ -31,8 +30,8 @@ use group::ProcessGroup;
 pub use group::is_any_running;
 use logs::Printed;
 use pipes::{Broken, MAX_LINE_MIB, Pipes, Wait};
-pub use subprocess::{ANSWER_SECONDS, Subprocess, hangs, set_debugged, stop_waiting_when};
-use subprocess::{RAISE_TIME, count_hang, crash_of, hang_of, last_status, wait_for_run};
+pub use subprocess::{ANSWER_SECONDS, Subprocess};
+use subprocess::{RAISE_TIME, crash_of, hang_of, last_status, wait_for_run};
 pub use variables::{FirstItem, set_first_items};
 pub use words::plain_words;
 
@@ -301,7 +300,7 @@ impl Program {
     fn report_silence(&mut self) -> String {
         self.was_silent = true;
         self.crash = Some(hang_of(&self.group, &mut self.pipes));
-        count_hang();
+        wavetank_process::waiting::count_hang();
         let seconds = *ANSWER_SECONDS;
         let unit = if seconds == 1 { "second" } else { "seconds" };
         let advice = if self.has_answered() {

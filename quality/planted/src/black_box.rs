@@ -14,7 +14,7 @@ use wavetank_process::{
 };
 use wavetank_sim::{
     black_box,
-    implementation::{self, Implementation},
+    implementation::Implementation,
     kv::{self, Command},
     time::Span,
 };
@@ -69,10 +69,7 @@ pub enum Bug {
 
 /// Returns a service of three servers with these bugs.
 pub fn with(bugs: &[Bug]) -> Arc<dyn Implementation> {
-    black_box::implementation(Arc::new(Hidden {
-        raft: implementation::built_in().remove(0),
-        bugs: bugs.to_vec(),
-    }))
+    black_box::implementation(Arc::new(Hidden { raft: wavetank_built_in::reference(), bugs: bugs.to_vec() }))
 }
 
 struct Hidden {

@@ -10,7 +10,7 @@ use std::env;
 
 use operations::Proof::{self, Branch, Trace};
 pub(crate) use turn::Turn;
-use wavetank::{implementation, process::branches};
+use wavetank::process::branches;
 use wavetank_sim::{explore::Summary, fault_injector::FaultKind};
 
 /// The environment variables that replace the seeds of a test.
@@ -23,7 +23,7 @@ pub(crate) fn assert_rich(summary: &Summary) {
         return;
     }
     richness::assert_ensemble(summary, &[]);
-    operations::assert_used(OPERATIONS, summary, &implementation::built_in()[0]);
+    operations::assert_used(OPERATIONS, summary, &wavetank_built_in::built_in()[0]);
     let stray = summary.faults[FaultKind::StrayRequest.name()];
     assert!(stray.effective < stray.fired, "a refused request has no effect: {stray:?}");
     for role in ["follower", "candidate"] {

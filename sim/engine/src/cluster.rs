@@ -84,7 +84,7 @@ use crate::{
 
 use action::{Action, Applied, DiskRequestId, Effect};
 pub use copy::Uncopied;
-pub(crate) use demand::Demands;
+pub use demand::Demands;
 pub use digests::with_digests;
 pub use entry::{Entry, FIRST_ADDED, MAX_EVENT};
 use event::{Event, What};
@@ -94,9 +94,9 @@ pub use packet::{Packet, Parcel};
 use per_server::PerServer;
 use scheduler::{Scheduled, Scheduler};
 pub use server::{Status, Unrecognised};
-pub(crate) use state::State;
+pub use state::State;
 pub use statistics::Tally;
-pub(crate) use statistics::{REJOINED_EMPTY, UNREACHABLE_REPORTED};
+pub use statistics::{REJOINED_EMPTY, UNREACHABLE_REPORTED};
 pub use subject::Subject;
 use world::World;
 pub use {
@@ -170,7 +170,7 @@ impl Cluster {
     }
 
     /// Lets everything happen that takes no time.
-    pub(crate) fn settle_moment(&mut self) {
+    pub fn settle_moment(&mut self) {
         let now = self.now();
         self.run_to(now);
         while self.violation().is_none()
@@ -224,44 +224,44 @@ impl Cluster {
         self.world.note(None, || heading);
     }
 
-    pub(crate) fn journal_mut(&mut self) -> &mut Journal {
+    pub fn journal_mut(&mut self) -> &mut Journal {
         &mut self.world.journal
     }
 
-    pub(crate) fn scheduler_mut(&mut self) -> &mut Scheduler {
+    pub fn scheduler_mut(&mut self) -> &mut Scheduler {
         &mut self.world.scheduler
     }
 
-    pub(crate) fn interceptor_mut(&mut self) -> &mut Option<Box<Interceptor>> {
+    pub fn interceptor_mut(&mut self) -> &mut Option<Box<Interceptor>> {
         &mut self.world.network.interceptor
     }
 
     /// Counts a coverage point.
-    pub(crate) fn count(&mut self, name: &'static str) {
+    pub fn count(&mut self, name: &'static str) {
         self.world.statistics.count(name);
     }
 
-    pub(crate) fn increment(&mut self, counter: Counter) {
+    pub fn increment(&mut self, counter: Counter) {
         self.world.statistics.increment(counter);
     }
 
     /// Chooses a number below `bound` for the recovery phase, which a scenario can repeat.
-    pub(crate) fn draw(&mut self, site: Site, bound: u64) -> u64 {
+    pub fn draw(&mut self, site: Site, bound: u64) -> u64 {
         self.world.choices.choose(site, bound)
     }
 
     /// Tells the processes that no more threads will be held.
-    pub(crate) fn stop_preempting(&mut self) {
+    pub fn stop_preempting(&mut self) {
         self.world.preemption.stop();
     }
 
     /// The cluster as a whole has broken a rule. Returns whether the run fails.
-    pub(crate) fn breaks(&mut self, rule: &str, message: &str) -> bool {
+    pub fn breaks(&mut self, rule: &str, message: &str) -> bool {
         self.world.breaks(rule, self.world.observed.at(0).id, message)
     }
 
     /// Tells reports which time limit the violation rests on, if there is a violation.
-    pub(crate) fn note_time_limit(&mut self, words: String) {
+    pub fn note_time_limit(&mut self, words: String) {
         if self.world.is_over()
             && let Some(backdrop) = self.world.journal.backdrop()
         {
@@ -271,7 +271,7 @@ impl Cluster {
 
     /// Moves the trace out of the cluster. The run's `violation` may also be a failed expectation, which no
     /// check has seen.
-    pub(crate) fn take_trace(&mut self, violation: Option<&Violation>) -> Vec<Event> {
+    pub fn take_trace(&mut self, violation: Option<&Violation>) -> Vec<Event> {
         if self.world.journal.keeps_trace() {
             Rc::clone(&self.world.view).finish_trace(self);
             stacks::note_stacks_of_stall(self, violation);

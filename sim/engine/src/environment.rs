@@ -5,11 +5,11 @@
 //! built-in [key-value store](kv).
 
 pub mod time;
-pub(crate) mod lookup;
-pub(crate) mod order;
+pub mod lookup;
+pub mod order;
 pub(crate) mod shared;
 pub mod choices;
-pub(crate) mod odds;
+pub mod odds;
 pub mod network;
 pub mod disk;
 pub mod clock;

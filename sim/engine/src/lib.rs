@@ -12,29 +12,19 @@
 //! 1. The [`environment`] of the servers: time, random decisions, the network, disks, clocks and clients.
 //! 2. The [checks](checking) and their invariants.
 //! 3. The [`limits`] on wall-clock time and memory.
-//! 4. The script `language`, represented as plain data.
+//! 4. The script [`language`], represented as plain data.
 //! 5. The [`cluster`] that runs in this environment and is observed by the checks.
 //!    [Actions](cluster::action) change it, and [events](cluster::event) record what happened.
-//! 6. [Scripts](script), which drive a cluster step by step, with the help of `steering`.
-//! 7. A [`random`] run, from its seed to its verdict.
-//! 8. [Model checking](exhaustive), which explores every possible run within a small scope.
-//! 9. `black_box`, which turns a service into an implementation, and brings its clients.
 
-#![expect(missing_docs, reason = "the crate is internal, and obvious names need none")]
+#![expect(missing_docs, missing_debug_implementations, reason = "the crate is internal")]
 
 pub mod environment;
 pub mod checking;
 pub mod limits;
-mod language;
+pub mod language;
 pub mod cluster;
-mod steering;
-pub mod script;
-pub mod random;
-pub mod exhaustive;
-pub mod black_box;
 
 // Short paths for the documentation. Code names the module's real place.
 pub use checking::{audit, checks, invariants, members};
 pub use cluster::{action, event, implementation};
 pub use environment::{choices, client, clock, disk, kv, network, time};
-pub use random::{fault_injector, model, run, swarm};

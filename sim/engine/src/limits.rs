@@ -12,5 +12,3 @@ pub mod stopwatch;
 pub mod memory;
 pub mod debugger;
 pub mod watchdog;
-
-pub use wavetank_pipe::hangs;

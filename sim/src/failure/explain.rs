@@ -26,10 +26,10 @@ use wavetank_engine::{
     checking::{checks::Violation, names},
     cluster::{Cluster, Entry, Keep, Subject, action::Action, event::Event},
     limits::cutoff::Cutoff,
-    random::{
-        run::{self, Run, Verdict},
-        swarm::RunOptions,
-    },
+};
+use wavetank_runs::random::{
+    run::{self, Run, Verdict},
+    swarm::RunOptions,
 };
 
 /// The source of the failing run.

@@ -54,6 +54,8 @@ use wavetank_engine::{
     checking::{checks::Violation, names},
     cluster::{Entry, MAX_EVENT, Subject},
     limits::cutoff::{self, Cutoff},
+};
+use wavetank_runs::{
     random::{run, swarm::RunOptions},
     script::{ScenarioCluster, Script, Step},
 };
@@ -130,6 +132,7 @@ pub fn reduce_run(
     let signature = Signature::detailed(run.violation);
     let mut oracle =
         Oracle::new(options, run.subject, signature.check(), run::RECOVERY_LIMIT).only(&signature);
+    oracle.reference = Some(run.reference);
     // A scenario was written to show one anomaly. Without its first write, a stale read would look like a
     // lost write. The script of a service may come from a seed.
     let is_scenario = run.script.is_some() && Method::of(run.subject).builds_other_runs;

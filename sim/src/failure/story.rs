@@ -32,9 +32,9 @@ use wavetank_engine::{
         action::Effect,
         event::{Event, Message, What},
     },
-    script::Step,
 };
 use wavetank_process::MessageKind;
+use wavetank_runs::script::Step;
 
 /// A line of the explanation, together with the event that it describes. A single line may
 /// summarize several events.

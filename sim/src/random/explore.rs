@@ -20,16 +20,16 @@ use wavetank_engine::{
     cluster::{
         Keep,
         event::Fingerprint,
-        implementation::{self, Counts, Evidence, Implementation, UnknownImplementation},
+        implementation::{Counts, Evidence, Implementation},
     },
     limits::cutoff::Cutoff,
-    random::{
-        fault_injector::{FaultCounters, FaultKind},
-        run::{self, Inconclusive, Report, Verdict},
-        totals::{self, merge},
-    },
 };
 use wavetank_process::{counter::Counter, service_branches};
+use wavetank_runs::random::{
+    fault_injector::{FaultCounters, FaultKind},
+    run::{self, Inconclusive, Report, Verdict},
+    totals::{self, merge},
+};
 
 use crate::signature::Signature;
 pub use branches::Branches;
@@ -465,35 +465,6 @@ impl Summary {
     }
 }
 
-/// Runs the given seeds on a built-in implementation. `progress` is called with the current summary
-/// after each batch.
-///
-/// # Errors
-/// Returns an error if there is no built-in implementation with that name.
-pub fn explore(
-    program: &str,
-    seeds: impl RangeBounds<u64>,
-    mut progress: impl FnMut(&Summary),
-) -> Result<Summary, UnknownImplementation> {
-    explore_while(program, seeds, |summary| {
-        progress(summary);
-        ControlFlow::Continue(())
-    })
-}
-
-/// Runs the given seeds on a built-in implementation, stopping early if `progress` returns `Break`.
-///
-/// # Errors
-/// Returns an error if there is no built-in implementation with that name.
-pub fn explore_while(
-    program: &str,
-    seeds: impl RangeBounds<u64>,
-    progress: impl FnMut(&Summary) -> ControlFlow<()>,
-) -> Result<Summary, UnknownImplementation> {
-    let programs = implementation::find(&[program.to_owned()])?;
-    Ok(explore_implementation(&programs[0], seeds, progress))
-}
-
 /// Runs the given seeds in batches on any implementation. `progress` is called with the current
 /// summary after each batch, and can return `Break` to stop early.
 pub fn explore_implementation(
@@ -574,7 +545,7 @@ mod tests {
     #[test]
     fn an_exploration_ends_before_the_first_seed_that_was_not_run_to_its_end() {
         let run = |seed| {
-            (seed != 5).then(|| run::run_seed("raft-core", seed, Keep::default()).expect("it is known"))
+            (seed != 5).then(|| run::run_seed_of(&wavetank_built_in::reference(), seed, Keep::default()))
         };
         let summary = explore_runs(run, 3..9, |_| ControlFlow::Continue(()));
         assert_eq!((summary.first_seed, summary.runs()), (3, 2));
@@ -585,7 +556,7 @@ mod tests {
         let hash = |seeds: [u64; 2]| {
             let mut summary = Summary::default();
             for seed in seeds {
-                summary.add(seed, run::run_seed("raft-core", seed, Keep::default()).expect("it is known"));
+                summary.add(seed, run::run_seed_of(&wavetank_built_in::reference(), seed, Keep::default()));
             }
             summary.hash
         };
@@ -595,7 +566,7 @@ mod tests {
 
     #[test]
     fn a_coverage_point_is_no_counter_whatever_its_name() {
-        let mut report = run::run_seed("raft-core", 1, Keep::default()).expect("it is known");
+        let mut report = run::run_seed_of(&wavetank_built_in::reference(), 1, Keep::default());
         report.branches.insert("input: too long", 2);
         let summary = Summary::of(1, report);
         assert_eq!(summary.branches.count("input: too long"), 2);

@@ -31,10 +31,10 @@ use proptest::{prelude::*, sample::select};
 use wavetank_engine::{
     cluster::implementation::Implementation,
     environment::choices::{Choices, Random},
-    random::{
-        model::ChosenAmounts,
-        swarm::{Amount, FaultModel, RunOptions},
-    },
+};
+use wavetank_runs::random::{
+    model::ChosenAmounts,
+    swarm::{Amount, FaultModel, RunOptions},
 };
 
 /// Returns a strategy that generates run configurations. The configurations do not specify an

@@ -54,8 +54,8 @@ thread_local! {
     /// The implementations must be known before the arguments are parsed, because these name them.
     /// Each thread has its own, because tests run on several threads.
     static KNOWN: RefCell<Implementations> = RefCell::new(Implementations {
-        programs: implementation::built_in(),
-        usual: Tested::new(implementation::built_in().remove(0), KvWorkload::default()),
+        programs: wavetank_built_in::built_in(),
+        usual: Tested::new(wavetank_built_in::reference(), KvWorkload::default()),
         known_failures: None,
         effort: Effort::Usual,
         rules: RuleFlags::default(),
@@ -141,7 +141,7 @@ pub(super) fn to_replay(seed: u64, implementation: &str) -> String {
 /// The command that plays a file on the implementation that it names, event by event.
 pub(super) fn to_play(subcommand: &str, file: &str, implementation: &str) -> String {
     let is_needed =
-        implementation::is_piped(implementation) && !known().can_play(Path::new(file), implementation);
+        wavetank_built_in::is_piped(implementation) && !known().can_play(Path::new(file), implementation);
     let flag = if is_needed { format!(" {}", flag(implementation)) } else { rules().words() };
     format!("{} {subcommand} {}{flag} --trace", command(), quoted(file))
 }
@@ -154,7 +154,7 @@ impl Implementations {
 
     /// Whether this is the command line of a program that is not among these implementations.
     fn is_foreign(&self, name: &str) -> bool {
-        implementation::is_piped(name) && !self.has(name)
+        wavetank_built_in::is_piped(name) && !self.has(name)
     }
 
     /// Whether a file can be played on the implementation that it names.
@@ -246,8 +246,8 @@ impl Implementations {
                 return Err(Mistake::with_advice(format!("no such file or folder: {name}"), advice));
             }
         }
-        let hangs = wavetank_pipe::hangs();
-        let mut programs = implementation::find_among(&self.programs, names)?;
+        let hangs = wavetank_process::waiting::hangs();
+        let mut programs = wavetank_built_in::find_among(&self.programs, names)?;
         for program in &mut programs {
             if self.is_foreign(program.name())
                 && let Some(service) = binaries::named(program.name())?
@@ -262,10 +262,10 @@ impl Implementations {
                 continue;
             }
             if !self.has(program.name())
-                && let Some(words) = implementation::cannot_start(program.name())
+                && let Some(words) = wavetank_pipe::cannot_start(program.name())
             {
                 // A program that was started and is silent has advice of its own.
-                return Err(match hangs < wavetank_pipe::hangs() {
+                return Err(match hangs < wavetank_process::waiting::hangs() {
                     true => Mistake::new(words),
                     false => Mistake::with_advice(words, programs::advice(program.name())),
                 });

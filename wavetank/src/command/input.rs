@@ -10,7 +10,7 @@ use clap::{
     builder::{PossibleValue, PossibleValuesParser, TypedValueParser},
     error::ErrorKind,
 };
-use wavetank_sim::{cluster::implementation, random::swarm::FaultModel};
+use wavetank_sim::random::swarm::FaultModel;
 
 use super::{binaries, implementations, programs, shell::quoted};
 
@@ -38,13 +38,13 @@ impl TypedValueParser for ImplementationParser {
         let in_folder = value.to_str().and_then(service_file_in);
         match in_folder.as_deref().or(value.to_str()) {
             Some(file) if binaries::is_service_file(file, true) => {
-                Ok(if implementation::is_piped(file) { file.to_owned() } else { format!("./{file}") })
+                Ok(if wavetank_built_in::is_piped(file) { file.to_owned() } else { format!("./{file}") })
             }
             Some(file) if file.ends_with(".ron") && Path::new(file).is_file() => {
                 let advice = format!("{file} is not an executable. To run several files, use `run`\n");
                 Err(Error::raw(ErrorKind::ValueValidation, advice).with_cmd(command))
             }
-            Some(program) if implementation::is_piped(program) => Ok(program.to_owned()),
+            Some(program) if wavetank_built_in::is_piped(program) => Ok(program.to_owned()),
             // Only a `/` tells it from the name of an implementation.
             Some(folder) if Path::new(folder).is_dir() && !is_name(folder) => Ok(format!("{folder}/")),
             Some(name) => self.0.parse_ref(command, argument, value).map_err(|error| match advice(name) {
@@ -144,7 +144,8 @@ fn is_implementation(path: &Path, before: &Path) -> bool {
         return false;
     };
     if !path.exists() {
-        return implementations::known().has(word) || (implementation::is_piped(word) && word.contains(' '));
+        return implementations::known().has(word)
+            || (wavetank_built_in::is_piped(word) && word.contains(' '));
     }
     // A pattern such as `*` does not produce `./NAME`.
     let is_neighbour = are_neighbours(before, path) && path.parent() != Some(Path::new("."));

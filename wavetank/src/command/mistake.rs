@@ -6,9 +6,8 @@ use std::{
 };
 
 use linearizability::printable::printable;
-use wavetank_sim::{
-    cluster::implementation::UnknownImplementation, limits::debugger::BreakError, random::swarm::Unrunnable,
-};
+use wavetank_built_in::UnknownImplementation;
+use wavetank_sim::{limits::debugger::BreakError, random::swarm::Unrunnable};
 
 use crate::files::mistake::{self, plainly};
 

@@ -465,7 +465,7 @@ impl UnderTest<'_> {
         if !has_hung && (fails || is_repeated) {
             if is_repeated {
                 // What a program draws when it starts differs only in another process.
-                wavetank_pipe::end_programs();
+                wavetank_built_in::end_programs();
             }
             let other = play().filter(|again| again.hash != answer.hash);
             answer.is_unrepeatable = other.is_some();
@@ -473,7 +473,7 @@ impl UnderTest<'_> {
         }
         if answer.is_unrepeatable && !fails {
             let traced = || {
-                wavetank_pipe::end_programs();
+                wavetank_built_in::end_programs();
                 play().map(|again| (again.verdict(), again.trace))
             };
             let divergence = Divergence::find(other_violation.as_ref(), traced);

@@ -2,8 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use wavetank_sim::cluster::implementation;
-
 use super::{
     act::{Names, kind_of},
     *,
@@ -13,7 +11,7 @@ use crate::files::scenario::parse_script;
 fn schedule(name: &str, cluster: &str, script: &str) -> Schedule {
     let text = format!("Scenario(story: \"A test.\", cluster: ({cluster}), script: [{script}])");
     let scenario = parse_script(&format!("{name}.ron"), &text).unwrap_or_else(|mistake| panic!("{mistake}"));
-    let core = [implementation::built_in().remove(0)];
+    let core = [wavetank_built_in::reference()];
     Schedule::of(&scenario, || Subject::new(&core)).unwrap_or_else(|mistake| panic!("{mistake}"))
 }
 

@@ -13,6 +13,7 @@ use ron::ser::PrettyConfig;
 use serde::{Deserialize, Serialize};
 use wavetank_sim::{
     cluster::{Entry, Journal, Keep, MAX_EVENT, Subject},
+    random::swarm::Validate as _,
     random::{
         run::{self, Report},
         swarm::{RunOptions, Unrunnable},

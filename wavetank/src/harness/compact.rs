@@ -74,11 +74,11 @@ pub(super) fn label(group: &[Event]) -> &'static str {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Harness, implementation};
+    use crate::Harness;
 
     #[test]
     fn appends_are_not_called_idle() {
-        let harness = Harness::implementation(implementation::built_in().remove(0));
+        let harness = Harness::implementation(wavetank_built_in::reference());
         assert_eq!(label(harness.play("elect(n1), settle").events()), "repeats");
     }
 }

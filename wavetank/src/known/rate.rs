@@ -132,16 +132,13 @@ impl Rate {
 
 #[cfg(test)]
 mod tests {
-    use wavetank_sim::{
-        cluster::implementation,
-        environment::choices::{Choices, Random},
-    };
+    use wavetank_sim::environment::choices::{Choices, Random};
 
     use super::*;
 
     #[test]
     fn only_the_revision_of_its_own_integration_ends_a_rate() {
-        let core = implementation::built_in().remove(0);
+        let core = wavetank_built_in::reference();
         let options = |seed| RunOptions::choose(&*core, &mut Choices::new(Random::new(seed)));
         let at = |own: u64, other: u64| {
             let revisions = format!("{{ReferenceRaft: (number: {own}), Binary: (number: {other})}}");

@@ -10,7 +10,6 @@ use wavetank_sim::{
         Entry, Keep, Subject,
         action::Action,
         event::{Event, What},
-        implementation,
     },
     failure::{
         shrink::{self, Progress, Reduced, Shrunk},
@@ -177,7 +176,7 @@ impl Scenario {
     /// provided that it supports the clients' operations.
     #[must_use]
     pub fn possible_for_core(&self, subject: Subject<'_>) -> Self {
-        let core = [implementation::built_in().remove(0)];
+        let core = [wavetank_built_in::reference()];
         self.possible_for(Subject { programs: &core, ..subject })
     }
 

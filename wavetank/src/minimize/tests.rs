@@ -7,7 +7,7 @@ use wavetank_sim::{
     checking::checks::{Check, Fact, Finding, ObservedServer},
     cluster::{
         Keep, Subject,
-        implementation::{self, Audit, Implementation},
+        implementation::{Audit, Implementation},
     },
     environment::{
         choices::{Choices, Random},
@@ -72,7 +72,7 @@ fn scenario(script: &str) -> Scenario {
 
 #[test]
 fn a_report_names_the_faults_without_which_a_run_does_not_fail() {
-    let core = [implementation::built_in().remove(0)];
+    let core = [wavetank_built_in::reference()];
     let subject = || with_faults_decide(&core);
     for (script, needed) in [
         ("crash(n3), restart(n3)", &["n3 crashes"][..]),
@@ -101,7 +101,7 @@ fn a_report_names_the_faults_without_which_a_run_does_not_fail() {
 /// Otherwise a scenario that was found would be played in another cluster.
 #[test]
 fn a_scenario_keeps_all_settings_of_its_cluster() {
-    let core = implementation::built_in().remove(0);
+    let core = wavetank_built_in::reference();
     for seed in 0..200 {
         let options = RunOptions::choose(&*core, &mut Choices::new(Random::new(seed)));
         // A scenario has at most 9 servers.
@@ -115,7 +115,7 @@ fn a_scenario_keeps_all_settings_of_its_cluster() {
 
 #[test]
 fn a_kept_scenario_passes_if_its_last_election_is_lost_without_the_bug() {
-    let core = [implementation::built_in().remove(0)];
+    let core = [wavetank_built_in::reference()];
     let may_lose = |steps: &str| {
         let text = format!("Scenario(story: \"s\", breaks: ElectionQuorum, script: [{steps}])");
         let scenario = parse("s.ron", &text).unwrap_or_else(|mistake| panic!("{mistake}"));
@@ -129,7 +129,7 @@ fn a_kept_scenario_passes_if_its_last_election_is_lost_without_the_bug() {
 /// Without a quorum, no Raft recovers. What clients saw before that still counts.
 #[test]
 fn a_cluster_whose_disks_have_lost_the_quorum_is_not_judged() {
-    let core = [implementation::built_in().remove(0)];
+    let core = [wavetank_built_in::reference()];
     let lose = |server: &str| format!("rot({server}, bit(550)), crash({server}), restart({server})");
     let script = |lost: &str| {
         let text = format!(
@@ -174,7 +174,7 @@ impl Implementation for Forked {
 
 #[test]
 fn a_slash_in_the_name_of_an_adapter_does_not_make_it_a_program() {
-    let forked: [Arc<dyn Implementation>; 1] = [Arc::new(Forked(implementation::built_in().remove(0)))];
+    let forked: [Arc<dyn Implementation>; 1] = [Arc::new(Forked(wavetank_built_in::reference()))];
     let subject = || with_faults_decide(&forked);
     let scenario = scenario("crash(n3), restart(n3)");
     let keep = Keep { recording: true, ..Keep::default() };
@@ -182,7 +182,9 @@ fn a_slash_in_the_name_of_an_adapter_does_not_make_it_a_program() {
     let Verdict::Fail(violation) = &whole.verdict else { panic!("{}", whole.verdict) };
     let options = scenario.run_options(vec![forked[0].name().to_owned()]);
     let recording = &whole.recording;
-    let run = FailingRun { options: &options, subject: &subject, violation, recording, script: None };
+    let reference = &wavetank_built_in::reference();
+    let run =
+        FailingRun { reference, options: &options, subject: &subject, violation, recording, script: None };
     // With so few runs, the settings stay as they are.
     let shrunk_failure = minimize(&run, &Limit::until(Work::Runs(3), &Cutoff::NEVER), &mut |_| ()).unwrap();
     let settings = shrunk_failure.found.settings().unwrap();

@@ -4,7 +4,7 @@
 use std::{collections::BTreeMap, mem, ops::RangeInclusive, time::Duration};
 
 use rayon::prelude::*;
-use wavetank_pipe::earlier_hangs;
+use wavetank_process::waiting::earlier_hangs;
 use wavetank_sim::{
     cluster::{Keep, event::Fingerprint, implementation::Capability},
     limits::{cutoff::Cutoff, stopwatch::Stopwatch},
@@ -284,13 +284,13 @@ fn run_seed(
             report.verdict.violation().is_some_and(|violation| !gate.excuses(violation, Source::Seed(seed)));
         if is_repeated {
             // What a program draws when it starts differs only in another process.
-            wavetank_pipe::end_programs();
+            wavetank_built_in::end_programs();
         }
         let again = (is_repeated || is_new).then(run).flatten().filter(|again| !is_disturbed(again));
         if let Some(other) = again.filter(|again| again.hash != report.hash) {
             let seen = report.verdict.violation().or(other.verdict.violation());
             let traced = || {
-                wavetank_pipe::end_programs();
+                wavetank_built_in::end_programs();
                 let again = cutoff.apply(|| tested.run(seed, Keep { trace: true, ..Keep::default() }))?;
                 Some((again.verdict, again.trace))
             };

@@ -138,7 +138,8 @@ fn a_failing_run_becomes_a_script_of_faults_and_waits() {
         let options = &RunOptions::choose(&*programs[0], &mut Choices::new(Random::new(seed)));
         let report = run::run(options, subject(), seed, Keep::default());
         let Verdict::Fail(violation) = &report.verdict else { return None };
-        let run = FailingRun { options, subject, violation, recording: &[], script: None };
+        let reference = &wavetank_built_in::reference();
+        let run = FailingRun { reference, options, subject, violation, recording: &[], script: None };
         Some(script_of_seed(&run, seed).is_some())
     };
     assert_eq!(Vec::from_iter((0..200).filter_map(is_converted).take(2)), [true; 2]);

@@ -19,7 +19,7 @@ use std::{
 use wavetank::{
     Amount, FaultModel,
     harness::{Failure, Harness, Inconclusive, WrittenFile},
-    implementation::{self, Audit, Implementation},
+    implementation::{Audit, Implementation},
     process::{
         Boot, Context, Description, Input, LocalTime, Observation, Process, Promise,
         raft_core::{Configuration, LogSlice},
@@ -156,8 +156,7 @@ fn harness(wrong: Wrong) -> Harness {
         changes: Amount::exactly(3),
         ..FaultModel::without_faults()
     };
-    let harness =
-        Harness::implementation(Arc::new(Faulty { sound: implementation::built_in().remove(0), wrong }));
+    let harness = Harness::implementation(Arc::new(Faulty { sound: wavetank_built_in::reference(), wrong }));
     harness.quiet().faults(model).seeds(3..15)
 }
 
@@ -482,7 +481,7 @@ fn an_invalid_test_configuration_is_refused() {
 fn run_one_uses_and_reports_the_given_configuration() {
     let options = wavetank_sim::swarm::RunOptions::choose_from(
         &FaultModel { voters: Amount::exactly(3), storm_events: few(), ..FaultModel::without_faults() },
-        &*implementation::built_in()[0],
+        &*wavetank_built_in::built_in()[0],
         &mut wavetank_sim::choices::Choices::quiet(),
     );
     let report = harness(Wrong::Nothing).run_one(&options, 5).expect("it passes");

@@ -1,11 +1,11 @@
 //! Rules, conditions on messages, repetition, spellings, timings and compact traces.
 
-use wavetank::{Harness, harness::Failure, implementation};
+use wavetank::{Harness, harness::Failure};
 
 use crate::conditions::{Shows, assert_sight};
 
 fn harness() -> Harness {
-    Harness::implementation(implementation::built_in().remove(0))
+    Harness::implementation(wavetank_built_in::reference())
 }
 
 fn after_election(steps: &str) -> String {

@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use wavetank::{
-    implementation::{self, Audit, Implementation},
+    implementation::{Audit, Implementation},
     internal,
     process::{
         Boot, Context, Description, Input, LocalTime, Observation, Process,
@@ -90,7 +90,7 @@ impl Process for TalkativeProcess {
 }
 
 fn silent() -> Arc<dyn Implementation> {
-    implementation::built_in().remove(0)
+    wavetank_built_in::reference()
 }
 
 fn talkative() -> Arc<dyn Implementation> {

@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use wavetank::{
-    implementation::{self, Implementation},
+    implementation::Implementation,
     internal,
     scenario::{self, Mistake},
 };
 use wavetank_sim::run::{Subject, Verdict};
 
 fn core() -> [Arc<dyn Implementation>; 1] {
-    [implementation::built_in().remove(0)]
+    [wavetank_built_in::reference()]
 }
 
 /// A file with these lines as its script, which begin on line 4.

@@ -9,7 +9,7 @@ use wavetank_sim::{
 };
 
 fn core() -> [Arc<dyn Implementation>; 1] {
-    [implementation::built_in().remove(0)]
+    [wavetank_built_in::reference()]
 }
 
 /// Settings in which an election takes two messages to each server and back, and nothing else disturbs.

@@ -8,7 +8,6 @@ use wavetank::{
     FaultModel,
     checks::{Check, Fact, Finding, ObservedServer},
     harness::Harness,
-    implementation,
     process::Role,
     scenario::Step,
     strategies::{run_options, scripts},
@@ -23,7 +22,7 @@ fn runner(cases: u32) -> TestRunner {
 
 #[test]
 fn raft_core_passes_in_every_configuration() {
-    let harness = Harness::implementation(implementation::built_in().remove(0));
+    let harness = Harness::implementation(wavetank_built_in::reference());
     let runs = (run_options(&FaultModel::default()), any::<u64>().no_shrink());
     let result = runner(12).run(&runs, |(options, seed)| match harness.run_one(&options, seed) {
         Ok(report) => {
@@ -56,7 +55,7 @@ fn a_failing_configuration_shrinks_to_what_it_needs() {
 
 #[test]
 fn every_generated_script_can_be_played_and_most_do_something() {
-    let harness = Harness::implementation(implementation::built_in().remove(0));
+    let harness = Harness::implementation(wavetank_built_in::reference());
     let written = std::cell::Cell::new(0);
     // `quality/simulation` has the scripts for three voters.
     for voters in [1, 2, 4, 5] {
@@ -73,7 +72,7 @@ fn every_generated_script_can_be_played_and_most_do_something() {
 /// With leases, a server that has just started grants no pre-vote: it may have promised a lease before.
 #[test]
 fn scripts_elect_leaders_although_voters_refuse_after_their_start() {
-    let harness = Harness::implementation(implementation::built_in().remove(0));
+    let harness = Harness::implementation(wavetank_built_in::reference());
     let written = std::cell::Cell::new(0);
     let result = runner(60).run(&scripts(3), |mut script| {
         script.0.cluster.tuning.lease_margin_ticks = Some(2);
@@ -123,7 +122,7 @@ fn assert_short(printed: &str, harness: &Harness) {
 
 #[test]
 fn a_failing_script_is_shrunk_and_reported() {
-    let harness = Harness::implementation(implementation::built_in().remove(0)).check(|| NoCommitFromTerm(2));
+    let harness = Harness::implementation(wavetank_built_in::reference()).check(|| NoCommitFromTerm(2));
     let result = runner(256).run(&scripts(3), |script| Ok(harness.try_play(script).map(drop)?));
     let Err(error @ TestError::Fail(_, script)) = &result else { panic!("it must fail: {result:?}") };
     assert!(script.0.steps.len() <= 8, "{script:?}");
@@ -133,7 +132,7 @@ fn a_failing_script_is_shrunk_and_reported() {
 #[test]
 fn a_failing_configuration_is_reported_in_a_few_lines() {
     // One election is enough for this failure, so the steps are equally short for any seed.
-    let harness = Harness::implementation(implementation::built_in().remove(0)).check(|| NoCommitFromTerm(1));
+    let harness = Harness::implementation(wavetank_built_in::reference()).check(|| NoCommitFromTerm(1));
     let mut runner = runner(8);
     runner = TestRunner::new_with_rng(
         ProptestConfig { max_shrink_iters: 10, ..runner.config().clone() },

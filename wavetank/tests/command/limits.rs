@@ -237,7 +237,7 @@ fn a_program_has_ten_seconds_for_an_answer() {
 fn a_search_that_is_cut_off_anywhere_goes_on_to_the_same_result() {
     let scope = "Scenario(story: \"s\", cluster: (voters: 2, pre_vote: false), may: (campaign: 2))";
     let scope = scenario::parse("scope.ron", scope).unwrap();
-    let programs = [implementation::built_in().remove(0)];
+    let programs = [wavetank_built_in::reference()];
     let search = |begun, cutoff: &Cutoff, lines: &mut Vec<String>| {
         let keep = |searched: &Searched| {
             lines.push(serde_json::to_string(searched).unwrap());
@@ -282,7 +282,7 @@ fn a_test_shrinks_no_longer_than_it_says() {
         if runs.tell() > 12: time.sleep(8)\n"
     );
     sandbox.raft("raft.py", &[VOTES_EARLY, (READS, &slows_down)]);
-    let program = implementation::piped(&format!("python3 '{}/raft.py'", sandbox.0.display()));
+    let program = wavetank_built_in::piped(&format!("python3 '{}/raft.py'", sandbox.0.display()));
     let test = thread::spawn(move || {
         let harness = Harness::implementation(program).seeds(0..1).directory(sandbox.0);
         matches!(harness.try_run(), Err(Failure::Run(_)))

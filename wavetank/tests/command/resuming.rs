@@ -256,7 +256,7 @@ fn explorations_of_earlier_and_later_versions_are_read() {
 /// A setting that an earlier version did not know has the value by which that version behaved.
 #[test]
 fn saved_runs_of_earlier_versions_are_read() {
-    let program = implementation::built_in().remove(0);
+    let program = wavetank_built_in::reference();
     let options = RunOptions::choose(&*program, &mut Choices::new(Random::new(7)));
     let saved = serde_json::to_value(SavedRun { hash: None, options, done: Vec::new() }).expect("JSON");
     let settings = objects(&saved, "").into_iter().filter(|path| path.starts_with("/options/"));

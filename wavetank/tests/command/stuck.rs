@@ -148,7 +148,7 @@ fn stall(program: &Arc<dyn Implementation>, steps: &str) -> Option<Stall> {
 #[ignore = "needs python3"]
 fn a_correct_raft_that_cannot_make_progress_is_not_blamed() {
     let python = |name: &str, edits: &[Edit<'_>]| {
-        implementation::piped(&format!("python3 {}", file(name, &examples::python(edits))))
+        wavetank_built_in::piped(&format!("python3 {}", file(name, &examples::python(edits))))
     };
     let elected = "campaign(n1), settle";
     let election = r#"run_until(condition: not(no_leader), within: "3s")"#;
@@ -172,7 +172,7 @@ fn a_correct_raft_that_cannot_make_progress_is_not_blamed() {
         // No timer has had time to fire.
         election.replace("3s", "1ms"),
     ];
-    for program in [implementation::built_in().remove(0), python("stuck-by-faults.py", &[])] {
+    for program in [wavetank_built_in::reference(), python("stuck-by-faults.py", &[])] {
         for steps in &hopeless {
             assert_eq!(stall(&program, steps), None, "{}: {steps}", program.name());
         }

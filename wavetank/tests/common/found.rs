@@ -2,10 +2,7 @@
 
 use std::{path::Path, sync::Arc};
 
-use wavetank::{
-    implementation::{self, Implementation},
-    internal, scenario,
-};
+use wavetank::{implementation::Implementation, internal, scenario};
 use wavetank_sim::run::{Subject, Verdict};
 
 /// Asserts that each script in this folder still shows its fault in this program, and that the core survives it.
@@ -20,7 +17,7 @@ pub(crate) fn assert_only_in(program: Arc<dyn Implementation>, folder: &str) {
         let there = internal::play(&scenario, Subject::new(&programs)).verdict;
         let Ok(Verdict::Fail(violation)) = there else { panic!("{name}: {there:?}") };
         assert_eq!(Some(violation.check.as_str()), scenario.breaks(), "{name}");
-        let here = internal::play(&scenario, Subject::new(&[implementation::built_in().remove(0)])).verdict;
+        let here = internal::play(&scenario, Subject::new(&[wavetank_built_in::reference()])).verdict;
         assert_eq!(here, Ok(Verdict::Pass), "{name}");
     }
 }

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use wavetank::{implementation, process::branches};
+use wavetank::process::branches;
 use wavetank_sim::{
     checks,
     explore::{Richness, Summary},
@@ -75,7 +75,7 @@ fn assert_rich(summary: &Summary) {
 }
 
 fn assert_faults_strike(summary: &Summary, lacks: &[&str]) {
-    let core = implementation::built_in().remove(0);
+    let core = wavetank_built_in::reference();
     let kinds = FaultKind::ALL.iter().filter(|kind| kind.applies_to(&*core));
     let faults = kinds
         .map(|kind| kind.name())

@@ -13,7 +13,7 @@ use rayon::prelude::*;
 use wavetank::{harness::Harness, process::branches};
 use wavetank_sim::{
     implementation,
-    run::{Keep, Verdict, run_seed, run_seed_of},
+    run::{Keep, Verdict, run_seed_of},
 };
 
 use crate::{
@@ -61,7 +61,7 @@ fn old_etcd_raft() -> String {
 }
 
 fn with_etcds_known_failures(program: &str) -> Harness {
-    let harness = Harness::implementation(implementation::piped(program));
+    let harness = Harness::implementation(wavetank_built_in::piped(program));
     harness.known_failures(workspace("examples/etcd-raft/known.ron"))
 }
 
@@ -76,14 +76,21 @@ fn python(name: &str, source: &str) -> String {
 
 /// How the run of a seed came out.
 fn verdict(program: &str, seed: u64) -> String {
-    run_seed(program, seed, Keep::default()).expect("it is a program").verdict.to_string()
+    run_seed_of(
+        &wavetank_built_in::find(&[program.to_owned()]).expect("it is a program")[0],
+        seed,
+        Keep::default(),
+    )
+    .verdict
+    .to_string()
 }
 
 #[test]
 #[ignore = "needs python3"]
 fn a_program_shows_what_conditions_need_unless_it_omits_its_leader() {
-    let harness =
-        |name, edits| Harness::implementation(implementation::piped(&python(name, &examples::python(edits))));
+    let harness = |name, edits| {
+        Harness::implementation(wavetank_built_in::piped(&python(name, &examples::python(edits))))
+    };
     crate::conditions::assert_sight(&harness("sight.py", &[]), crate::conditions::Shows::Raft);
 
     let steps = "elect(n1), settle, expect(not(follows(n2, n1)))";
@@ -95,7 +102,8 @@ fn a_program_shows_what_conditions_need_unless_it_omits_its_leader() {
 #[test]
 #[ignore = "needs python3"]
 fn a_raft_in_python_passes() {
-    let harness = Harness::implementation(implementation::piped(&python("raft.py", &examples::python(&[]))));
+    let harness =
+        Harness::implementation(wavetank_built_in::piped(&python("raft.py", &examples::python(&[]))));
     // It has neither, and a dozen runs do not show everything.
     let idle = ["ConfigurationSafety", "SnapshotDurability", "PreVoteQuorum", "transfer", "CatchUp"];
     idle.into_iter().fold(harness, Harness::allow_idle).seeds(0..12).run();
@@ -227,7 +235,7 @@ fn shrinking_shows_what_it_has_and_says_if_it_ends_early() {
 #[ignore = "needs python3"]
 fn a_program_is_upgraded_to_another() {
     let [old, new] =
-        ["old.py", "new.py"].map(|name| implementation::piped(&python(name, &examples::python(&[]))));
+        ["old.py", "new.py"].map(|name| wavetank_built_in::piped(&python(name, &examples::python(&[]))));
     let upgrade = implementation::upgrade(old, new, implementation::Upgrade::ThereAndBack);
     let run = |seed| run_seed_of(&upgrade, seed, Keep::default());
     let reports = (0..6_u64).into_par_iter().map(run).collect::<Vec<_>>();
@@ -262,7 +270,7 @@ fn etcds_own_raft_passes_with_members_that_change_and_snapshots() {
     for branch in reached {
         assert!(summary.branches.points.contains_key(branch), "{branch} is not in {:?}", summary.branches);
     }
-    operations::assert_used(OPTIONAL_INPUTS, &summary, &implementation::piped(&program));
+    operations::assert_used(OPTIONAL_INPUTS, &summary, &wavetank_built_in::piped(&program));
 }
 
 /// A program may support snapshots alone.
@@ -302,7 +310,7 @@ const OPTIONAL_INPUTS: &[(&str, Proof)] = &[
 #[ignore = "needs go, and etcd's library"]
 fn the_core_lacks_the_bugs_found_in_etcds_raft() {
     let program = old_etcd_raft();
-    found::assert_only_in(implementation::piped(&program), "etcd-raft");
+    found::assert_only_in(wavetank_built_in::piped(&program), "etcd-raft");
 }
 
 #[test]
@@ -342,7 +350,7 @@ fn protocol_violations_of_a_program_are_reported() {
 fn a_program_that_removes_a_committed_entry_has_a_bug_and_no_panic() {
     let commits = r#"self.commit = max(self.commit, min(request["commit"], same_up_to))"#;
     let source = examples::python(&[(commits, &format!("self.commit and self.write(0, []); {commits}"))]);
-    let program = implementation::piped(&python("forgets.py", &source));
+    let program = wavetank_built_in::piped(&python("forgets.py", &source));
     let Verdict::Fail(violation) = run_seed_of(&program, 0, Keep::default()).verdict else {
         panic!("the bug is not found");
     };

@@ -11,7 +11,7 @@ fn the_golden_hashes_hold() {
     for (name, file) in
         [("js-raft", "examples/js-raft/raft.js"), ("joint-raft", "quality/rafts/joint-raft.js")]
     {
-        let program = implementation::piped(&format!("node '{}'", workspace(file).display()));
+        let program = wavetank_built_in::piped(&format!("node '{}'", workspace(file).display()));
         assert_runs_recorded(name, &program, 4);
     }
 }

@@ -60,7 +60,7 @@ pub(crate) fn ask(program: &str, question: &str) -> (Option<i32>, Value) {
 
 /// The first of these seeds that fails, and its verdict.
 fn first_failure(program: &str, model: &FaultModel, mut seeds: Range<u64>) -> Option<(u64, String)> {
-    let programs = [implementation::piped(program)];
+    let programs = [wavetank_built_in::piped(program)];
     seeds.find_map(|seed| {
         let options = RunOptions::choose_from(model, &*programs[0], &mut Choices::new(Random::new(seed)));
         let verdict = run::run(&options, Subject::new(&programs), seed, Keep::default()).verdict;

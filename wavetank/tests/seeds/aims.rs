@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use wavetank::{
     Amount, FaultModel,
-    implementation::{self, Audit, Implementation},
+    implementation::{Audit, Implementation},
 };
 use wavetank_process::{Boot, Declaration, Description, Process};
 use wavetank_sim::{
@@ -51,7 +51,7 @@ impl Implementation for Redeclared {
 
 #[test]
 fn only_a_raft_with_threads_gets_a_stalled_transfer() {
-    let core = &implementation::built_in()[0];
+    let core = &wavetank_built_in::built_in()[0];
     let mut declaration = core.declaration().clone();
     declaration.is_preemptible = true;
     let threaded: Arc<dyn Implementation> = Arc::new(Redeclared(Arc::clone(core), declaration));
@@ -61,13 +61,13 @@ fn only_a_raft_with_threads_gets_a_stalled_transfer() {
 
 #[test]
 fn a_follower_is_asked_to_campaign_while_it_installs_a_snapshot() {
-    let core = &implementation::built_in()[0];
+    let core = &wavetank_built_in::built_in()[0];
     assert!((0..200).any(|seed| takes_effect("early_campaign", core, seed)));
 }
 
 #[test]
 fn ordinary_moments_of_a_deployment_occur_in_a_few_seeds() {
-    let core = &implementation::built_in()[0];
+    let core = &wavetank_built_in::built_in()[0];
     for fault in [
         "unreachable_report",
         "forwarded_request",
@@ -83,7 +83,7 @@ fn ordinary_moments_of_a_deployment_occur_in_a_few_seeds() {
 
 #[test]
 fn a_server_only_rejoins_with_an_empty_disk_if_that_is_declared() {
-    let core = &implementation::built_in()[0];
+    let core = &wavetank_built_in::built_in()[0];
     let mut declaration = core.declaration().clone();
     declaration.setup.allows_empty_rejoin = true;
     let declaring: Arc<dyn Implementation> = Arc::new(Redeclared(Arc::clone(core), declaration));
@@ -104,7 +104,7 @@ fn a_server_only_rejoins_with_an_empty_disk_if_that_is_declared() {
 
 #[test]
 fn a_model_without_crashes_restarts_no_server_in_its_recovery_phase() {
-    let core = &implementation::built_in()[0];
+    let core = &wavetank_built_in::built_in()[0];
     let mut declaration = core.declaration().clone();
     declaration.setup.allows_empty_rejoin = true;
     let declaring = Redeclared(Arc::clone(core), declaration);

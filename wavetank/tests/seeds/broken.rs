@@ -26,7 +26,7 @@ use wavetank_sim::{
     checks,
     explore::explore_implementation,
     implementation::enforcing,
-    run::{Keep, Verdict, run_seed},
+    run::{Keep, Verdict, run_seed_of},
 };
 
 /// Most variants fail within ten seeds, and a search ends there. This many make the tests independent of luck.
@@ -291,7 +291,7 @@ fn an_unreached_coverage_point_is_reported() {
 fn the_wrapper_alone_changes_nothing() {
     for seed in 0..3 {
         let wrapped = crate::passing::seed(&adapter::<adapters::Untwisted>(), seed);
-        let plain = run_seed("raft-core", seed, Keep::default()).expect("it is built in");
+        let plain = run_seed_of(&wavetank_built_in::reference(), seed, Keep::default());
         assert_eq!(wrapped.hash, plain.hash, "seed {seed}");
     }
 }

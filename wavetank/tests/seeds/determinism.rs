@@ -13,8 +13,7 @@ use wavetank_sim::{
     choices::{Choices, Random},
     cluster::Cluster,
     explore::explore,
-    implementation,
-    run::{self, Entry, Keep, Report, Subject, run_seed},
+    run::{self, Entry, Keep, Report, Subject, run_seed_of},
     swarm::RunOptions,
 };
 
@@ -28,12 +27,12 @@ fn seeds() -> u64 {
 
 /// Every implementation with every seed.
 fn runs() -> Vec<(String, u64)> {
-    let names = implementation::built_in().into_iter().map(|program| program.name().to_owned());
+    let names = wavetank_built_in::built_in().into_iter().map(|program| program.name().to_owned());
     names.flat_map(|name| (0..seeds()).map(move |seed| (name.clone(), seed))).collect()
 }
 
 fn run(program: &str, seed: u64, keep: Keep) -> Report {
-    run_seed(program, seed, keep).expect("it is built in")
+    run_seed_of(&wavetank_built_in::find(&[program.to_owned()]).expect("it is built in")[0], seed, keep)
 }
 
 /// What two runs of the same choices must have in common.
@@ -70,7 +69,9 @@ fn the_number_of_threads_does_not_matter() {
         let pool = ThreadPoolBuilder::new().num_threads(threads).build().expect("threads can be had");
         pool.install(|| {
             let lines = runs().par_iter().map(line).collect::<Vec<_>>();
-            let summary = explore("raft-core", 0..2 * seeds(), |_| ()).expect("it is built in");
+            let summary = explore_implementation(&wavetank_built_in::reference(), 0..2 * seeds(), |_| {
+                ControlFlow::Continue(())
+            });
             (lines, format!("{summary:?}"))
         })
     };
@@ -89,13 +90,13 @@ fn keeping_the_trace_does_not_matter() {
 
 /// The configuration of a run, and the run with the list of what was done in it.
 fn recorded(program: &str, seed: u64) -> (RunOptions, Report) {
-    let programs = implementation::find(&[program.to_owned()]).expect("it is built in");
+    let programs = wavetank_built_in::find(&[program.to_owned()]).expect("it is built in");
     let options = RunOptions::choose(&*programs[0], &mut Choices::new(Random::new(seed)));
     (options, run(program, seed, Keep { recording: true, ..Keep::default() }))
 }
 
 fn play(options: &RunOptions, list: &[Entry], keep: Keep) -> Report {
-    let programs = implementation::find(&options.programs).expect("it is built in");
+    let programs = wavetank_built_in::find(&options.programs).expect("it is built in");
     run::play(options, Subject::new(&programs), list, keep)
 }
 
@@ -117,7 +118,7 @@ fn a_run_that_is_played_from_its_list_is_the_same_run() {
 
 /// A cluster in which this list can be played, with one more check.
 fn listed(options: &RunOptions, check: Option<Box<dyn Check>>) -> Cluster {
-    let programs = implementation::find(&options.programs).expect("it is built in");
+    let programs = wavetank_built_in::find(&options.programs).expect("it is built in");
     let Subject { programs, recorder, checks } = Subject::new(&programs);
     let checks = checks.into_iter().chain(check).collect();
     Cluster::listed(
@@ -191,7 +192,7 @@ fn a_run_that_was_saved_is_the_same_run() {
 
 #[test]
 fn a_saved_run_with_the_settings_of_an_earlier_version_is_the_same_run() {
-    let program = implementation::built_in().remove(0);
+    let program = wavetank_built_in::reference();
     let options = RunOptions::choose(&*program, &mut Choices::new(Random::new(2)));
     let keep = Keep { recording: true, ..Keep::default() };
     let programs = [program];

@@ -12,7 +12,7 @@ use std::{
 use rayon::ThreadPoolBuilder;
 use wavetank::{
     Amount, FaultModel,
-    implementation::{self, Audit, Implementation},
+    implementation::{Audit, Implementation},
     process::{
         Boot, Context, Description, Input, LocalTime, Observation, Process,
         raft_core::{Configuration, LogSlice, NodeId},
@@ -96,7 +96,7 @@ impl Process for ScarredProcess {
 }
 
 fn scarred() -> Arc<dyn Implementation> {
-    Arc::new(Scarred(implementation::built_in().remove(0)))
+    Arc::new(Scarred(wavetank_built_in::reference()))
 }
 
 /// Short runs in which one server loses power.
@@ -168,7 +168,7 @@ fn an_explanation_does_not_depend_on_the_number_of_threads() {
 
 #[test]
 fn a_passing_run_is_not_explained() {
-    let sound = implementation::built_in().remove(0);
+    let sound = wavetank_built_in::reference();
     assert!(explained(&sound, 0, Origin::Seed(0), 1).is_none());
 }
 

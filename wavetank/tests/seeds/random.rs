@@ -11,7 +11,6 @@ use wavetank_sim::{
     cluster::ClusterOptions,
     disk::Guarantees,
     fault_injector::Budget,
-    implementation,
     run::{Subject, Verdict},
     swarm::RunOptions,
     time::Span,
@@ -21,11 +20,11 @@ use wavetank_sim::{
 const SEEDS: u64 = 56;
 
 fn harness(name: &str) -> Harness {
-    Harness::implementation(implementation::find(&[name.to_owned()]).expect("it is built in").remove(0))
+    Harness::implementation(wavetank_built_in::find(&[name.to_owned()]).expect("it is built in").remove(0))
 }
 
 /// The extreme values that are allowed are hard on a cluster, but it still recovers when all faults
-/// are healed. `sim/engine/src/random/swarm/validate.rs` has the limits.
+/// are healed. `sim/runs/src/random/swarm/validate.rs` has the limits.
 #[test]
 fn the_most_extreme_valid_settings_pass() {
     let extremes: [fn(&mut RunOptions); 14] = [
@@ -84,7 +83,7 @@ fn a_leader_that_has_removed_itself_need_not_commit_later_entries() {
         expect(leader(n1)),
     ])"#;
     let scenario = scenario::parse("test.ron", text).unwrap();
-    let core = implementation::built_in();
+    let core = wavetank_built_in::built_in();
     let outcome = internal::play(&scenario, Subject::new(&core[..1]));
     assert_eq!(outcome.verdict.unwrap(), Verdict::Pass);
 }
@@ -127,7 +126,7 @@ fn histories_of_raft_rs_have_only_known_failures_and_are_rich() {
 #[test]
 fn every_implementation_is_tested() {
     let names =
-        implementation::built_in().iter().map(|program| program.name().to_owned()).collect::<Vec<_>>();
+        wavetank_built_in::built_in().iter().map(|program| program.name().to_owned()).collect::<Vec<_>>();
     assert!(names.iter().all(|name| ["raft-core", "raft-rs"].contains(&name.as_str())), "{names:?}");
 }
 
@@ -135,7 +134,7 @@ fn every_implementation_is_tested() {
 #[test]
 #[ignore = "needs many runs"]
 fn histories_on_strict_disks_pass() {
-    let programs = implementation::built_in();
+    let programs = wavetank_built_in::built_in();
     for strict in [Guarantees::AsDocumented, Guarantees::Ext4] {
         let mut lossy_crashes = 0;
         for seed in 0..SEEDS {

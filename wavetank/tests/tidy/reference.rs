@@ -10,7 +10,7 @@ use crate::tree::File;
 
 const PAGE: &str = "docs/reference.md";
 
-const MODEL: &str = "sim/engine/src/random/model.rs";
+const MODEL: &str = "sim/runs/src/random/model.rs";
 const STEPS: &str = "sim/engine/src/language/step.rs";
 const SEMANTICS: &str = "process/src/semantics.rs";
 
@@ -79,13 +79,13 @@ const TABLES: &[Table] = &[
     },
     Table {
         head: Head::Columns(&["in `cluster`", "default", "meaning"]),
-        path: "sim/engine/src/script/settings.rs",
+        path: "sim/runs/src/script/settings.rs",
         block: "pub struct ScenarioCluster {",
         rows: |member, _| setting(member, ""),
     },
     Table {
         head: Head::Columns(&["in `environment`", "default", "meaning"]),
-        path: "sim/engine/src/script/settings.rs",
+        path: "sim/runs/src/script/settings.rs",
         block: "pub struct Environment {",
         rows: |member, _| setting(member, "/environment"),
     },

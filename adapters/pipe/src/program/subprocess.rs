@@ -2,20 +2,19 @@
 //!
 //! A program that answers lines of JSON and a service with its binary records share this.
 
-use std::{
-    cell::Cell,
-    env, io, mem,
-    os::unix::process::ExitStatusExt as _,
-    sync::{LazyLock, OnceLock},
-    thread,
-    time::Duration,
-};
+use std::{env, io, mem, os::unix::process::ExitStatusExt as _, sync::LazyLock, thread, time::Duration};
 
-use wavetank_process::{CrashInfo, log_line::without_colours};
+use wavetank_process::{
+    CrashInfo,
+    log_line::without_colours,
+    waiting::{
+        self, count_hang,
+        earlier_hangs::{self, Loop},
+    },
+};
 
 use super::{
     blame::{cause_of, host_problem, is_killed_from_outside},
-    earlier_hangs::{self, Loop},
     group::ProcessGroup,
     logs::Printed,
     pipes::{Broken, Pipes, Wait},
@@ -44,42 +43,12 @@ const SAMPLE_PAUSE: Duration = Duration::from_millis(2);
 /// The patched Go runtime prints this after each sample. The other side is `adapters/go/internal/overlay`.
 const END_OF_SAMPLE: &str = "wavetank: end of stack";
 
-/// Returns whether the run on this thread has been cancelled.
-static IS_ABANDONED: OnceLock<fn() -> bool> = OnceLock::new();
-
-thread_local! {
-    static HANGS: Cell<u64> = const { Cell::new(0) };
-    static IS_DEBUGGED: Cell<bool> = const { Cell::new(false) };
-}
-
-/// While this is set, the runs on this thread wait for an answer for as long as a person may debug.
-pub fn set_debugged(is_debugged: bool) {
-    IS_DEBUGGED.set(is_debugged);
-}
-
-/// Registers a cancellation check. A run stops waiting for an answer as soon as `is_abandoned`
-/// returns `true` on the run's thread. Only the first call has an effect.
-pub fn stop_waiting_when(is_abandoned: fn() -> bool) {
-    IS_ABANDONED.get_or_init(|| is_abandoned);
-}
-
-/// Returns the number of programs that were killed on this thread because they did not answer.
-pub fn hangs() -> u64 {
-    HANGS.get()
-}
-
-pub(super) fn count_hang() {
-    HANGS.set(HANGS.get() + 1);
-}
-
 /// How long a run waits for one answer.
 pub(super) fn wait_for_run() -> Wait {
     const WEEK: u64 = 7 * 24 * 3_600;
-    let wait = Wait::at_most(Duration::from_secs(if IS_DEBUGGED.get() { WEEK } else { *ANSWER_SECONDS }));
-    match IS_ABANDONED.get() {
-        Some(&is_abandoned) => Wait { is_abandoned, ..wait },
-        None => wait,
-    }
+    let wait =
+        Wait::at_most(Duration::from_secs(if waiting::is_debugged() { WEEK } else { *ANSWER_SECONDS }));
+    Wait { is_abandoned: waiting::is_abandoned, ..wait }
 }
 
 /// Ends a program, and returns its exit status in brackets.

@@ -14,7 +14,7 @@ use wavetank_loader::{
     mounts::is_system_file,
     protocol::{self as loader, Ending, Launch},
 };
-use wavetank_pipe::earlier_hangs;
+use wavetank_process::waiting::earlier_hangs;
 use wavetank_process::{
     Context, CrashInfo,
     counter::{self, Caveat, Gap},

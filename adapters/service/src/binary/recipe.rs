@@ -13,7 +13,8 @@ use wavetank_loader::{
     mounts::{Mounts, interpreter_of, normalised},
     protocol::Launch,
 };
-use wavetank_pipe::{ANSWER_SECONDS, earlier_hangs};
+use wavetank_pipe::ANSWER_SECONDS;
+use wavetank_process::waiting::earlier_hangs;
 use wavetank_process::{Service, service::Settings};
 
 use super::{

@@ -46,8 +46,8 @@ use wavetank_sim::{
 fn with_bug(bug: &str) -> Arc<dyn Implementation> {
     mistakes::choose(bug);
     match bug.starts_with("database-") {
-        true => implementation::database::<SavedKv>(),
-        false => implementation::built_in().remove(0),
+        true => wavetank_built_in::database::<SavedKv>(),
+        false => wavetank_built_in::reference(),
     }
 }
 
@@ -69,12 +69,17 @@ fn main() -> ExitCode {
         ["shrink-on-tokio", bug, first, end, enough] => {
             shrink(&on_tokio_with_bug(bug), &on_tokio_with_bug(bug), [first, end], enough)
         }
-        ["shrink-program", mutant, correct, first, end, enough] => {
-            shrink(&implementation::piped(mutant), &implementation::piped(correct), [first, end], enough)
-        }
-        ["shrink-pair", both, first, second, seeds] => {
-            shrink_pair(&implementation::piped(both), &[first, second].map(implementation::piped), seeds)
-        }
+        ["shrink-program", mutant, correct, first, end, enough] => shrink(
+            &wavetank_built_in::piped(mutant),
+            &wavetank_built_in::piped(correct),
+            [first, end],
+            enough,
+        ),
+        ["shrink-pair", both, first, second, seeds] => shrink_pair(
+            &wavetank_built_in::piped(both),
+            &[first, second].map(wavetank_built_in::piped),
+            seeds,
+        ),
         [bug, seeds, first, finds] => explore(bug, seeds, first, finds),
         _ => Err("usage: see the header of quality/mutants/src/bin/explorer.rs".to_owned()),
     };
@@ -150,7 +155,9 @@ impl Failure {
 
     /// Shrinks the run with the default budget, or until `enough` steps are left.
     fn shrunk(&self, mutant: &Arc<dyn Implementation>, enough: usize) -> Option<Found> {
+        let reference = &wavetank_built_in::reference();
         let run = FailingRun {
+            reference,
             options: &RunOptions::choose(&**mutant, &mut Choices::new(Random::new(self.seed))),
             subject: &|| Subject::new(slice::from_ref(mutant)),
             violation: &self.violation,

@@ -55,7 +55,7 @@ mod step_down;
 mod fresh_answers;
 mod warnings;
 mod set;
-pub(crate) mod reported;
+pub mod reported;
 
 use std::{
     fmt,
@@ -87,7 +87,7 @@ pub use leader_completeness::LeaderCompleteness;
 pub use log_matching::LogMatching;
 pub use monotonic::Monotonic;
 pub use observed::ObservedServer;
-pub(crate) use observed::{CampaignCounts, SharedAuditor};
+pub use observed::{CampaignCounts, SharedAuditor};
 pub use pre_vote_quorum::PreVoteQuorum;
 pub use promises::Promises;
 pub use recovery::Recovery;

@@ -90,7 +90,7 @@ impl Members {
     }
 
     /// Whether this server can decide alone.
-    pub(crate) fn is_only_voter(&self, id: NodeId) -> bool {
+    pub fn is_only_voter(&self, id: NodeId) -> bool {
         self.is_quorum(|voter| voter == id)
     }
 

@@ -57,7 +57,7 @@ pub const HUNG: &str = "hung";
 /// The kind of a panic for a process that exceeds its memory limit.
 pub const OUT_OF_MEMORY: &str = "out-of-memory";
 /// This stops a run as a violation does, but its report is inconclusive.
-pub(crate) const OVER_BUDGET: &str = "OverBudget";
+pub const OVER_BUDGET: &str = "OverBudget";
 // A run is not the same twice.
 pub const DETERMINISM: &str = "Determinism";
 

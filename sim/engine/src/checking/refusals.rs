@@ -30,11 +30,11 @@ use crate::{checking::audit::DurableState, environment::client::Recorder};
 
 /// A refusal that was wrong.
 #[derive(Debug)]
-pub(crate) struct WrongRefusal {
-    pub(crate) rule: &'static str,
+pub struct WrongRefusal {
+    pub rule: &'static str,
     pub(crate) request: RequestId,
     /// The server that has refused.
-    pub(crate) server: NodeId,
+    pub server: NodeId,
     /// The committed entry with the request, if that is the evidence.
     pub(crate) entry: Option<EntryId>,
     /// The operation whose response shows the effect, if that is the evidence.
@@ -57,7 +57,7 @@ impl WrongRefusal {
 
 /// See the [module documentation](self). Each `recorder` is that of the run's clients.
 #[derive(Clone, Default)]
-pub(crate) struct Refusals {
+pub struct Refusals {
     attempts: Attempts,
     entries: Entries,
     history: StrictHistory,
@@ -65,7 +65,7 @@ pub(crate) struct Refusals {
 
 impl Refusals {
     /// A client sends a request to a server.
-    pub(crate) fn note_sent(&mut self, id: RequestId, server: NodeId, bytes: &Bytes, is_first: bool) {
+    pub fn note_sent(&mut self, id: RequestId, server: NodeId, bytes: &Bytes, is_first: bool) {
         let place = self.attempts.add(id, server, bytes, is_first);
         if self.needs_history() {
             self.history.note_sent(place);
@@ -73,7 +73,7 @@ impl Refusals {
     }
 
     /// A server refuses a request.
-    pub(crate) fn check_refusal(
+    pub fn check_refusal(
         &mut self,
         id: RequestId,
         server: NodeId,
@@ -92,7 +92,7 @@ impl Refusals {
     }
 
     /// A client accepts the response to its open request.
-    pub(crate) fn check_response(
+    pub fn check_response(
         &mut self,
         id: RequestId,
         response: Bytes,
@@ -107,7 +107,7 @@ impl Refusals {
     }
 
     /// The state or the written log of a server has changed.
-    pub(crate) fn check_log(
+    pub fn check_log(
         &mut self,
         log: &DurableState,
         now: &Observation,
@@ -152,6 +152,3 @@ impl Refusals {
         wrong
     }
 }
-
-#[cfg(test)]
-mod tests;

@@ -461,7 +461,7 @@ pub fn depends_on_design(check: &str) -> bool {
 
 /// What follows if an implementation breaks a rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Consequence {
+pub enum Consequence {
     /// The run fails.
     Failure,
     /// The run continues, with a warning.
@@ -475,7 +475,7 @@ pub(crate) enum Consequence {
 impl Consequence {
     /// Returns what follows if an implementation with these declarations breaks the rule. `has` tells its
     /// features, and is only called if the result depends on one.
-    pub(crate) fn of(
+    pub fn of(
         rule: &str,
         semantics: &Semantics,
         enforces: &BTreeSet<String>,

@@ -83,7 +83,7 @@ impl Cluster {
 
     /// Applies these actions, and skips those that are impossible. For example, another fault may have
     /// cut a link already, or taken a server down.
-    pub(crate) fn apply_possible(&mut self, actions: impl IntoIterator<Item = Action>) {
+    pub fn apply_possible(&mut self, actions: impl IntoIterator<Item = Action>) {
         actions.into_iter().for_each(|action| _ = self.apply(action));
     }
 

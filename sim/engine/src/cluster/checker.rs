@@ -21,7 +21,7 @@ use crate::{
     environment::client::Explanation,
 };
 
-pub(crate) struct Checker {
+pub struct Checker {
     checks: CheckSet,
     refusals: Refusals,
     pub(super) progress: Progress,
@@ -73,7 +73,7 @@ impl Checker {
         Ok(())
     }
 
-    pub(crate) fn checks(&self) -> &CheckSet {
+    pub fn checks(&self) -> &CheckSet {
         &self.checks
     }
 
@@ -145,13 +145,13 @@ impl Checker {
     }
 
     /// A server with a mistake that was not corrected. Raft promises no recovery then.
-    pub(crate) fn mistaken_server(&self) -> Option<NodeId> {
+    pub fn mistaken_server(&self) -> Option<NodeId> {
         self.mistakes.iter().find(|(_, mistake)| !mistake.is_allowed).map(|(server, _)| *server)
     }
 
     /// Whether a server was started with a mistake, and has not taken part so far. The checks do
     /// not look at such a server.
-    pub(crate) fn is_bystander(&self, server: NodeId) -> bool {
+    pub fn is_bystander(&self, server: NodeId) -> bool {
         self.mistakes.get(&server).is_some_and(|mistake| !mistake.has_taken_part)
     }
 }

@@ -48,17 +48,17 @@ impl Cluster {
 
     /// Keeps a client from beginning further operations. A recording needs no entry for this, because it
     /// lists each request.
-    pub(crate) fn stop_client(&mut self, place: usize) {
+    pub fn stop_client(&mut self, place: usize) {
         self.clients[place].client.stop();
     }
 
     /// The clients, in the order in which they were added.
-    pub(crate) fn all_clients(&self) -> impl DoubleEndedIterator<Item = &Client> {
+    pub fn all_clients(&self) -> impl DoubleEndedIterator<Item = &Client> {
         self.clients.iter().map(|simulated| &simulated.client)
     }
 
     /// How many operations of all clients have been acknowledged.
-    pub(crate) fn acknowledged_operations(&self) -> u64 {
+    pub fn acknowledged_operations(&self) -> u64 {
         self.all_clients().map(|client| client.counts().acknowledged).sum()
     }
 
@@ -68,7 +68,7 @@ impl Cluster {
     }
 
     /// The position of a client.
-    pub(crate) fn find_client(&self, client: ClientId) -> Result<usize, Impossible> {
+    pub fn find_client(&self, client: ClientId) -> Result<usize, Impossible> {
         let place = usize::try_from(client.0).ok().and_then(|number| number.checked_sub(1));
         place.filter(|place| *place < self.clients.len()).ok_or(Impossible::NoSuch(client.into()))
     }
@@ -91,13 +91,13 @@ impl Cluster {
 
     /// Lets a client choose a read or a write. In other workloads than the key-value store, it may be any
     /// operation.
-    pub(crate) fn choose_operation(&mut self, place: usize, is_read: bool) -> Bytes {
+    pub fn choose_operation(&mut self, place: usize, is_read: bool) -> Bytes {
         self.clients[place].client.choose(is_read, &mut self.world.choices, &mut *self.world.recorder)
     }
 
     /// Lets a client begin its next operation now, and delivers the request immediately. If none is idle, the
     /// one that would retry first gives up its operation. Returns `None` if the request is lost.
-    pub(crate) fn ask_early(&mut self, to: NodeId, is_read: bool, patience: Span) -> Option<()> {
+    pub fn ask_early(&mut self, to: NodeId, is_read: bool, patience: Span) -> Option<()> {
         let active = (0..self.clients()).filter(|place| !self.client(*place).is_done());
         let place = active.min_by_key(|at| (!self.client(*at).is_idle(), self.client(*at).deadline()))?;
         let command = self.choose_operation(place, is_read);

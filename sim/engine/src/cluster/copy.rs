@@ -52,7 +52,7 @@ impl Cluster {
 
     /// Like [`fork`](Self::fork), for a cluster that was copied before. The copy is cheap if the next
     /// action concerns `server` alone.
-    pub(crate) fn fork_for(&self, server: Option<NodeId>) -> Result<Self, Uncopied> {
+    pub fn fork_for(&self, server: Option<NodeId>) -> Result<Self, Uncopied> {
         self.copy(Copied::Process(server))
     }
 

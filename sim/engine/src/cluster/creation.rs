@@ -63,7 +63,7 @@ impl Cluster {
     }
 
     /// Puts these files on the disks, starts the servers, and adds the clients.
-    pub(crate) fn started(mut self, files: &[BTreeMap<FileName, Vec<u8>>]) -> Self {
+    pub fn started(mut self, files: &[BTreeMap<FileName, Vec<u8>>]) -> Self {
         assert!(
             files.len() <= self.simulated.len(),
             "files were given for more servers than the cluster has"
@@ -80,7 +80,7 @@ impl Cluster {
     }
 
     /// A cluster whose servers are off, without clients. All other constructors call this one.
-    pub(crate) fn switched_off(
+    pub fn switched_off(
         mut options: ClusterOptions,
         subject: Subject<'_>,
         mut choices: Choices,

@@ -34,7 +34,7 @@ pub struct Entry {
 
 impl Entry {
     /// The seed of the recovery phase, if this entry ends the faults.
-    pub(crate) fn recovery_seed(&self) -> Option<u64> {
+    pub fn recovery_seed(&self) -> Option<u64> {
         (self.action == Action::StopClients).then(|| self.choices.first().copied().unwrap_or_default())
     }
 }

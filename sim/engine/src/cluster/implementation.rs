@@ -18,7 +18,6 @@ use wavetank_process::{
     OnDisk, Process, Recovered, Replica, Server, StateMachine, Storage, WalStore, Writes, disk::FileName,
     service, unframe_command,
 };
-use wavetank_raft_core::RaftCore;
 
 use crate::{
     checking::audit::{Auditor, LogAudit},
@@ -270,24 +269,12 @@ impl<A: Adapter, L: LogStore, S: StateMachine> ReplicaImplementation<A, L, S> {
 /// Combines a Raft implementation with the built-in key-value store and the built-in write-ahead
 /// log.
 pub fn replica<A: Adapter>() -> Arc<dyn Implementation> {
-    Arc::new(ReplicaImplementation::<A, WalStore, Kv>::new(A::NAME, Audit::of_log).enduring())
+    named_replica::<A>(A::NAME)
 }
 
-/// Combines a Raft written in another language, which runs as a subprocess, with the built-in
-/// key-value store and the built-in log. The command line is used as the name of the
-/// implementation.
-pub fn piped(command: &str) -> Arc<dyn Implementation> {
-    Arc::new(
-        ReplicaImplementation::<wavetank_pipe::Piped, WalStore, Kv>::new(command, Audit::of_log).enduring(),
-    )
-}
-
-pub use wavetank_pipe::cannot_start;
-
-/// Returns `true` if `name` is treated as a command line when it does not match a known
-/// implementation. To check an existing implementation, use [`Declaration::is_program`].
-pub fn is_piped(name: &str) -> bool {
-    name.contains('/')
+/// Like [`replica`], for an adapter that supports several implementations. `name` selects one of them.
+pub fn named_replica<A: Adapter>(name: &str) -> Arc<dyn Implementation> {
+    Arc::new(ReplicaImplementation::<A, WalStore, Kv>::new(name, Audit::of_log).enduring())
 }
 
 /// A command in the log, in the words of the state machine.
@@ -303,16 +290,16 @@ pub fn custom_replica<A: Adapter, L: LogStore, S: StateMachine>(
     Arc::new(ReplicaImplementation::<A, L, S>::new(A::NAME, audit))
 }
 
-/// Creates an implementation for testing a log store, using a known-correct Raft and the built-in
+/// Creates an implementation for testing a log store, using the correct Raft `A` and the built-in
 /// key-value store.
-pub fn storage<S: Storage>() -> Arc<dyn Implementation> {
-    Arc::new(ReplicaImplementation::<RaftCore, Blocking<S>, Kv>::new(S::NAME, || Audit::ByItself))
+pub fn storage<A: Adapter, S: Storage>() -> Arc<dyn Implementation> {
+    Arc::new(ReplicaImplementation::<A, Blocking<S>, Kv>::new(S::NAME, || Audit::ByItself))
 }
 
-/// Creates an implementation for testing an on-disk state machine, using a known-correct Raft and
+/// Creates an implementation for testing an on-disk state machine, using the correct Raft `A` and
 /// the built-in log.
-pub fn database<D: Database>() -> Arc<dyn Implementation> {
-    Arc::new(ReplicaImplementation::<RaftCore, WalStore, OnDisk<D>>::new(D::NAME, Audit::of_log))
+pub fn database<A: Adapter, D: Database>() -> Arc<dyn Implementation> {
+    Arc::new(ReplicaImplementation::<A, WalStore, OnDisk<D>>::new(D::NAME, Audit::of_log))
 }
 
 /// Combines a Raft implementation that manages its own log files with the built-in key-value store.
@@ -374,56 +361,4 @@ pub fn server<S: Server>() -> Arc<dyn Implementation> {
     declaration.endures = S::endures();
     S::declare(&mut declaration);
     Arc::new(ServerImplementation::<S> { declaration, server: PhantomData })
-}
-
-/// Returns the implementations that ship with the simulator.
-///
-/// To add one, create a crate under `adapters/` that implements `Adapter`, or `Server` if it has
-/// its own storage. Then add:
-///
-/// - the crate as a member and a dependency in the workspace's `Cargo.toml`;
-/// - a feature in `sim/engine/Cargo.toml`, `sim/Cargo.toml` and `wavetank/Cargo.toml`;
-/// - its runs in `wavetank/tests/seeds/random.rs` and `wavetank/tests/seeds/golden_hashes.rs`;
-/// - any differences in its behavior in `wavetank/tests/scenarios.rs`.
-pub fn built_in() -> Vec<Arc<dyn Implementation>> {
-    vec![
-        replica::<RaftCore>(),
-        #[cfg(feature = "raft-rs")]
-        replica::<wavetank_raft_rs::RaftRs>(),
-    ]
-}
-
-/// The error returned when no implementation has the requested name.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("unknown implementation {name:?}; available implementations: {}", known.join(", "))]
-pub struct UnknownImplementation {
-    /// The unknown name.
-    pub name: String,
-    /// The names of the available implementations.
-    pub known: Vec<String>,
-}
-
-/// Looks up implementations by name.
-///
-/// # Errors
-/// Returns an error if any of the names is unknown.
-pub fn find(names: &[String]) -> Result<Vec<Arc<dyn Implementation>>, UnknownImplementation> {
-    find_among(&built_in(), names)
-}
-
-/// Looks up implementations by name in `known`. A name can also be the [command line](piped) of an
-/// implementation in another language.
-pub fn find_among(
-    known: &[Arc<dyn Implementation>],
-    names: &[String],
-) -> Result<Vec<Arc<dyn Implementation>>, UnknownImplementation> {
-    let find = |name: &String| {
-        let found = known.iter().find(|program| program.name() == name).cloned();
-        let found = found.or_else(|| is_piped(name).then(|| piped(name)));
-        found.ok_or_else(|| UnknownImplementation {
-            name: name.clone(),
-            known: known.iter().map(|program| program.name().to_owned()).collect(),
-        })
-    };
-    names.iter().map(find).collect()
 }

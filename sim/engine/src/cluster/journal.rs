@@ -95,7 +95,7 @@ impl Journal {
         self.events
     }
 
-    pub(crate) fn shown_events(&self) -> u64 {
+    pub fn shown_events(&self) -> u64 {
         self.shown_events
     }
 
@@ -116,7 +116,7 @@ impl Journal {
 
     /// Gives the next event the number that it had in a recording. Messages and disk requests then get
     /// the same ids as there.
-    pub(crate) fn renumber(&mut self, event: u64) {
+    pub fn renumber(&mut self, event: u64) {
         self.events = event;
     }
 
@@ -209,7 +209,7 @@ impl Journal {
     }
 
     /// Sets whether messages are kept from now on, and forgets the earlier ones.
-    pub(crate) fn keep_messages(&mut self, keeps: bool) {
+    pub fn keep_messages(&mut self, keeps: bool) {
         self.messages = keeps.then(Vec::new);
     }
 

@@ -49,7 +49,7 @@ impl Cluster {
     }
 
     /// Whether a server is permanently lost.
-    pub(crate) fn is_lost(&self, server: NodeId) -> bool {
+    pub fn is_lost(&self, server: NodeId) -> bool {
         self.simulated.of(server).is_some_and(|server| server.is_lost)
     }
 
@@ -68,7 +68,7 @@ impl Cluster {
 
     /// Whether a lasting fault excuses a server. Under load, a server has to catch up. With cut links, it
     /// has to follow a leader that it can hear.
-    pub(crate) fn is_faulty(&self, server: NodeId) -> bool {
+    pub fn is_faulty(&self, server: NodeId) -> bool {
         match self.simulated.of(server).and_then(|server| server.lasting_fault) {
             None | Some(LastingFault::Load) => false,
             Some(LastingFault::CutLinks) => self
@@ -79,19 +79,19 @@ impl Cluster {
     }
 
     /// Whether some links stay cut until the run ends.
-    pub(crate) fn keeps_cut_links(&self) -> bool {
+    pub fn keeps_cut_links(&self) -> bool {
         self.simulated.iter().any(|server| server.lasting_fault == Some(LastingFault::CutLinks))
     }
 
     /// Whether the log of a server is up to date for a quorum of its members that it `reaches`.
-    pub(crate) fn can_win(&self, candidate: NodeId, reaches: impl Fn(NodeId) -> bool) -> bool {
+    pub fn can_win(&self, candidate: NodeId, reaches: impl Fn(NodeId) -> bool) -> bool {
         let last = |id| self.shown(id).map(|shown| shown.last);
         let grants = |id| self.simulated.of(id).is_some() && reaches(id) && last(id) <= last(candidate);
         self.world.observed[candidate].members().is_quorum(grants)
     }
 
     /// A voter that could win in spite of the cut links. These are cut in both directions.
-    pub(crate) fn possible_leader(&self) -> Option<NodeId> {
+    pub fn possible_leader(&self) -> Option<NodeId> {
         self.ids().filter(|id| self.world.observed[*id].members().votes(*id)).find(|&candidate| {
             let is_linked = |voter: NodeId| !self.network().is_cut(candidate.into(), voter.into());
             self.can_win(candidate, |voter| self.shown(voter).is_some() && is_linked(voter))
@@ -99,17 +99,17 @@ impl Cluster {
     }
 
     /// A member that is permanently lost.
-    pub(crate) fn lost_member(&self) -> Option<NodeId> {
+    pub fn lost_member(&self) -> Option<NodeId> {
         self.lost_among(self.latest_members())
     }
 
     /// A permanently lost server among these members.
-    pub(crate) fn lost_among(&self, members: &Members) -> Option<NodeId> {
+    pub fn lost_among(&self, members: &Members) -> Option<NodeId> {
         self.ids().find(|id| self.is_lost(*id) && members.contains(*id))
     }
 
     /// The voters that are [gone](Self::is_gone), if the others are no quorum.
-    pub(crate) fn lost_quorum(&self) -> Option<Vec<NodeId>> {
+    pub fn lost_quorum(&self) -> Option<Vec<NodeId>> {
         self.needed_and_gone(self.latest_members())
             .or_else(|| self.needed_and_gone(self.uncommitted_members()?))
     }
@@ -156,12 +156,12 @@ impl Cluster {
 /// Implementations that [never reuse ids](wavetank_process::Setup::never_reuses_ids).
 impl Cluster {
     /// Returns `true` if this server must not be added again.
-    pub(crate) fn is_retired(&self, id: NodeId) -> bool {
+    pub fn is_retired(&self, id: NodeId) -> bool {
         self.simulated.of(id).is_some_and(|server| server.is_retired)
     }
 
     /// Returns `true` if this server can be added again once it is removed.
-    pub(crate) fn may_rejoin(&self, id: NodeId) -> bool {
+    pub fn may_rejoin(&self, id: NodeId) -> bool {
         self.simulated.of(id).is_none_or(|server| !server.software.declared().setup.never_reuses_ids)
     }
 

@@ -257,12 +257,12 @@ impl Cluster {
     }
 
     /// Drops a message without a line in the trace.
-    pub(crate) fn forget_message(&mut self, message: MessageId) {
+    pub fn forget_message(&mut self, message: MessageId) {
         self.world.network.drop_message(message);
     }
 
     /// Drops everything that is in flight, with a line in the trace for each message.
-    pub(crate) fn drop_all_messages(&mut self) {
+    pub fn drop_all_messages(&mut self) {
         for id in self.world.network.in_flight().map(|message| message.id).collect::<Vec<_>>() {
             _ = self.drop_message(id);
         }

@@ -38,16 +38,16 @@ impl Cluster {
         &self.world.journal
     }
 
-    pub(crate) fn scheduler(&self) -> &Scheduler {
+    pub fn scheduler(&self) -> &Scheduler {
         &self.world.scheduler
     }
 
     /// The messages that the last event has sent, and that are in flight.
-    pub(crate) fn just_sent(&self) -> impl Iterator<Item = &InFlight<Packet>> {
+    pub fn just_sent(&self) -> impl Iterator<Item = &InFlight<Packet>> {
         self.network().sent_in(self.events())
     }
 
-    pub(crate) fn checker(&self) -> &Checker {
+    pub fn checker(&self) -> &Checker {
         &self.world.checker
     }
 
@@ -57,7 +57,7 @@ impl Cluster {
     }
 
     /// See [`Service::spell`].
-    pub(crate) fn spell(&self, message: &str) -> String {
+    pub fn spell(&self, message: &str) -> String {
         self.service().map_or_else(|| message.to_owned(), |service| service.spell(message))
     }
 
@@ -98,14 +98,14 @@ impl Cluster {
     }
 
     /// Whether a leader that was removed may continue to lead until its operator restarts it.
-    pub(crate) fn removed_leader_stays(&self) -> bool {
+    pub fn removed_leader_stays(&self) -> bool {
         self.world.options.raft.tuning.removed_leader_stays
             || self.simulated.iter().any(|server| server.software.declared().semantics.removed_leader_stays)
     }
 
     /// Whether an operator switches off each server as soon as it is removed, because nothing else
     /// protects the other servers from it.
-    pub(crate) fn switches_off_removed(&self) -> bool {
+    pub fn switches_off_removed(&self) -> bool {
         let is_off = |server: &Shared<SimulatedServer>| {
             server.software.declared().semantics.removed_server == RemovedServer::SwitchedOff
         };
@@ -113,7 +113,7 @@ impl Cluster {
     }
 
     /// See [`Setup::recovery_factor`](wavetank_process::Setup::recovery_factor).
-    pub(crate) fn recovery_factor(&self) -> u64 {
+    pub fn recovery_factor(&self) -> u64 {
         const MAX_FACTOR: u64 = 1_000;
         let declared =
             self.simulated.iter().filter_map(|server| server.software.declared().setup.recovery_factor);
@@ -121,17 +121,17 @@ impl Cluster {
     }
 
     /// Whether all servers [take every request](super::implementation::Implementation::takes_requests).
-    pub(crate) fn takes_requests(&self) -> bool {
+    pub fn takes_requests(&self) -> bool {
         self.simulated.iter().all(|server| server.software.program().takes_requests())
     }
 
     /// Whether all servers run threads that can be preempted.
-    pub(crate) fn is_preemptible(&self) -> bool {
+    pub fn is_preemptible(&self) -> bool {
         self.simulated.iter().all(|server| server.software.declared().is_preemptible)
     }
 
     /// Whether servers take snapshots in this run. Otherwise an implementation may have none.
-    pub(crate) fn takes_snapshots(&self) -> bool {
+    pub fn takes_snapshots(&self) -> bool {
         let options = &self.options().raft.snapshots;
         options.snapshot_every_entries.is_some() || options.snapshot_every_bytes.is_some()
     }
@@ -167,18 +167,18 @@ impl Cluster {
         self.world.statistics.branches()
     }
 
-    pub(crate) fn counters(&self) -> &BTreeMap<Counter, u64> {
+    pub fn counters(&self) -> &BTreeMap<Counter, u64> {
         self.world.statistics.counters()
     }
 
     /// How often each kind of input has arrived in each state.
-    pub(crate) fn inputs(&self) -> impl Iterator<Item = (Counter, u64)> {
+    pub fn inputs(&self) -> impl Iterator<Item = (Counter, u64)> {
         self.world.statistics.inputs()
     }
 
     /// Each [rare moment](wavetank_process::Adapter::MOMENTS) of the implementations, and whether a process
     /// has come to it.
-    pub(crate) fn moments(&self) -> impl Iterator<Item = (&'static str, bool)> + '_ {
+    pub fn moments(&self) -> impl Iterator<Item = (&'static str, bool)> + '_ {
         let moments = self.simulated.iter().flat_map(|server| server.software.declared().moments);
         moments.map(|moment| (*moment, self.branches().contains_key(moment)))
     }
@@ -189,7 +189,7 @@ impl Cluster {
     }
 
     /// How many messages were lost because their link was cut.
-    pub(crate) fn cut_messages(&self) -> u64 {
+    pub fn cut_messages(&self) -> u64 {
         let counters = self.network().counters();
         counters.cut_at_send + counters.cut_in_flight
     }
@@ -238,7 +238,7 @@ impl Cluster {
     }
 
     /// The places at which threads can be held, as far as any server has come to them, in that order.
-    pub(crate) fn places(&self) -> &[String] {
+    pub fn places(&self) -> &[String] {
         self.world.preemption.places()
     }
 
@@ -276,12 +276,12 @@ impl Cluster {
     }
 
     /// The server at the position that [`Self::leader`] returns.
-    pub(crate) fn leading_server(&self) -> Option<&ObservedServer> {
+    pub fn leading_server(&self) -> Option<&ObservedServer> {
         self.leader().map(|position| &self.servers()[position])
     }
 
     /// What the servers of a run that does not end send each other, as the end of a sentence.
-    pub(crate) fn endless_exchange(&self) -> String {
+    pub fn endless_exchange(&self) -> String {
         self.world.statistics.endless_exchange()
     }
 
@@ -301,17 +301,17 @@ impl Cluster {
     }
 
     /// The shortest election timeout.
-    pub(crate) fn election_timeout(&self) -> Span {
+    pub fn election_timeout(&self) -> Span {
         self.options().tick * self.options().raft.election_timeout_ticks
     }
 
     /// Whether a server exists, and is up.
-    pub(crate) fn is_up(&self, server: NodeId) -> bool {
+    pub fn is_up(&self, server: NodeId) -> bool {
         self.simulated.of(server).is_some_and(|server| server.is_up())
     }
 
     /// See [`SimulatedServer::pending_file_operation`].
-    pub(crate) fn pending_file_operation(&self, server: NodeId) -> Option<usize> {
+    pub fn pending_file_operation(&self, server: NodeId) -> Option<usize> {
         self.simulated.of(server)?.pending_file_operation(self.now())
     }
 
@@ -321,7 +321,7 @@ impl Cluster {
     }
 
     /// Whether the cluster meets a demand.
-    pub(crate) fn meets(&self, demand: Demand) -> bool {
+    pub fn meets(&self, demand: Demand) -> bool {
         self.world.view.meets(demand, self)
     }
 

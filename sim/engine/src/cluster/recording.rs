@@ -28,7 +28,7 @@ use crate::{
 /// Recording.
 impl Cluster {
     /// Moves the recording out of the cluster. Empty if none is kept.
-    pub(crate) fn take_recording(&mut self) -> Vec<Entry> {
+    pub fn take_recording(&mut self) -> Vec<Entry> {
         self.record_choices();
         self.world.journal.take_recording()
     }
@@ -75,7 +75,7 @@ impl Cluster {
         Self::for_recording(options, Subject { programs, recorder, checks }, keep.into())
     }
 
-    pub(crate) fn for_recording(options: ClusterOptions, subject: Subject<'_>, journal: Journal) -> Self {
+    pub fn for_recording(options: ClusterOptions, subject: Subject<'_>, journal: Journal) -> Self {
         let options = ClusterOptions { network: NetworkOptions::default(), ..options };
         let mut cluster = Self::switched_off(options, subject, Choices::new(Given::default()), journal);
         cluster.world.scheduler.stop();
@@ -98,7 +98,7 @@ impl Cluster {
 
     /// Carries out an action now. No time passes, except that a server whose timer fires finds its
     /// clock at that moment.
-    pub(crate) fn act(&mut self, action: Action) -> Applied {
+    pub fn act(&mut self, action: Action) -> Applied {
         self.play(&Entry { event: self.world.journal.events(), clock: 0, action, choices: Vec::new() })
     }
 
@@ -108,14 +108,14 @@ impl Cluster {
     }
 
     /// Makes these the next random choices. All later ones are the mildest.
-    pub(crate) fn choose(&mut self, choices: &[u64]) {
+    pub fn choose(&mut self, choices: &[u64]) {
         self.world.choices.set_source(Given::new(choices));
     }
 
     /// Lets time pass again after a recording was played. The messages `in_flight` are still in
     /// flight, and all others are lost. The disks answer all open requests now. All further choices
     /// come from this seed.
-    pub(crate) fn resume_time(&mut self, in_flight: &BTreeSet<MessageId>, seed: u64) {
+    pub fn resume_time(&mut self, in_flight: &BTreeSet<MessageId>, seed: u64) {
         self.world.scheduler.resume();
         // These choices were not made anew, but given with the recording.
         _ = self.world.choices.take_noted();
@@ -144,7 +144,7 @@ impl Cluster {
 
     /// Makes all further random choices from this seed, and chooses anew when the messages in
     /// flight arrive.
-    pub(crate) fn reseed(&mut self, seed: u64) {
+    pub fn reseed(&mut self, seed: u64) {
         self.world.choices.set_source(Random::new(seed));
         self.choose_new_latencies();
     }

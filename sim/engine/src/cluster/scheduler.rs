@@ -14,7 +14,7 @@ const MAX_DELIVERIES: u64 = 20_000;
 const FEWER_DELIVERIES: u64 = 2_000;
 
 #[derive(Default)]
-pub(crate) struct Scheduler {
+pub struct Scheduler {
     now: Time,
     queue: Queue,
     /// Whether events come from a list of actions, and not from the queue.
@@ -75,21 +75,21 @@ impl Scheduler {
     }
 
     /// After how many deliveries a cluster counts as one that never settles.
-    pub(crate) fn most_deliveries(&self) -> u64 {
+    pub fn most_deliveries(&self) -> u64 {
         if self.settles_sooner { FEWER_DELIVERIES } else { MAX_DELIVERIES }
     }
 
-    pub(crate) fn settle_sooner(&mut self) {
+    pub fn settle_sooner(&mut self) {
         self.settles_sooner = true;
     }
 
     /// Whether so many events have occurred at a single instant that the cluster appears to be in an
     /// infinite loop, for example because every write triggers another write. No further events are run then.
-    pub(crate) fn is_spinning(&self) -> bool {
+    pub fn is_spinning(&self) -> bool {
         self.is_spinning
     }
 
-    pub(crate) fn limit_events_at_once(&mut self, most: u64) {
+    pub fn limit_events_at_once(&mut self, most: u64) {
         self.most_events_at_once = Some(most);
     }
 

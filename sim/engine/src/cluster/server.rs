@@ -68,9 +68,9 @@ use crate::{
 #[expect(missing_debug_implementations, reason = "processes need not be printable")]
 pub struct SimulatedServer {
     id: NodeId,
-    pub(crate) software: Software,
-    pub(crate) disk: SectorDisk,
-    pub(crate) clock: ServerClock,
+    pub software: Software,
+    pub disk: SectorDisk,
+    pub clock: ServerClock,
     /// `None` while the server is down.
     incarnation: Option<Incarnation>,
     /// The connections that the last process has left, until the next start or a power loss.
@@ -162,7 +162,7 @@ impl SimulatedServer {
         self.id
     }
 
-    pub(crate) fn status(&self) -> &Status {
+    pub fn status(&self) -> &Status {
         self.incarnation.as_ref().map_or(&Status::Down, |incarnation| &incarnation.status)
     }
 
@@ -184,7 +184,7 @@ impl SimulatedServer {
     }
 
     /// Whether a process is still running after SIGTERM or a disk error, and need not serve requests.
-    pub(crate) fn lingers(&self) -> bool {
+    pub fn lingers(&self) -> bool {
         self.status().hears() && (self.is_terminating() || self.has_seen_disk_error())
     }
 

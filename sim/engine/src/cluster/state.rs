@@ -20,18 +20,18 @@ use crate::environment::{
 
 /// A state of a cluster, as digests.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct State {
+pub struct State {
     /// Everything except the messages in flight. If messages keep their order, these as well.
-    pub(crate) rest: u128,
+    pub rest: u128,
     /// The messages in flight, sorted.
-    pub(crate) messages: Vec<u64>,
+    pub messages: Vec<u64>,
 }
 
 impl State {
     /// Whether everything that can happen after `other` can also happen after this state. This is so
     /// if the two differ only in messages that are in flight here and not there: these may never
     /// arrive.
-    pub(crate) fn covers(&self, other: &Self) -> bool {
+    pub fn covers(&self, other: &Self) -> bool {
         let mut ours = self.messages.iter();
         self.rest == other.rest && other.messages.iter().all(|message| ours.any(|one| one == message))
     }
@@ -43,7 +43,7 @@ impl Cluster {
     ///
     /// # Errors
     /// When a part of the cluster cannot be recognised.
-    pub(crate) fn state(
+    pub fn state(
         &self,
         in_order: bool,
         slow: &[(NodeId, u128)],
@@ -57,7 +57,7 @@ impl Cluster {
     ///
     /// # Errors
     /// When it cannot be recognised.
-    pub(crate) fn state_of(&self, server: NodeId, state: &mut StateHasher) -> Result<u128, Unrecognised> {
+    pub fn state_of(&self, server: NodeId, state: &mut StateHasher) -> Result<u128, Unrecognised> {
         let observed = &self.world.observed[server];
         self.simulated[server].digest(|server| {
             server.hash_state(state)?;
@@ -106,7 +106,7 @@ impl Cluster {
     }
 
     /// A digest of a message, with everything that decides what its arrival leads to.
-    pub(crate) fn digest_of(&self, message: &InFlight<Packet>, state: &mut StateHasher) -> u128 {
+    pub fn digest_of(&self, message: &InFlight<Packet>, state: &mut StateHasher) -> u128 {
         let answers = &self.world.answers;
         let influences = message.from.server().and_then(|from| answers.influences(from, message.id.event));
         (message.from, message.to, influences).hash(state);

@@ -12,9 +12,9 @@ use crate::{
 };
 
 /// The coverage point for a leader that was told of a message which was lost to a stopped server.
-pub(crate) const UNREACHABLE_REPORTED: &str = "stopped_server_reported";
+pub const UNREACHABLE_REPORTED: &str = "stopped_server_reported";
 /// The coverage point for a removed server that has started with an empty disk, as a member again.
-pub(crate) const REJOINED_EMPTY: &str = "member_rejoined_empty";
+pub const REJOINED_EMPTY: &str = "member_rejoined_empty";
 
 /// General counters for a run. Faults and checks are counted separately.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]

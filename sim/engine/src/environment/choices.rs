@@ -214,7 +214,7 @@ impl Choices {
     }
 
     /// Lets this seed choose the timeouts and the seeds of servers, unless it is 0.
-    pub(crate) fn seed_timers(&mut self, seed: u64) {
+    pub fn seed_timers(&mut self, seed: u64) {
         self.timers = (seed != 0).then(|| Box::new(Random::new(seed)));
     }
 
@@ -281,7 +281,7 @@ impl Choices {
     }
 
     /// Like [`pick`](Self::pick), but returns `None` without consuming a choice if there are no options.
-    pub(crate) fn pick_if_any<'a, T>(&mut self, site: Site, options: &'a [T]) -> Option<&'a T> {
+    pub fn pick_if_any<'a, T>(&mut self, site: Site, options: &'a [T]) -> Option<&'a T> {
         (!options.is_empty()).then(|| self.pick(site, options))
     }
 

@@ -131,9 +131,9 @@ pub struct Client {
 
 /// A time in which no operation of a client succeeded. Ordered by length.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Outage {
-    pub(crate) length: Span,
-    pub(crate) since: Time,
+pub struct Outage {
+    pub length: Span,
+    pub since: Time,
 }
 
 /// An operation that waits for its answer.
@@ -349,7 +349,7 @@ impl Client {
     }
 
     /// The request with this id, if it is outstanding and the client may send it again.
-    pub(crate) fn repeatable(&self, id: RequestId) -> Option<&Bytes> {
+    pub fn repeatable(&self, id: RequestId) -> Option<&Bytes> {
         self.open.as_ref().filter(|open| open.id == id && open.may_retry()).map(|open| &open.bytes)
     }
 
@@ -370,7 +370,7 @@ impl Client {
 
     /// The longest time that the client has waited for any operation to succeed. `None` before its first
     /// request.
-    pub(crate) fn longest_outage(&self, now: Time) -> Option<Outage> {
+    pub fn longest_outage(&self, now: Time) -> Option<Outage> {
         self.longest_outage_until(if self.is_done() { self.idle_since } else { now })
     }
 
@@ -379,7 +379,7 @@ impl Client {
             .max(self.waiting_since.map(|since| Outage { length: end.max(since) - since, since }))
     }
 
-    pub(crate) fn last_refusal(&self) -> Option<(NodeId, Time)> {
+    pub fn last_refusal(&self) -> Option<(NodeId, Time)> {
         self.last_refusal
     }
 

@@ -571,7 +571,7 @@ impl SectorDisk {
     }
 
     /// The lengths of the files, in the order of their names.
-    pub(crate) fn file_lengths(&self) -> impl Iterator<Item = u64> {
+    pub fn file_lengths(&self) -> impl Iterator<Item = u64> {
         self.files.values().map(|file| file.content.now.size())
     }
 

@@ -7,4 +7,4 @@ use std::{collections::HashMap, hash::BuildHasherDefault};
 use linearizability::FixedHasher;
 
 /// See the [module documentation](self).
-pub(crate) type Lookup<K, V> = HashMap<K, V, BuildHasherDefault<FixedHasher>>;
+pub type Lookup<K, V> = HashMap<K, V, BuildHasherDefault<FixedHasher>>;

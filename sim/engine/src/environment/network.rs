@@ -33,7 +33,7 @@ use crate::environment::{
 
 pub use counters::NetworkCounters;
 use ends::Ends;
-pub(crate) use interceptor::{Filter, Interceptor, Treatment};
+pub use interceptor::{Filter, Interceptor, Treatment};
 
 /// A sender or receiver.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -106,7 +106,7 @@ impl TryFrom<String> for Endpoint {
 }
 
 /// The name in reports for a message that overtakes another.
-pub(crate) const REORDER: &str = "reorder";
+pub const REORDER: &str = "reorder";
 
 /// Identifies a message by the event that sent it, its receiver, and its position among that
 /// event's messages to the same receiver. A message therefore keeps its id when other events are
@@ -330,7 +330,7 @@ pub struct Network<P> {
     /// Whether the messages of a server are lost when it ends.
     has_connections: bool,
     /// Only present while a script is played.
-    pub(crate) interceptor: Option<Box<Interceptor>>,
+    pub interceptor: Option<Box<Interceptor>>,
 }
 
 /// Connections that keep messages in order.
@@ -347,7 +347,7 @@ impl<P: Clone> Network<P> {
     }
 
     /// Whether messages keep their order.
-    pub(crate) fn is_ordered(&self) -> bool {
+    pub fn is_ordered(&self) -> bool {
         self.is_ordered
     }
 

@@ -5,7 +5,7 @@
 
 /// A probability.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Percent(pub(crate) u64);
+pub struct Percent(pub u64);
 
 impl From<u64> for Percent {
     fn from(percent: u64) -> Self {
@@ -17,11 +17,11 @@ macro_rules! drawn {
     ($(#[$about:meta])+ $name:ident { $($(#[$doc:meta])+ $field:ident: $type:ty = $low:literal..=$high:literal,)+ }) => {
         $(#[$about])+
         #[derive(Clone, Copy, Debug)]
-        pub(crate) struct $name { $($(#[$doc])+ pub(crate) $field: $type,)+ }
+        pub struct $name { $($(#[$doc])+ pub $field: $type,)+ }
 
         impl $name {
             /// `below` chooses a number below its argument.
-            pub(crate) fn draw(mut below: impl FnMut(u64) -> u64) -> Self {
+            pub fn draw(mut below: impl FnMut(u64) -> u64) -> Self {
                 Self { $($field: ($low + below($high + 1 - $low)).into(),)+ }
             }
         }

@@ -5,14 +5,14 @@
 //! a tenth of this crate.
 
 /// A map or a set of these items, which are inserted one by one.
-pub(crate) fn inserted<T, C: Default + Extend<T>>(items: impl IntoIterator<Item = T>) -> C {
+pub fn inserted<T, C: Default + Extend<T>>(items: impl IntoIterator<Item = T>) -> C {
     let mut collection = C::default();
     collection.extend(items);
     collection
 }
 
 /// These items in the order of their keys. Items with equal keys keep their order.
-pub(crate) fn sorted_by_key<T>(items: Vec<T>, key: impl Fn(&T) -> u128) -> Vec<T> {
+pub fn sorted_by_key<T>(items: Vec<T>, key: impl Fn(&T) -> u128) -> Vec<T> {
     let mut keys = items.iter().map(key).zip(0..).collect::<Vec<_>>();
     sort(&mut keys);
     let mut items = items.into_iter().map(Some).collect::<Vec<_>>();

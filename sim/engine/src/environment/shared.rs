@@ -10,14 +10,14 @@ use std::{
 };
 
 /// See the [module documentation](self).
-pub(crate) struct Shared<T: ?Sized> {
+pub struct Shared<T: ?Sized> {
     value: Rc<T>,
     /// A digest of the value, if one was made since the value changed.
     digest: Cell<Option<u128>>,
 }
 
 /// Something that can be copied each time, once it has been copied.
-pub(crate) trait Fork {
+pub trait Fork {
     fn fork(&self) -> Option<Rc<Self>>;
 }
 

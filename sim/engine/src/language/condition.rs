@@ -123,7 +123,7 @@ pub enum Condition {
 
 impl Condition {
     /// The servers and clients whose state the condition looks at.
-    pub(crate) fn subjects(&self) -> Vec<EndpointName> {
+    pub fn subjects(&self) -> Vec<EndpointName> {
         match self {
             Self::Voters(server, _)
             | Self::Outgoing(server, _)

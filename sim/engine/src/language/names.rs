@@ -224,7 +224,7 @@ pub struct Messages {
 
 impl Messages {
     /// Those of the matching messages that are meant.
-    pub(crate) fn among<'m, M>(&self, matching: &'m [M]) -> Option<&'m [M]> {
+    pub fn among<'m, M>(&self, matching: &'m [M]) -> Option<&'m [M]> {
         let place = match (self.nth, self.nth_last) {
             (Some(nth), _) => nth.get() - 1,
             (None, Some(nth)) => matching.len().checked_sub(nth.get())?,

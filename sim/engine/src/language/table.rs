@@ -193,7 +193,7 @@ impl Step {
     }
 
     /// Returns `true` if this step is impossible with manual scheduling.
-    pub(crate) fn needs_automatic_scheduling(&self) -> bool {
+    pub fn needs_automatic_scheduling(&self) -> bool {
         self.row().scheduling == Scheduling::Automatic
     }
 }

@@ -27,7 +27,7 @@ impl Cutoff {
     /// Creates a cutoff that is due when `is_due` returns `true`. Once the function has returned
     /// `true`, it must keep doing so.
     pub fn when(is_due: impl Fn() -> bool + Send + Sync + 'static) -> Self {
-        wavetank_pipe::stop_waiting_when(has_come);
+        wavetank_process::waiting::stop_waiting_when(has_come);
         Self(Some(Arc::new(is_due)))
     }
 

@@ -91,7 +91,7 @@ pub fn with_stop_of<T>(input: Option<(NodeId, u64)>, play: impl FnOnce() -> T) -
     let set = |input: Option<_>| {
         OF_SERVER.set(input);
         WAITS.store(input.is_some(), Ordering::Relaxed);
-        wavetank_pipe::set_debugged(input.is_some());
+        wavetank_process::waiting::set_debugged(input.is_some());
     };
     set(input);
     let result = play();

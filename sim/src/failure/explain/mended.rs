@@ -3,7 +3,7 @@
 use std::ops::ControlFlow;
 
 use serde::Serialize;
-use wavetank_engine::random::run::Report;
+use wavetank_runs::random::run::Report;
 
 use crate::random::explore::{Summary, explore_runs};
 

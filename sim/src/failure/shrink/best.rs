@@ -7,7 +7,7 @@
 //!
 //! Invariant: the best script fails with the full recovery phase.
 
-use wavetank_engine::script::{Script, Step};
+use wavetank_runs::script::{Script, Step};
 
 use super::{
     budget::Budget,

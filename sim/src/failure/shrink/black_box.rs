@@ -10,10 +10,8 @@ mod endings;
 
 use std::{ops::ControlFlow, sync::OnceLock};
 
-use wavetank_engine::{
-    environment::{disk::Fate, time::Span},
-    script::{ScenarioCluster, Shrinking, Step},
-};
+use wavetank_engine::environment::{disk::Fate, time::Span};
+use wavetank_runs::script::{ScenarioCluster, Shrinking, Step};
 
 use super::{
     Method,

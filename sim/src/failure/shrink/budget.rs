@@ -3,13 +3,9 @@
 use std::{ops::ControlFlow, sync::OnceLock};
 
 use rayon::prelude::*;
-use wavetank_engine::{
-    limits::{
-        cutoff::{self, Cutoff},
-        hangs,
-    },
-    script::Script,
-};
+use wavetank_engine::limits::cutoff::{self, Cutoff};
+use wavetank_process::waiting::hangs;
+use wavetank_runs::script::Script;
 
 use super::{
     oracle::{Attempt, Failing, Shrunk},

@@ -7,17 +7,15 @@
 
 use std::{mem, num::NonZeroUsize};
 
-use wavetank_engine::{
-    environment::{
-        disk::{Fate, Fates},
-        time::Span,
-    },
-    script::{
-        Change, ClientOperation, EndpointName, Messages, ScenarioCluster, Script, Server, Shrinking, Step,
-        TransitionName,
-    },
+use wavetank_engine::environment::{
+    disk::{Fate, Fates},
+    time::Span,
 };
 use wavetank_process::MessageKind;
+use wavetank_runs::script::{
+    Change, ClientOperation, EndpointName, Messages, ScenarioCluster, Script, Server, Shrinking, Step,
+    TransitionName,
+};
 
 use super::{
     part::{Part, is_input, rounded},

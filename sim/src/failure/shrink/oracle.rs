@@ -1,18 +1,22 @@
 //! The oracle decides whether a script or recording still fails in the same way as the original
 //! run.
 
+use std::{slice, sync::Arc};
+
 use wavetank_engine::{
     checking::{checks::Violation, names},
     cluster::{
         Cluster, ClusterOptions, Entry, Keep, Subject,
         action::Action,
-        implementation::{self, Capability},
+        implementation::{Capability, Implementation},
     },
     limits::cutoff::{self, Cutoff},
+};
+use wavetank_runs::{
     random::{
         fault_injector::FaultKind,
         run::{self, Concluded, Report, Verdict},
-        swarm::RunOptions,
+        swarm::{RunOptions, Validate as _},
     },
     script::{Failure, Player, ScenarioCluster, Script, Server, Step},
 };
@@ -62,6 +66,8 @@ pub struct FailingRun<'r, 'a> {
     /// The script that produced the recording, if any. The result never has more steps than this
     /// script.
     pub script: Option<&'r Script>,
+    /// A correct Raft. It shows whether the script's clocks would break any lease.
+    pub reference: &'r Arc<dyn Implementation>,
 }
 
 /// Returns `true` if the script violates the given check. Steps that cannot be executed are
@@ -141,6 +147,8 @@ pub(crate) struct Oracle<'s, 'a> {
     pub(super) may_preempt: bool,
     /// A user's own script. Other scripts may be [unfair](Self::is_unfair) in the same way.
     exception: Option<&'s Script>,
+    /// A correct Raft, to compare that script with.
+    pub(super) reference: Option<&'s Arc<dyn Implementation>>,
     /// The steps that may move a single clock in spite of a lease.
     allowed_clock_steps: &'s [Step],
     /// Whether the steps may include a crash, and a power loss.
@@ -169,6 +177,7 @@ impl<'s, 'a> Oracle<'s, 'a> {
             has_own_lease,
             may_preempt: true,
             exception: None,
+            reference: None,
             allowed_clock_steps: &[],
             may_crash: true,
             may_lose_power: true,
@@ -208,9 +217,10 @@ impl<'s, 'a> Oracle<'s, 'a> {
     /// Whether the reference Raft fails with these clocks too. Otherwise the script shows a real bug, and must not
     /// shrink to one in which the clocks are further apart.
     fn breaks_correct_lease(&self, script: &Script) -> bool {
-        let core = [implementation::built_in().remove(0)];
+        let Some(reference) = self.reference else { return false };
+        let subject = Subject { programs: slice::from_ref(reference), ..(self.subject)() };
         script.cluster.cluster_options().needs_equal_clocks(self.check)
-            && violates(script, Subject { programs: &core, ..(self.subject)() }, self.check)
+            && violates(script, subject, self.check)
     }
 
     fn is_wanted(&self, violation: &Violation) -> bool {

@@ -18,9 +18,9 @@ use wavetank_engine::{
     checking::members::Members,
     cluster::{Cluster, Keep, Packet, Status, position},
     environment::network::InFlight,
-    script::{ClientName, EndpointName, Messages, Script, Server, Shrinking, Step},
 };
 use wavetank_process::{MessageKind, Observation, Role, raft_core::NodeId};
+use wavetank_runs::script::{ClientName, EndpointName, Messages, Script, Server, Shrinking, Step};
 
 use super::oracle::{Oracle, played};
 
@@ -342,15 +342,13 @@ pub(super) fn is_named(message: &InFlight<Packet>, Messages { kind, from, to, ..
 
 #[cfg(test)]
 mod tests {
-    use wavetank_engine::{
-        cluster::{Subject, implementation},
-        script::ScenarioCluster,
-    };
+    use wavetank_engine::cluster::Subject;
+    use wavetank_runs::script::ScenarioCluster;
 
     use super::*;
 
     fn empty_outline() -> Outline {
-        let core = [implementation::built_in().remove(0)];
+        let core = [wavetank_built_in::reference()];
         let empty = Script { cluster: ScenarioCluster::default(), steps: Vec::new() };
         Outline::empty(&empty, played(&empty, Subject::new(&core), Keep::default()).cluster())
     }
@@ -390,7 +388,7 @@ mod tests {
 
     #[test]
     fn a_server_that_is_starting_is_not_down() {
-        let core = [implementation::built_in().remove(0)];
+        let core = [wavetank_built_in::reference()];
         let cluster = ScenarioCluster { by_hand: Some(Vec::new()), ..ScenarioCluster::default() };
         let script = Script { cluster, steps: vec![Step::Crash(Server::Number(2))] };
         let state = State::of(played(&script, Subject::new(&core), Keep::default()).cluster());

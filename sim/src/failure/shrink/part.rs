@@ -2,10 +2,8 @@
 
 use std::ops::Range;
 
-use wavetank_engine::{
-    environment::time::Span,
-    script::{EndpointName, Messages, ScenarioCluster, Script, Server, Shrinking, Step},
-};
+use wavetank_engine::environment::time::Span;
+use wavetank_runs::script::{EndpointName, Messages, ScenarioCluster, Script, Server, Shrinking, Step};
 
 use super::{rng::Rng, settings::Means};
 

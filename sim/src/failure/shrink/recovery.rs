@@ -8,10 +8,12 @@ use wavetank_engine::{
         action::{Action, Effect},
         event::{Event, What},
     },
+};
+use wavetank_process::{Control, raft_core::NodeId};
+use wavetank_runs::{
     random::run::{self, Report},
     script::{Script, Server, Step},
 };
-use wavetank_process::{Control, raft_core::NodeId};
 
 use super::{
     oracle::{Oracle, end_of_faults, played},

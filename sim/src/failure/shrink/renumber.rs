@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use wavetank_engine::script::{EndpointName, Script, Server, Step};
+use wavetank_runs::script::{EndpointName, Script, Server, Step};
 
 /// The script with only those clients that ask for something, numbered from 1 in the same order.
 pub(super) fn clients(mut script: Script) -> Script {

@@ -21,12 +21,12 @@ use wavetank_engine::{
         disk::{Fate, Fates},
         time::Span,
     },
-    script::{EndpointName, Messages, ScenarioCluster, Server, Step},
 };
 use wavetank_process::{
     Observation, Role,
     raft_core::{LogIndex, NodeId, Term},
 };
+use wavetank_runs::script::{EndpointName, Messages, ScenarioCluster, Server, Step};
 
 use super::{
     outline::{Happening, Moment, Outline, State, id_of, is_named},
@@ -455,16 +455,14 @@ fn late_delivery(
 
 #[cfg(test)]
 mod tests {
-    use wavetank_engine::{
-        cluster::{Keep, Subject, implementation},
-        script::Script,
-    };
+    use wavetank_engine::cluster::{Keep, Subject};
+    use wavetank_runs::script::Script;
 
     use super::{super::oracle::played, *};
 
     #[test]
     fn a_server_gets_a_later_term_than_its_leader_in_spite_of_pre_votes() {
-        let core = [implementation::built_in().remove(0)];
+        let core = [wavetank_built_in::reference()];
         let cluster = ScenarioCluster::default();
         assert!(cluster.pre_vote);
         let [leader, voter, candidate] = [1, 2, 3].map(Server::Number);
@@ -478,7 +476,7 @@ mod tests {
 
     #[test]
     fn a_server_that_had_no_room_in_the_cluster_is_left_out() {
-        let core = [implementation::built_in().remove(0)];
+        let core = [wavetank_built_in::reference()];
         let script = Script { cluster: ScenarioCluster::default(), steps: vec![Step::Settle] };
         let player = played(&script, Subject::new(&core), Keep::default());
         assert!(shown(player.cluster(), Server::Number(1)).is_some());

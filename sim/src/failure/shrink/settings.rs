@@ -2,8 +2,8 @@
 //! defaults, moves them toward the defaults, and proposes settings that require fewer steps.
 
 use serde_json::Value;
-use wavetank_engine::script::{Kind, Messages, ScenarioCluster, Script, Step};
 use wavetank_process::MessageKind;
+use wavetank_runs::script::{Kind, Messages, ScenarioCluster, Script, Step};
 
 use super::rng::Rng;
 

@@ -1,6 +1,6 @@
 //! Orders scripts by simplicity. The search looks for a minimum under this ordering.
 
-use wavetank_engine::script::{Script, Step, TransitionName};
+use wavetank_runs::script::{Script, Step, TransitionName};
 
 use super::{edits::LONG_VALUE, part::rounded, settings};
 

@@ -22,9 +22,9 @@ use wavetank_engine::{
         disk::{Fate, Fates},
         network::InFlight,
     },
-    script::{EndpointName, Messages, ScenarioCluster, Script, Server, Shrinking, Step},
 };
 use wavetank_process::raft_core::NodeId;
+use wavetank_runs::script::{EndpointName, Messages, ScenarioCluster, Script, Server, Shrinking, Step};
 
 use super::{
     oracle::{Attempt, Oracle},

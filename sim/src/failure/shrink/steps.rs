@@ -15,13 +15,13 @@ use wavetank_engine::{
         kv::Command,
         network::{InFlight, MessageId},
     },
-    script::{
-        Change, ClientName, ClientOperation, EndpointName, Kind, Messages, Server, Step, TransitionName,
-    },
 };
 use wavetank_process::{
     ClientId, Control,
     raft_core::{ConfChange, MemberChange, NodeId, Transition},
+};
+use wavetank_runs::script::{
+    Change, ClientName, ClientOperation, EndpointName, Kind, Messages, Server, Step, TransitionName,
 };
 
 /// The step that applies an action to this cluster; `None` if a script needs no step for it.

@@ -26,7 +26,7 @@ fn script(steps: &[&str]) -> Script {
 }
 
 fn core() -> Arc<dyn Implementation> {
-    implementation::built_in().remove(0)
+    wavetank_built_in::reference()
 }
 
 fn options_of(script: &Script) -> RunOptions {
@@ -81,7 +81,15 @@ fn shrunk_scenario<'a>(script: &Script, subject: &(dyn Fn() -> Subject<'a> + Syn
     let options = &options_of(script);
     let report = run::conclude(player, options.clone(), run::RECOVERY_LIMIT);
     let run::Verdict::Fail(violation) = &report.verdict else { panic!("{}", report.verdict) };
-    let run = FailingRun { options, subject, violation, recording: &report.recording, script: Some(script) };
+    let reference = &wavetank_built_in::reference();
+    let run = FailingRun {
+        reference,
+        options,
+        subject,
+        violation,
+        recording: &report.recording,
+        script: Some(script),
+    };
     let searched = reduce_run(&run, Work::Runs(300), &mut |_| ControlFlow::Continue(()));
     searched.expect("it fails again").reduced.script.expect("a scenario shrinks to a script")
 }

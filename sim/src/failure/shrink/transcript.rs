@@ -6,9 +6,9 @@
 use wavetank_engine::{
     cluster::{ClusterOptions, Entry, Keep, Subject, action::Action, position},
     environment::{clock::Clock, time::Span},
-    script::{Player, ScenarioCluster, Script, Server, Step},
 };
 use wavetank_process::{LocalTime, raft_core::NodeId};
+use wavetank_runs::script::{Player, ScenarioCluster, Script, Server, Step};
 
 use super::steps::step_for;
 

@@ -24,7 +24,7 @@
 
 use std::{mem, ops::ControlFlow};
 
-use wavetank_engine::{random::run::STEPS_UNTIL_CLIENTS_ARE_SERVED, script::Script};
+use wavetank_runs::{random::run::STEPS_UNTIL_CLIENTS_ARE_SERVED, script::Script};
 
 use super::{
     best::Best,

@@ -15,9 +15,9 @@ use wavetank_engine::{
         action::{Action, Effect},
         event::{DAMAGED, Event, UNDONE, What},
     },
-    script::Step,
 };
 use wavetank_process::{MessageKind, RequestId, logging::Line, raft_core::NodeId, service_branches};
+use wavetank_runs::script::Step;
 
 /// A report shows at most this many events of each kind, and prefers the most recent.
 const CRASHES: usize = 5;

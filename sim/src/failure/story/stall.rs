@@ -22,9 +22,9 @@ use wavetank_engine::{
         event::{Event, What},
     },
     environment::time::Time,
-    script::{Condition, Step},
 };
 use wavetank_process::Role;
+use wavetank_runs::script::{Condition, Step};
 
 /// Looks for one kind of stall at a server.
 type Finding = fn(&Period<'_>, &HealthyServer) -> Option<Stall>;

@@ -5,8 +5,8 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
-use wavetank_engine::random::totals;
 use wavetank_process::counter::Counter;
+use wavetank_runs::random::totals;
 
 /// How often the runs have reached each coverage point, and the sums of their counters.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -5,7 +5,7 @@
 use std::{collections::BTreeSet, fs, io::Write as _, mem, path::Path};
 
 use linearizability::printable::printable;
-use wavetank_sim::cluster::implementation::{self, UPGRADED_TO};
+use wavetank_sim::cluster::implementation::UPGRADED_TO;
 
 use super::{
     Build, digest,
@@ -196,7 +196,7 @@ pub(in crate::command) fn unknown_code(program: &str) -> String {
 
 /// Whether all the code of an implementation is in wavetank, or in files that its name leads to.
 fn is_self_contained(name: &str) -> bool {
-    if !implementation::is_piped(name) || !binaries::among(&[name.to_owned()]).is_empty() {
+    if !wavetank_built_in::is_piped(name) || !binaries::among(&[name.to_owned()]).is_empty() {
         return true;
     }
     let is_assignment = |word: &String| word.split_once('=').is_some_and(|(name, _)| !name.contains('/'));

@@ -10,9 +10,9 @@ use wavetank_sim::{
     cluster::{
         Subject,
         event::{Event, What},
-        implementation,
     },
     random::run::{Inconclusive, Verdict},
+    random::swarm::Validate as _,
     script::ScenarioCluster,
 };
 
@@ -31,7 +31,7 @@ pub(super) fn account_for_settings(target: &Target, outcome: &mut Outcome) -> Ve
     };
     let program = target.implementation();
     let untold = target.programs[0].declaration().untold_settings.clone();
-    let core = [implementation::built_in().remove(0)];
+    let core = [wavetank_built_in::reference()];
     let on_core = |scenario: &Scenario| play(scenario, Subject { programs: &core, ..target.subject() });
     let stop = failed_step(outcome);
     // An implementation may also have a bug that makes it ignore a setting, so the failure stays visible.

@@ -4,6 +4,7 @@
 use wavetank_sim::{
     checking::invariants,
     random::swarm::MAX_SPAN,
+    random::swarm::Validate as _,
     script::{ClientName, Condition, EndpointName, MAX_NAMED, Messages, ScenarioCluster, Server, Step},
 };
 

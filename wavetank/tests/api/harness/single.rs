@@ -11,7 +11,6 @@ use wavetank::{
     Amount, FaultModel,
     checks::{Check, Fact, Finding, ObservedServer},
     harness::{Failure, Harness},
-    implementation,
     process::{ClientId, Role},
     scenario::{ScenarioCluster, Script, Server, Step},
 };
@@ -19,7 +18,7 @@ use wavetank::{
 use super::{assert_says, this_test_again};
 
 fn core() -> Harness {
-    Harness::implementation(implementation::built_in().remove(0))
+    Harness::implementation(wavetank_built_in::reference())
 }
 
 /// No server leads the second term.

@@ -2,7 +2,7 @@
 
 use std::{env, process::Command, slice};
 
-use wavetank::{Harness, implementation};
+use wavetank::Harness;
 use wavetank_sim::random::trial::BlindSpot;
 use wavetank_sim::{cluster::ClusterOptions, run::Subject};
 
@@ -17,7 +17,7 @@ fn printed_by(test: &str) -> String {
 
 #[test]
 fn no_built_in_raft_has_a_blind_spot() {
-    for program in implementation::built_in() {
+    for program in wavetank_built_in::built_in() {
         let found = BlindSpot::find(Subject::new(slice::from_ref(&program)), &ClusterOptions::default());
         assert_eq!(found, Some(Vec::new()), "{}", program.name());
     }
@@ -50,7 +50,7 @@ fn a_test_warns_about_undescribed_messages() {
 fn only_a_quiet_harness_lets_the_runner_capture_its_warnings() {
     const MODE: &str = "HARNESS_MODE";
     if let Ok(mode) = env::var(MODE) {
-        let harness = Harness::implementation(implementation::built_in().remove(0)).seeds(0..1);
+        let harness = Harness::implementation(wavetank_built_in::reference()).seeds(0..1);
         let harness = if mode == "quiet" { harness.quiet() } else { harness };
         // One seed leaves checks idle, but the warning about the name comes first.
         _ = harness.allow_idle("Recovry").try_run();

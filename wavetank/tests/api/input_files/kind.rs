@@ -3,7 +3,7 @@
 use std::{path::Path, sync::LazyLock};
 
 use wavetank::{
-    implementation::{self, Implementation},
+    implementation::Implementation,
     internal::{self, SavedRun},
     linearizability::{
         Budget, check,
@@ -35,7 +35,7 @@ pub type Play = Box<dyn FnOnce()>;
 
 type Programs = [std::sync::Arc<dyn Implementation>; 1];
 
-static CORE: LazyLock<Programs> = LazyLock::new(|| [implementation::built_in().remove(0)]);
+static CORE: LazyLock<Programs> = LazyLock::new(|| [wavetank_built_in::reference()]);
 
 /// What `wavetank run` plays.
 pub fn scenario() -> Kind {

@@ -49,7 +49,7 @@ fn finds(name: &str, page: &str, script: &str, sight: Sight) -> Vec<String> {
 }
 
 fn raft_core() -> Arc<dyn Implementation> {
-    implementation::built_in().remove(0)
+    wavetank_built_in::reference()
 }
 
 fn node(id: u64) -> NodeId {

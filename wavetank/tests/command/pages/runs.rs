@@ -161,7 +161,7 @@ tell(found);
 #[ignore = "needs chromium"]
 fn a_long_run_is_a_small_page_on_which_only_what_is_in_sight_is_drawn() {
     let browser = browser();
-    let program = implementation::built_in().remove(0);
+    let program = wavetank_built_in::reference();
     let mut options = RunOptions::choose(&*program, &mut Choices::new(Random::new(32)));
     options.faults.events = 12_000;
     options.faults.short_terms = 0;

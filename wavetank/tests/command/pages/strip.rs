@@ -87,7 +87,7 @@ fn assert_strip_works(name: &str, implementation: Arc<dyn Implementation>) {
 #[test]
 #[ignore = "needs chromium"]
 fn the_strip_of_a_library_leads_to_leaders_faults_and_results() {
-    assert_strip_works("library-strip", implementation::built_in().remove(0));
+    assert_strip_works("library-strip", wavetank_built_in::reference());
 }
 
 #[test]

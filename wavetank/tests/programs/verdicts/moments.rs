@@ -20,7 +20,7 @@ fn joint_raft(name: &str, edits: &[Edit]) -> Arc<dyn Implementation> {
     needs::program("node");
     let file = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("joint-{name}.js"));
     fs::write(&file, edited(include_str!("../../../../quality/rafts/joint-raft.js"), edits)).unwrap();
-    implementation::piped(&format!("node {}", file.display()))
+    wavetank_built_in::piped(&format!("node {}", file.display()))
 }
 
 /// Asserts that one of the first seeds fails in a run where this fault has taken effect, or this point was reached.

@@ -22,7 +22,7 @@ pub(crate) const NO_MEMBERS: Edit = ("commit, members, log,", "commit, log,");
 
 /// The Raft with these edits and these further fields of its semantics.
 pub(crate) fn raft(name: &str, edits: &[Edit], semantics: &str) -> Arc<dyn Implementation> {
-    implementation::piped(&command(name, edits, semantics))
+    wavetank_built_in::piped(&command(name, edits, semantics))
 }
 
 /// The command line of such a Raft.

@@ -113,7 +113,7 @@ const STALE_LEASE: &str = r#"run_for("300ms"), partition([[leader], [follower]])
 
 /// The summary of a few runs, which need not test everything.
 fn explored(program: Arc<dyn Implementation>, model: FaultModel) -> Summary {
-    let counted = run::run_seed("raft-core", 0, Keep::default()).expect("it is built in");
+    let counted = run::run_seed_of(&wavetank_built_in::reference(), 0, Keep::default());
     let names = counted.checks.keys().chain(counted.faults.keys());
     let harness = Harness::implementation(program).faults(model).seeds(0..6);
     names.fold(harness, |harness, name| harness.allow_idle(name)).run()

@@ -17,7 +17,6 @@ use wavetank_sim::{
     client::recorder,
     cluster::Cluster,
     fault_injector::FaultInjector,
-    implementation,
     run::{self, Keep, Report, Subject, Verdict},
     swarm::RunOptions,
 };
@@ -42,7 +41,7 @@ pub(crate) fn run_from(model: &FaultModel, program: &Arc<dyn Implementation>, se
 
 /// The history of the core that a seed stands for, its clients' history judged by the specification of this workload.
 pub(crate) fn run_judged_by<W: Workload + Default>(seed: u64) -> Report {
-    let programs = implementation::find(&["raft-core".to_owned()]).expect("it is built in");
+    let programs = wavetank_built_in::find(&["raft-core".to_owned()]).expect("it is built in");
     let subject =
         Subject { programs: &programs, recorder: recorder(W::default()), checks: checks::built_in() };
     run::run(&options(&programs[0], seed), subject, seed, Keep::default())
@@ -164,7 +163,7 @@ pub(crate) fn comes_down_in(
     if compare_threads {
         assert_same_alone(&found.source().to_owned(), || find(seed).expect("as before").source().to_owned());
     }
-    let core = implementation::find(&["raft-core".to_owned()]).expect("it is built in");
+    let core = wavetank_built_in::find(&["raft-core".to_owned()]).expect("it is built in");
     let bounded = found.possible_for(Subject::new(&core));
     let verdict = internal::play(&bounded, subject()).verdict.unwrap_or_else(|error| panic!("{error}"));
     assert!(verdict.violation().is_some_and(|violation| violation.check == check), "{verdict}");

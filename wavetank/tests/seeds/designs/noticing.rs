@@ -6,7 +6,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use wavetank::implementation::{self, Audit, Implementation};
+use wavetank::implementation::{Audit, Implementation};
 use wavetank_process::{
     Boot, Context, Declaration, Description, HaltReason, Input, LocalTime, Observation, OperatorMistake,
     Output, Process, Semantics,
@@ -35,7 +35,7 @@ impl Noticing {
     }
 
     fn of(notices: BTreeSet<OperatorMistake>, is_honest: bool) -> Arc<dyn Implementation> {
-        let core = implementation::built_in().remove(0);
+        let core = wavetank_built_in::reference();
         let mut declaration = Declaration::default();
         declaration.semantics = Semantics { notices, ..core.declaration().semantics.clone() };
         Arc::new(Self { core, declaration, is_honest })

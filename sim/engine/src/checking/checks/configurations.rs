@@ -17,7 +17,7 @@ use crate::checking::{
 /// The configurations that have been in force on one server since it booted, each with its first
 /// index.
 #[derive(Clone, Debug, Hash)]
-pub(crate) struct Configurations {
+pub struct Configurations {
     list: Vec<(LogIndex, Arc<Members>)>,
     /// The applied index up to which the configurations are known.
     read_to: LogIndex,
@@ -42,12 +42,12 @@ impl Configurations {
     }
 
     /// Every configuration, with its first index.
-    pub(crate) fn iter(&self) -> impl DoubleEndedIterator<Item = &(LogIndex, Arc<Members>)> {
+    pub fn iter(&self) -> impl DoubleEndedIterator<Item = &(LogIndex, Arc<Members>)> {
         self.list.iter()
     }
 
     /// The latest configuration, and the applied index up to which it is known.
-    pub(crate) fn latest(&self) -> (LogIndex, &Members) {
+    pub fn latest(&self) -> (LogIndex, &Members) {
         (self.read_to, self.at(self.read_to))
     }
 

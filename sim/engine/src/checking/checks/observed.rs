@@ -23,7 +23,7 @@ use crate::{
 };
 
 /// An auditor that copies of a cluster share until it reads more.
-pub(crate) type SharedAuditor = Shared<dyn Auditor>;
+pub type SharedAuditor = Shared<dyn Auditor>;
 
 /// The view of a server that is available to checks.
 pub struct ObservedServer {
@@ -40,7 +40,7 @@ pub struct ObservedServer {
     /// The ways in which the implementation's design differs from etcd's.
     pub semantics: Semantics,
     /// What the running version of the implementation declares.
-    pub(crate) declared: Arc<Declaration>,
+    pub declared: Arc<Declaration>,
     /// The configuration most recently reported by the process, if any.
     pub claimed: Option<Configuration>,
     /// The members by which the process counts, if it has reported them with its last change.
@@ -55,7 +55,7 @@ pub struct ObservedServer {
     /// Whether the server has sent a snapshot in the chunks of a `Replica`.
     pub(crate) sends_chunks: bool,
     /// Whether messages still reach the server's process, now or when the process resumes.
-    pub(crate) hears: bool,
+    pub hears: bool,
     /// How many inputs the server's processes have handled.
     pub(crate) inputs: u64,
     /// What the server's clock showed when an operator last told the server to campaign.
@@ -78,7 +78,7 @@ pub struct ObservedServer {
     /// process was last observed.
     pub(crate) log_changed: bool,
     /// The server's configurations up to the last applied entry, read from its log by an auditor.
-    pub(crate) configurations: Configurations,
+    pub configurations: Configurations,
     /// The server's configurations up to the end of the log, for implementations in which a change
     /// takes effect when it is appended.
     pub(crate) appended: Appended,
@@ -89,8 +89,8 @@ pub struct ObservedServer {
     /// The terms in which the server was a leader.
     pub(crate) led: BTreeSet<Term>,
     /// Whether the latest process that was observed has had any role other than follower.
-    pub(crate) has_campaigned: bool,
-    pub(crate) campaigns: CampaignCounts,
+    pub has_campaigned: bool,
+    pub campaigns: CampaignCounts,
     /// Reads everything that the process has handed to its disk, synced or not.
     pub(crate) written: Option<SharedAuditor>,
     /// Reads what would survive a loss of power now.
@@ -99,11 +99,11 @@ pub struct ObservedServer {
 
 /// The campaigns of all processes of a server.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct CampaignCounts {
+pub struct CampaignCounts {
     /// How often a running process has stopped being a follower.
-    pub(crate) begun: u64,
+    pub begun: u64,
     /// How often one has voted for itself, and then stopped being a candidate without having won.
-    pub(crate) lost: u64,
+    pub lost: u64,
 }
 
 impl ObservedServer {
@@ -199,7 +199,7 @@ impl ObservedServer {
     }
 
     /// Digests of what the auditors have read.
-    pub(crate) fn digests_of_disk(&self, state: &mut StateHasher) -> [Option<u128>; 2] {
+    pub fn digests_of_disk(&self, state: &mut StateHasher) -> [Option<u128>; 2] {
         [&self.written, &self.durable].map(|auditor| {
             let digest = auditor.as_ref()?.digest(|auditor| {
                 auditor.state().hash(state);
@@ -306,7 +306,7 @@ impl ObservedServer {
 
     /// Whether this log of the server has an entry, or a snapshot that covers it. Without an auditor
     /// there is no log, and only the last entry is known.
-    pub(crate) fn holds(&self, log: Option<&DurableState>, entry: EntryId) -> bool {
+    pub fn holds(&self, log: Option<&DurableState>, entry: EntryId) -> bool {
         match log {
             Some(log) => log.contains(entry) || log.covers(entry.index),
             None => self.observation.is_some_and(|shown| shown.last == entry),
@@ -360,7 +360,7 @@ impl ObservedServer {
 
     /// The part of the log that was written last, on the disk or in the cache. Corruption there looks
     /// like a torn tail.
-    pub(crate) fn unproven(&self) -> Option<Range<u64>> {
+    pub fn unproven(&self) -> Option<Range<u64>> {
         let (written, durable) = (self.written.as_ref()?.unproven()?, self.durable.as_ref()?.unproven()?);
         Some(written.start.min(durable.start)..written.end.max(durable.end))
     }

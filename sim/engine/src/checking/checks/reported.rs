@@ -28,22 +28,22 @@ use crate::checking::{members::Members, names};
 
 /// Something that facts can disprove.
 #[derive(Debug)]
-pub(crate) struct Property {
-    pub(crate) check: &'static str,
+pub struct Property {
+    pub check: &'static str,
     /// The rule that allows a service to break it.
-    pub(crate) rule: Option<&'static str>,
+    pub rule: Option<&'static str>,
     /// Counts the facts that could have disproved it.
-    pub(crate) counter: &'static str,
-    pub(crate) claim: &'static str,
+    pub counter: &'static str,
+    pub claim: &'static str,
     /// Why a run may not have exercised it.
-    pub(crate) lack: &'static str,
+    pub lack: &'static str,
 }
 
 macro_rules! properties {
     ($($name:ident: $check:ident, $rule:expr, $counter:literal, $claim:literal, $lack:literal;)+) => {
-        $(pub(crate) const $name: &Property =
+        $(pub const $name: &Property =
             &Property { check: names::$check, rule: $rule, counter: $counter, claim: $claim, lack: $lack };)+
-        pub(crate) const PROPERTIES: &[&Property] = &[$($name),+];
+        pub const PROPERTIES: &[&Property] = &[$($name),+];
     };
 }
 

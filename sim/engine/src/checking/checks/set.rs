@@ -22,7 +22,7 @@ pub(crate) struct Found {
 }
 
 /// The checks of one run and their counters.
-pub(crate) struct CheckSet {
+pub struct CheckSet {
     checks: Vec<(Box<dyn Check>, CheckCounters)>,
     /// For each kind of fact, the positions of the checks that want it.
     wanted_by: [Vec<usize>; FactKind::ALL.len()],
@@ -102,12 +102,12 @@ impl CheckSet {
     }
 
     /// Which checks were exercised, one bit for each, in the order of [`names`](Self::names).
-    pub(crate) fn exercised(&self) -> u64 {
+    pub fn exercised(&self) -> u64 {
         let exercised = (0..64).zip(&self.checks).filter(|(_, (_, counters))| 0 < counters.non_trivial);
         exercised.map(|(place, _)| 1 << place).sum()
     }
 
-    pub(crate) fn names(&self) -> impl Iterator<Item = &'static str> {
+    pub fn names(&self) -> impl Iterator<Item = &'static str> {
         self.checks.iter().map(|(check, _)| check.name())
     }
 

@@ -32,7 +32,7 @@ const TIMEOUTS: u64 = 3;
 
 impl Cluster {
     /// Adds to what identifies the violation of a service.
-    pub(crate) fn examine(mut self, Violation { check, about, .. }: &mut Violation) {
+    pub fn examine(mut self, Violation { check, about, .. }: &mut Violation) {
         match (check.as_str(), about.symptom.as_deref()) {
             _ if self.service().is_none() => (),
             (names::LINEARIZABILITY, Some(STALE_READ | LOST_WRITE)) => reread(&mut self, about),

@@ -11,7 +11,7 @@ use crate::{
 
 impl Cluster {
     /// Returns the server to lose, unless no loss is planned, or a majority would not remain.
-    pub(crate) fn final_victim(&self) -> Option<NodeId> {
+    pub fn final_victim(&self) -> Option<NodeId> {
         let state = &self.world.service;
         let wanted = self.options().final_loss?;
         if state.roster.lost.is_some() {
@@ -31,20 +31,20 @@ impl Cluster {
     }
 
     /// Returns the members without any one of which a majority remains.
-    pub(crate) fn expendable_members(&self) -> Vec<NodeId> {
+    pub fn expendable_members(&self) -> Vec<NodeId> {
         let roster = &self.world.service.roster;
         roster.intact_members().into_iter().filter(|id| roster.may_damage(*id)).collect()
     }
 
     /// Kills this server, and keeps clients from asking it.
-    pub(crate) fn lose_finally(&mut self, victim: NodeId) {
+    pub fn lose_finally(&mut self, victim: NodeId) {
         // It may have halted already.
         _ = self.apply(Action::Crash(victim));
         self.world.service.roster.lost = Some(victim);
         self.count(service_branches::FINAL_LOSS);
     }
 
-    pub(crate) fn undo_final_loss(&mut self, victim: NodeId) {
+    pub fn undo_final_loss(&mut self, victim: NodeId) {
         self.world.service.roster.lost = None;
         // A violation may have ended the run in the meantime.
         _ = self.apply(Action::Start(victim));

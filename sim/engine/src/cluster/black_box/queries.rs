@@ -33,31 +33,31 @@ impl Cluster {
 }
 
 impl<'a> AsService<'a> {
-    pub(crate) fn declared(self) -> &'static Service {
+    pub fn declared(self) -> &'static Service {
         self.cluster.service().expect("only the code for a service asks")
     }
 
-    pub(crate) fn has_status(self) -> bool {
+    pub fn has_status(self) -> bool {
         self.declared().has(Function::Status)
     }
 
-    pub(crate) fn roster(self) -> &'a Roster {
+    pub fn roster(self) -> &'a Roster {
         &self.state.roster
     }
 
     /// Returns `true` if the cluster has shown that it depends on no single founder.
-    pub(crate) fn has_formed(self) -> bool {
+    pub fn has_formed(self) -> bool {
         self.state.statuses.has_formed(&self.roster().members())
     }
 
     /// Returns `true` once all members take part, as far as the simulator can tell.
-    pub(crate) fn is_complete(self) -> bool {
+    pub fn is_complete(self) -> bool {
         let all_follow = || self.state.statuses.all_follow(&self.roster().intact_members());
         0 < self.cluster.recorder().acknowledged_writes() && (!self.has_status() || all_follow())
     }
 
     /// A cluster may need all its members for a cold start, and has nothing to read back before its first write.
-    pub(crate) fn wants_final_restart(self) -> bool {
+    pub fn wants_final_restart(self) -> bool {
         let is_whole =
             self.roster().intact_members() == self.roster().members() && self.cluster.lost_member().is_none();
         self.cluster.options().final_restart
@@ -87,7 +87,7 @@ impl<'a> AsService<'a> {
         ever_probed.filter(is_unprobed).find(|server| !self.cluster.server(*server).is_up())
     }
 
-    pub(crate) fn restored_snapshots(self) -> u64 {
+    pub fn restored_snapshots(self) -> u64 {
         self.cluster.branches().get(service_branches::SNAPSHOT_RESTORED).copied().unwrap_or(0)
     }
 
@@ -107,14 +107,14 @@ impl<'a> AsService<'a> {
 
     /// Whether a membership change may begin. With repeated changes, all founders must have joined
     /// first: a late founder would be given a different member list than the others.
-    pub(crate) fn may_begin_change(self) -> bool {
+    pub fn may_begin_change(self) -> bool {
         // After a removal, the servers that have lost their memory might no longer be a minority.
         self.is_set_up()
             && self.roster().emptied.is_empty()
             && (!self.declared().repeated_changes || self.is_complete())
     }
 
-    pub(crate) fn may_upgrade(self) -> bool {
+    pub fn may_upgrade(self) -> bool {
         self.is_complete() && self.roster().unconfirmed().is_none()
     }
 
@@ -124,17 +124,17 @@ impl<'a> AsService<'a> {
 
     /// Returns the time to add to a wait for this function. A slow one may have to be tried on each server, and
     /// `Started` follows `Setup`.
-    pub(crate) fn allowance_for(self, name: &str) -> Span {
+    pub fn allowance_for(self, name: &str) -> Span {
         Span::from_nanos(self.declared().extra_time_of(name)) * (self.cluster.options().voters + 1)
     }
 
     /// Returns `true` while faults have to wait for the setup.
-    pub(crate) fn delays_faults(self) -> bool {
+    pub fn delays_faults(self) -> bool {
         !self.is_set_up() && self.declared().faults_after_setup
     }
 
     /// Returns `true` if a client's call is in progress, and is not yet overdue.
-    pub(crate) fn is_busy(self) -> bool {
+    pub fn is_busy(self) -> bool {
         let is_awaited = |call: &Call| {
             // The server's clock may be slow, and a call needs a moment to notice its timeout.
             let patience = 2 * self.declared().timeout_of(&call.arguments.name);
@@ -146,25 +146,25 @@ impl<'a> AsService<'a> {
         history.positions.values().any(|position| is_awaited(&history.calls[*position]))
     }
 
-    pub(crate) fn is_damaged(self, server: NodeId) -> bool {
+    pub fn is_damaged(self, server: NodeId) -> bool {
         self.state.is_damaged(server)
     }
 
     /// The highest index that a running and intact server reports.
-    pub(crate) fn highest_applied(self) -> LogIndex {
+    pub fn highest_applied(self) -> LogIndex {
         let shown =
             self.cluster.ids().filter(|id| !self.is_damaged(*id)).filter_map(|id| self.cluster.shown(id));
         shown.map(|shown| shown.applied).max().unwrap_or_default()
     }
 
     /// Returns the path and the used length of each file that is not empty.
-    pub(crate) fn stored_files(self, server: NodeId) -> Vec<(String, u64)> {
+    pub fn stored_files(self, server: NodeId) -> Vec<(String, u64)> {
         let disk = &self.cluster.simulated[server].disk;
         disk.stored_files().iter().map(|file| (file.path.clone(), disk.used_length(file))).collect()
     }
 
     /// Returns how often any server has been at the place of this server's last file operation.
-    pub(crate) fn visits_of_place(self, server: NodeId) -> u64 {
+    pub fn visits_of_place(self, server: NodeId) -> u64 {
         self.state
             .places
             .get(&self.cluster.simulated[server].file_history.last_site())
@@ -172,7 +172,7 @@ impl<'a> AsService<'a> {
     }
 
     /// Returns the number of crashes at each place that the run has reached.
-    pub(crate) fn crashes_by_place(self) -> impl Iterator<Item = (Counter, u64)> {
+    pub fn crashes_by_place(self) -> impl Iterator<Item = (Counter, u64)> {
         self.state.places.iter().map(|(hash, place)| (Counter::CrashPlace(*hash), place.crashes))
     }
 }

@@ -18,7 +18,7 @@ struct RequestedChange {
 }
 
 #[derive(Clone, Default)]
-pub(crate) struct Roster {
+pub struct Roster {
     servers: u64,
     founders: Arc<Members>,
     /// Additions come first, so that the operator completes them before a removal.
@@ -50,13 +50,13 @@ impl Roster {
     }
 
     /// Returns the servers that are certainly members, and are to stay.
-    pub(crate) fn members(&self) -> Vec<NodeId> {
+    pub fn members(&self) -> Vec<NodeId> {
         let servers = (1..=self.servers).filter_map(NodeId::new).filter(|id| Some(*id) != self.lost);
         servers.filter(|&id| self.has_joined(id) && !self.is_requested(MemberChange::Remove(id))).collect()
     }
 
     /// Returns the members that have to recover.
-    pub(crate) fn intact_members(&self) -> Vec<NodeId> {
+    pub fn intact_members(&self) -> Vec<NodeId> {
         self.members().into_iter().filter(|id| !self.damaged.contains(id)).collect()
     }
 
@@ -77,17 +77,17 @@ impl Roster {
 
     /// Whether this server may be running. A spare starts only once its addition has been
     /// requested, because a service cannot be told to wait until it is added.
-    pub(crate) fn may_run(&self, id: NodeId) -> bool {
+    pub fn may_run(&self, id: NodeId) -> bool {
         let is_invited = self.founders.contains(id) || self.is_requested(MemberChange::AddVoter(id));
         is_invited && !self.is_confirmed(MemberChange::Remove(id))
     }
 
-    pub(crate) fn unconfirmed(&self) -> Option<MemberChange> {
+    pub fn unconfirmed(&self) -> Option<MemberChange> {
         self.changes.iter().find(|requested| !requested.is_confirmed).map(|requested| requested.change)
     }
 
     /// Returns why the operator cannot begin this change now.
-    pub(crate) fn obstacle_to(&self, change: MemberChange) -> Option<&'static str> {
+    pub fn obstacle_to(&self, change: MemberChange) -> Option<&'static str> {
         if self.is_requested(change) {
             return Some("this change was requested before");
         }

@@ -13,7 +13,7 @@ use crate::{
 };
 
 #[derive(Clone, Copy)]
-pub(crate) struct ServerClock {
+pub struct ServerClock {
     clock: Clock,
     /// Whether a fault has changed it.
     is_skewed: bool,
@@ -26,7 +26,7 @@ impl ServerClock {
         Self { clock: Clock::drifting(drift_ppm), is_skewed: false, recorded: LocalTime(0) }
     }
 
-    pub(crate) fn read(&self, now: Time) -> LocalTime {
+    pub fn read(&self, now: Time) -> LocalTime {
         self.clock.read(now)
     }
 

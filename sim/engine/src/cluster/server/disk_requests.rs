@@ -36,7 +36,7 @@ impl SimulatedServer {
         self.incarnation.iter().flat_map(|incarnation| incarnation.disk_requests.open.keys().copied())
     }
 
-    pub(crate) fn next_request(&self) -> Option<DiskRequestId> {
+    pub fn next_request(&self) -> Option<DiskRequestId> {
         self.incarnation.as_ref()?.disk_requests.open.keys().next().copied()
     }
 

@@ -42,7 +42,7 @@ impl SimulatedServer {
     /// Whether data could not be written back, and the process has not got this error yet. It halts
     /// when it gets the error. Blocking code may have got the error already, and halts when its
     /// earlier operations are done.
-    pub(crate) fn owes_disk_error(&self) -> bool {
+    pub fn owes_disk_error(&self) -> bool {
         let Some(incarnation) = &self.incarnation else { return false };
         let files = incarnation.sandbox.files.borrow();
         let is_parked = self.disk.syncs_in_background && incarnation.parked.has_disk_error();

@@ -63,7 +63,7 @@ impl SimulatedServer {
     }
 
     /// Whether a thread was ever held at this place.
-    pub(crate) fn was_preempted(&self, place: &str) -> bool {
+    pub fn was_preempted(&self, place: &str) -> bool {
         self.preemptions.held_places.contains(place)
     }
 

@@ -24,7 +24,7 @@ use crate::{
 pub(super) type Founders = (Vec<NodeId>, Vec<NodeId>);
 
 #[derive(Clone)]
-pub(crate) struct Software {
+pub struct Software {
     /// The implementation as it was given, with all its versions.
     versions: Arc<dyn Implementation>,
     /// The installed version: its number, its implementation, and what that declares.
@@ -57,7 +57,7 @@ impl Software {
         Self { versions, version: 1, current, declared, boot, tick: options.tick }
     }
 
-    pub(crate) fn program(&self) -> &dyn Implementation {
+    pub fn program(&self) -> &dyn Implementation {
         &*self.current
     }
 

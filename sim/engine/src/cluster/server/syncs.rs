@@ -66,7 +66,7 @@ impl SimulatedServer {
     }
 
     /// The number of syncs that the present process has begun.
-    pub(crate) fn begun_syncs(&self) -> u64 {
+    pub fn begun_syncs(&self) -> u64 {
         self.incarnation.as_ref().map_or(0, |incarnation| incarnation.syncs.begun)
     }
 

@@ -11,7 +11,7 @@ pub(crate) const STALE_READ: &str = "stale-read";
 pub(crate) const LOST_WRITE: &str = "lost-write";
 pub(super) const APPLIED_TWICE: &str = "write-applied-twice";
 pub(super) const REFUSED_WRITE_SEEN: &str = "refused-write-seen";
-pub(crate) const UNKNOWN_VALUE: &str = "unknown-value";
+pub const UNKNOWN_VALUE: &str = "unknown-value";
 pub(super) const WRONG_READ: &str = "wrong-read";
 pub(super) const WRONG_WRITE_RESULT: &str = "wrong-write-result";
 

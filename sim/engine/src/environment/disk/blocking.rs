@@ -96,7 +96,7 @@ impl SectorDisk {
     }
 
     /// Whether a write is in progress that extends a file's data, and of which a power loss may keep a part.
-    pub(crate) fn has_tearable_append(&self) -> bool {
+    pub fn has_tearable_append(&self) -> bool {
         self.files.values().any(|file| {
             file.open.iter().any(|open| {
                 let FileOperation::Edit(edit @ Edit::Write(..)) = &open.operation else { return false };

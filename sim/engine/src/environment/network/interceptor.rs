@@ -10,14 +10,14 @@ use super::Endpoint;
 
 /// Selects messages. A field without a value matches every message.
 #[derive(Clone, Debug)]
-pub(crate) struct Filter {
-    pub(crate) kind: Option<String>,
-    pub(crate) from: Option<Endpoint>,
-    pub(crate) to: Option<Endpoint>,
+pub struct Filter {
+    pub kind: Option<String>,
+    pub from: Option<Endpoint>,
+    pub to: Option<Endpoint>,
 }
 
 impl Filter {
-    pub(crate) fn matches(&self, [from, to]: [Endpoint; 2], kind: &str) -> bool {
+    pub fn matches(&self, [from, to]: [Endpoint; 2], kind: &str) -> bool {
         self.from.is_none_or(|named| named == from)
             && self.to.is_none_or(|named| named == to)
             && self.kind.as_ref().is_none_or(|named| is_of_kind(kind, named))
@@ -40,7 +40,7 @@ fn is_of_kind(kind: &str, named: &str) -> bool {
 
 /// What a rule does to a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Treatment {
+pub enum Treatment {
     Hold,
     Drop,
 }
@@ -56,7 +56,7 @@ struct Rule {
 
 /// See the [module documentation](self).
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Interceptor {
+pub struct Interceptor {
     /// The number of messages by link and kind, including those that were lost.
     sent: BTreeMap<([Endpoint; 2], &'static str), u64>,
     /// The rules in force, oldest first.
@@ -72,23 +72,23 @@ impl Interceptor {
         *self.sent.entry((ends, kind)).or_default() += 1;
     }
 
-    pub(crate) fn sent(&self, filter: &Filter) -> u64 {
+    pub fn sent(&self, filter: &Filter) -> u64 {
         let matching = self.sent.iter().filter(|((ends, kind), _)| filter.matches(*ends, kind));
         matching.map(|(_, count)| count).sum()
     }
 
-    pub(crate) fn reset_counts(&mut self) {
+    pub fn reset_counts(&mut self) {
         // The keys still say which kinds the implementation uses.
         self.sent.values_mut().for_each(|count| *count = 0);
     }
 
     /// The ends and the kinds of all messages since the script began.
-    pub(crate) fn routes(&self) -> impl Iterator<Item = ([Endpoint; 2], &'static str)> {
+    pub fn routes(&self) -> impl Iterator<Item = ([Endpoint; 2], &'static str)> {
         self.sent.keys().copied()
     }
 
     /// The kinds of all messages between servers since the script began.
-    pub(crate) fn peer_kinds(&self) -> BTreeSet<&'static str> {
+    pub fn peer_kinds(&self) -> BTreeSet<&'static str> {
         let between_servers =
             self.sent.keys().filter(|(ends, _)| ends.iter().all(|end| end.server().is_some()));
         between_servers.map(|(_, kind)| *kind).collect()
@@ -99,30 +99,30 @@ impl Interceptor {
         self.missed.extend(matching.map(|rule| rule.step));
     }
 
-    pub(crate) fn has_missed(&self, step: usize) -> bool {
+    pub fn has_missed(&self, step: usize) -> bool {
         self.missed.contains(&step)
     }
 
-    pub(crate) fn add_rule(&mut self, filter: Filter, treatment: Treatment, step: usize) {
+    pub fn add_rule(&mut self, filter: Filter, treatment: Treatment, step: usize) {
         self.rules.push(Rule { filter, treatment, step, has_matched: false });
     }
 
     /// Finds the newest rule that matches a message, and notes that it was used.
-    pub(crate) fn treat(&mut self, ends: [Endpoint; 2], kind: &str) -> Option<Treatment> {
+    pub fn treat(&mut self, ends: [Endpoint; 2], kind: &str) -> Option<Treatment> {
         let rule = self.rules.iter_mut().rfind(|rule| rule.filter.matches(ends, kind))?;
         rule.has_matched = true;
         Some(rule.treatment)
     }
 
     /// Removes the rules that the filter includes, and returns their filters.
-    pub(crate) fn lift(&mut self, filter: &Filter) -> Vec<Filter> {
+    pub fn lift(&mut self, filter: &Filter) -> Vec<Filter> {
         let lifted = self.rules.extract_if(.., |rule| filter.includes(&rule.filter)).collect::<Vec<_>>();
         self.lifted_unused = self.lifted_unused.or(first_unused(&lifted));
         lifted.into_iter().map(|rule| rule.filter).collect()
     }
 
     /// The step of a rule that has never matched.
-    pub(crate) fn unused_rule(&self) -> Option<usize> {
+    pub fn unused_rule(&self) -> Option<usize> {
         self.lifted_unused.or(first_unused(&self.rules))
     }
 }

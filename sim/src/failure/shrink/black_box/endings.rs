@@ -3,7 +3,7 @@
 //! The last few faults usually suffice. But whether they hit depends on latencies and on the order of
 //! goroutines, which any removed step changes. A short script is cheap enough to be tried with several seeds.
 
-use wavetank_engine::script::{ScenarioCluster, Step};
+use wavetank_runs::script::{ScenarioCluster, Step};
 
 use super::{
     is_fault, is_request,

@@ -11,8 +11,8 @@ use wavetank_engine::{
     checking::names,
     cluster::{Cluster, Status},
     environment::client::Status as Answer,
-    script::{EndpointName, ScenarioCluster, Script, Server, Step},
 };
+use wavetank_runs::script::{EndpointName, ScenarioCluster, Script, Server, Step};
 
 use super::{is_request, is_wait};
 use crate::failure::shrink::oracle::{Attempt, Oracle};

@@ -12,13 +12,15 @@ use wavetank_engine::{
     cluster::{Cluster, Keep, Moment, action::Action},
     environment::{client::Status, time::Span},
     limits::cutoff,
+};
+use wavetank_process::{ClientId, raft_core::NodeId};
+use wavetank_runs::{
     random::{
         run::{RECOVERY_LIMIT, Run},
         swarm::RunOptions,
     },
     script::{ScenarioCluster, Script, Server, Step},
 };
-use wavetank_process::{ClientId, raft_core::NodeId};
 
 use crate::failure::shrink::{
     oracle::{FailingRun, Oracle},

@@ -1,14 +1,16 @@
 //! A script by hand goes exactly as the run. Otherwise a run that fails might have no scenario.
 
 use wavetank_engine::{
-    cluster::{Cluster, implementation},
+    cluster::Cluster,
     environment::choices::{Choices, Random},
-    random::{run, swarm::RunOptions},
-    script::{Change, Scene, TransitionName},
 };
 use wavetank_process::{
     Control,
     raft_core::{ConfChange, MemberChange, Transition},
+};
+use wavetank_runs::{
+    random::{run, swarm::RunOptions},
+    script::{Change, Scene, TransitionName},
 };
 
 use super::*;
@@ -23,7 +25,7 @@ fn as_scripted(cluster: &Cluster, entry: &Entry) -> Entry {
 
 #[test]
 fn a_manually_scheduled_script_replays_the_run_exactly() {
-    let core = [implementation::built_in().remove(0)];
+    let core = [wavetank_built_in::reference()];
     let subject = || Subject::new(&core);
     let keep = Keep { recording: true, ..Keep::default() };
     let mut skipped = Vec::new();

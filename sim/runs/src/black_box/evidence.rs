@@ -1,0 +1,487 @@
+//! Derives from counters what the runs of a service have tested.
+//!
+//! A declaration only says what could be checked. A property counts as checked if the runs have had the events
+//! that could disprove it. Whatever the user has described, but no run has seen working, is reported:
+//!
+//! - as a *doubt*, which makes the search inconclusive, if a request or a check never worked;
+//! - as a warning if a correct service with a correct description may never show it, such as a line in its log.
+
+use wavetank_process::{
+    Declaration, Service, branches,
+    counter::{Caveat, Counter},
+    service::{Function, OperationKind, SILENT_LOG},
+    service_branches as seen,
+};
+
+use wavetank_engine::{
+    checking::{
+        checks::reported::{COMMITS_AGREE, PROPERTIES, Property},
+        invariants, names,
+        rules::Consequence,
+    },
+    cluster::implementation::{Counts, Evidence},
+    language::MAX_NAMED,
+};
+
+/// Another fault may cut a few shutdowns short.
+const TELLING_TERMINATIONS: u64 = 3;
+
+pub(super) fn of(service: &'static Service, members_change: bool, counts: Counts<'_>) -> Evidence {
+    let evidence = Evidence {
+        has_other_runs: counts.passed < counts.runs,
+        explained_checks: vec![names::STATE_MACHINE_SAFETY.to_owned(), names::HISTORY.to_owned()],
+        ..Evidence::default()
+    };
+    let mut audit = Audit { service, counts, evidence };
+    // A report has this counter even if it is zero, unless an earlier version has written the report.
+    if !counts.branches.contains_key(seen::PUT_SUCCEEDED) {
+        audit.evidence.unchecked.push("unknown, since these results have no counters".to_owned());
+        return audit.evidence;
+    }
+    audit.noticed();
+    audit.recovery();
+    audit.fault_tolerance();
+    audit.lost_server();
+    if !service.has(Function::Get) {
+        audit.evidence.explained_checks.push(names::LINEARIZABILITY.to_owned());
+    } else {
+        audit.keys();
+    }
+    audit.settings();
+    audit.own_operations();
+    audit.assertions();
+    audit.damage();
+    let is_cut = (audit.has(seen::SHORT_READ), "no TCP message between servers was cut in two");
+    audit.property("short reads", "short reads", &[is_cut]);
+    let restarts = (audit.has(seen::FINAL_RESTART), "no run ended with one");
+    audit.property(
+        "reads after a restart of all servers",
+        "reads after a restart of all servers",
+        &[(!service.in_memory, "`InMemory`"), restarts],
+    );
+    audit.forbidden_lines();
+    audit.expect(
+        !service.log_files.is_empty(),
+        seen::LOG_FILE_WRITTEN,
+        "no server wrote to any of the `LogFiles`",
+    );
+    audit.status();
+    audit.snapshots();
+    audit.members(members_change);
+    audit.own_checks();
+    audit.facts();
+    audit.evidence
+}
+
+/// A few runs may not even try a request.
+fn never_succeeded(request: &str) -> String {
+    format!("{request} never succeeded, so it was not tested. Fix it, or try more seeds")
+}
+
+struct Audit<'a> {
+    service: &'static Service,
+    counts: Counts<'a>,
+    evidence: Evidence,
+}
+
+/// A condition without which a property is not checked, and the reason that is given in that case.
+type Requirement = (bool, &'static str);
+
+impl Audit<'_> {
+    fn count(&self, name: &str) -> u64 {
+        self.counts.branches.get(name).copied().unwrap_or(0)
+    }
+
+    fn has(&self, name: &str) -> bool {
+        0 < self.count(name)
+    }
+
+    fn has_counted(&self, counter: &Counter) -> bool {
+        self.counts.counters.contains_key(counter)
+    }
+
+    /// The same check also compares the commits in facts.
+    fn has_compared_states(&self) -> bool {
+        let counters = self.counts.checks.get(names::STATE_MACHINE_SAFETY);
+        counters.is_some_and(|counters| self.count(COMMITS_AGREE.counter) < counters.non_trivial)
+    }
+
+    fn has_passed(&self) -> Requirement {
+        (0 < self.counts.passed, "no run passed")
+    }
+
+    /// Lists the `claim` as checked, or else its `topic` with the first requirement that is not met.
+    fn property(&mut self, claim: &str, topic: &str, requirements: &[Requirement]) {
+        match requirements.iter().chain([&self.has_passed()]).find(|(is_met, _)| !is_met) {
+            None => self.evidence.checked.push(self.service.spell(claim)),
+            Some((_, reason)) => {
+                self.evidence.unchecked.push(self.service.spell(&format!("{topic} ({reason})")));
+            }
+        }
+    }
+
+    /// Warns if something that is described was never counted.
+    fn expect(&mut self, is_described: bool, counter: &str, warning: &str) {
+        if is_described && !self.has(counter) {
+            self.evidence.warnings.push(self.service.spell(warning));
+        }
+    }
+
+    /// Like [`expect`](Self::expect), for something without which a search is inconclusive.
+    fn require(&mut self, is_described: bool, counter: &str, doubt: &str) {
+        if is_described && !self.has(counter) {
+            self.evidence.doubts.push(self.service.spell(doubt));
+        }
+    }
+
+    fn require_success(&mut self, is_described: bool, counter: &str, request: &str) {
+        self.require(is_described, counter, &never_succeeded(request));
+    }
+
+    fn recovery(&mut self) {
+        let claim = match self.count(seen::EXPECTED_EXIT) {
+            0 => "no crash".to_owned(),
+            1 => "no crash, apart from 1 exit that `ExpectedExits` excused".to_owned(),
+            exits => format!("no crash, apart from {exits} exits that `ExpectedExits` excused"),
+        };
+        self.property(&claim, "crashes", &[]);
+        if let panics @ 1.. = self.count(seen::PANIC_EXCUSED) {
+            self.evidence
+                .warnings
+                .push(format!("panics in your functions after SIGTERM were ignored: {panics}"));
+        }
+        self.expect(
+            TELLING_TERMINATIONS <= self.count(seen::TERMINATED),
+            seen::SHUT_DOWN,
+            "no server that had served a request exited after SIGTERM, so its shutdown was not tested",
+        );
+        for (counter, warning) in [
+            (
+                seen::EXIT_AFTER_OTHER_LINE,
+                "`ExpectedExits` excused an exit whose last log line does not match, and may be another error",
+            ),
+            (
+                seen::KEEPS_EXITING,
+                "`ExpectedExits` excused ten exits of one server in a row, which may be a crash loop",
+            ),
+        ] {
+            if self.has(counter) {
+                self.evidence.warnings.push(self.service.spell(warning));
+            }
+        }
+        // Without a status, a follower that refuses everything looks like one that has recovered.
+        let claim = if self.has(seen::APPLIED_GREW) {
+            "every member recovers"
+        } else {
+            "every member answers or refuses requests in the end"
+        };
+        self.property(claim, "recovery", &[]);
+    }
+
+    /// Lists the warnings and doubts of single runs, with one example of each.
+    fn noticed(&mut self) {
+        let examples = |caveat_of: fn(&Counter) -> Option<&Caveat>| {
+            let mut caveats = Vec::from_iter(self.counts.counters.keys().filter_map(caveat_of));
+            caveats.dedup_by(|one, other| one.kind == other.kind);
+            Vec::from_iter(caveats.into_iter().map(Caveat::to_string))
+        };
+        let warnings = examples(Counter::warning);
+        let doubts = examples(Counter::doubt);
+        self.evidence.noticed = [&warnings[..], &doubts].concat();
+        self.evidence.warnings.extend(warnings);
+        self.evidence.doubts.extend(doubts);
+    }
+
+    fn fault_tolerance(&mut self) {
+        let has_minority = (self.has(seen::HAS_MINORITY), "that needs three servers");
+        let is_telling = (!self.service.early_writes, "`EarlyWrites`");
+        let lost_any =
+            self.counts.counters.keys().any(|counter| matches!(counter, Counter::ServedWithout { .. }));
+        // Without a status, the first server to acknowledge a write may have forwarded it to a fixed primary.
+        let lost_each = |founders| {
+            (1..=founders).all(|server| self.has_counted(&Counter::ServedWithout { server, founders }))
+        };
+        let knows_leader = self.has(seen::BECOMES_LEADER) || (1..MAX_NAMED).any(lost_each);
+        let lost_leader = knows_leader && self.has(seen::SERVED_WITHOUT_FIRST_LEADER);
+
+        for (was_seen, claim) in [
+            (lost_any, "writes succeed while a server is down"),
+            (lost_leader, "fail-over from the first leader"),
+        ] {
+            self.property(claim, claim, &[has_minority, is_telling, (was_seen, "never seen")]);
+        }
+    }
+
+    fn lost_server(&mut self) {
+        let was_lost = self.has(seen::SERVER_LOST);
+        self.property(
+            "the cluster survives the loss of a server",
+            "the loss of a server",
+            &[(!self.service.no_failover, "`NoFailover`"), (was_lost, "no run tested it")],
+        );
+        self.require(
+            self.has(seen::LOSS_PLANNED),
+            seen::SERVER_LOST,
+            "no run got as far as losing a server, so failover was not tested. Try more seeds",
+        );
+    }
+
+    fn settings(&mut self) {
+        let mut untried = Vec::new();
+        for (name, values) in &self.service.settings {
+            let counter = |value: &String| Counter::Setting { name: name.clone(), value: value.clone() };
+            let missing = values.iter().filter(|value| !self.has_counted(&counter(value)));
+            untried.extend(missing.map(|value| format!("{name}={value}")));
+        }
+        // A value may be listed several times, to make it more likely.
+        untried.sort();
+        untried.dedup();
+        if !untried.is_empty() {
+            self.evidence.warnings.push(format!("no run has chosen these settings: {}", untried.join(", ")));
+        }
+    }
+
+    fn own_operations(&mut self) {
+        let operations = &self.service.own_operations;
+        let has_check = self.service.has(Function::Check);
+        self.require_success(self.service.has(Function::Setup), seen::SET_UP, "`Setup`");
+        for operation in operations {
+            if self.has_counted(&operation.successes()) {
+                continue;
+            }
+            let name = format!("the operation {}", operation.name);
+            // Runs leave out the other kinds at random, as they do with faults.
+            let is_due = operation.kind == OperationKind::Request
+                || self.has_counted(&Counter::Tried(operation.name.to_owned()));
+            if is_due {
+                self.evidence.doubts.push(self.service.spell(&never_succeeded(&name)));
+            } else {
+                self.evidence.warnings.push(self.service.spell(&format!("no run has called {name}")));
+            }
+        }
+        self.require(
+            has_check,
+            seen::HISTORY_ACCEPTED,
+            "`Check` accepted no history, so the results of your operations were not checked",
+        );
+        if has_check || operations.iter().any(|operation| operation.kind != OperationKind::Maintenance) {
+            let claim =
+                format!("`Check` accepts the history ({} recorded values)", self.count(seen::VALUE_RECORDED));
+            let requirements = [
+                (has_check, "no `Check`"),
+                (self.has(seen::HISTORY_ACCEPTED), "`Check` accepted no history"),
+            ];
+            self.property(&claim, "the results of your operations", &requirements);
+        }
+        if self.has(seen::VALUE_STATED) {
+            let claim = format!(
+                "servers agree on the values of your operations ({} compared)",
+                self.count(seen::VALUE_AGREED)
+            );
+            let is_compared =
+                (self.has(seen::VALUE_AGREED), "no two servers stated a value at the same index");
+            self.property(&claim, "agreement on values", &[is_compared]);
+        }
+        let needs_values = has_check && !self.service.has(Function::Get);
+        self.expect(needs_values, seen::VALUE_RECORDED, "no operation recorded a value for `Check`");
+    }
+
+    fn forbidden_lines(&mut self) {
+        if self.service.forbidden_logs.is_empty() {
+            return;
+        }
+        let mut claim = "no log line matches `ForbiddenLogs`".to_owned();
+        if let count @ 1.. = self.count(seen::FORBIDDEN_LINE_EXCUSED) {
+            claim += &format!(", apart from {count} after disk faults");
+        }
+        self.property(&claim, "`ForbiddenLogs`", &[(self.has(seen::HAS_LOGGED), "the log was silent")]);
+        self.expect(true, seen::HAS_LOGGED, SILENT_LOG);
+    }
+
+    fn assertions(&mut self) {
+        self.require(
+            self.has(seen::ASSERTIONS_OPENED),
+            seen::ASSERTIONS_ON,
+            "the file for assertions was opened, but no line arrived. Flush it after each assertion",
+        );
+        if self.has(seen::ASSERTIONS_ON) {
+            let claim = match self.count(seen::ASSERTION_EXCUSED) {
+                0 => "no assertion of the Antithesis SDK fails".to_owned(),
+                count => {
+                    format!("no assertion of the Antithesis SDK fails, apart from {count} after disk faults")
+                }
+            };
+            self.property(
+                &claim,
+                "assertions",
+                &[(!self.has(seen::ASSERTION_UNREADABLE), "some cannot be read")],
+            );
+        }
+        for counter in self.counts.counters.keys() {
+            let Counter::AssertionWanted(name) = counter else { continue };
+            let warning = format!("the assertion {name:?} should hold sometimes, but never did");
+            let has_held = self.has_counted(&Counter::AssertionHeld(name.clone()));
+            self.evidence.warnings.extend((!has_held).then_some(warning));
+        }
+    }
+
+    fn facts(&mut self) {
+        let is_silent = "the file for Raft's facts was opened, but no line arrived. Flush it after each fact";
+        self.require(self.has(seen::FACTS_OPENED), seen::FACT_REPORTED, is_silent);
+        if !self.has(seen::FACT_REPORTED) || self.has(seen::GROUPS_UNNAMED) {
+            let why = if self.has(seen::GROUPS_UNNAMED) {
+                "its groups have no names"
+            } else {
+                "no server reports its facts"
+            };
+            return self.evidence.unchecked.push(format!("Raft's own invariants ({why})"));
+        }
+        let Declaration { semantics, enforces, .. } = self.counts.declared;
+        for Property { check, rule, counter, claim, lack } in PROPERTIES {
+            self.evidence.explained_checks.push((*check).to_owned());
+            let is_required = rule.is_none_or(|rule| {
+                Consequence::of(rule, semantics, enforces, |_| None) == Consequence::Failure
+            });
+            self.property(
+                claim,
+                claim,
+                &[(is_required, "a deviation allows a breach"), (self.has(counter), lack)],
+            );
+        }
+        if let groups @ 1.. = self.count(seen::GROUP_EXEMPT) {
+            let exempt =
+                format!("agreement in a group after a member was allowed to lose its state ({groups})");
+            self.evidence.unchecked.push(exempt);
+        }
+    }
+
+    fn damage(&mut self) {
+        for (is_declared, counter, topic) in [
+            (self.service.flipped_bits, seen::BIT_FLIPPED, "flipped bits"),
+            (self.service.truncated_files, seen::FILE_TRUNCATED, "truncated files"),
+            (self.service.lost_disks, seen::DISK_LOST, "lost disks"),
+            (self.service.full_disks, seen::NO_SPACE, "writes to full disks"),
+        ] {
+            if is_declared {
+                let claim = format!("{topic} ({})", self.count(counter));
+                self.property(
+                    &claim,
+                    topic,
+                    &[(self.has(counter), "no server met any; they need three servers")],
+                );
+            }
+        }
+    }
+
+    fn keys(&mut self) {
+        let Service { stale_reads, early_writes, .. } = *self.service;
+        let reads = (self.has(seen::VALUE_READ), "`Get` never returned a value");
+        let writes = (self.has(seen::PUT_SUCCEEDED), "`Put` never succeeded");
+        let claim = if early_writes { "reads are linearizable" } else { "the history is linearizable" };
+        self.property(claim, "linearizability", &[(!stale_reads, "`StaleReads`"), writes, reads]);
+        if stale_reads {
+            self.property("reads return written values, and agree in the end", "reads", &[writes, reads]);
+        }
+        self.property(
+            "no acknowledged write is lost",
+            "lost writes",
+            &[(!early_writes, "`EarlyWrites`"), writes, reads],
+        );
+
+        self.require_success(true, seen::PUT_SUCCEEDED, "`Put`");
+        self.require(true, seen::VALUE_READ, "`Get` never returned a value, so reads were not tested");
+        self.require_success(self.service.has(Function::Delete), seen::DELETE_SUCCEEDED, "`Delete`");
+        let has_append = self.service.has(Function::Append);
+        if self.service.is_linearizable() {
+            self.require_success(has_append, seen::APPEND_SUCCEEDED, "`Append`");
+        } else {
+            self.expect(
+                has_append,
+                seen::APPEND_SUCCEEDED,
+                "`Append` is not used with `StaleReads` or `EarlyWrites`",
+            );
+        }
+    }
+
+    fn status(&mut self) {
+        let is_reported = self.has(seen::STATUS_REPORTED);
+        let has_state = self.has(seen::STATE_REPORTED);
+        let requirements = [
+            (self.service.has(Function::Status), "no `Status`"),
+            (!has_state || self.has(seen::STATE_CHANGED), "the `State` never changed"),
+            (
+                self.has_compared_states(),
+                "no two servers reported a `State` for one index, so each was at most compared with itself",
+            ),
+        ];
+        self.property("the states in `Status` are equal at equal indexes", "equal states", &requirements);
+
+        self.require_success(self.service.has(Function::Status), seen::STATUS_REPORTED, "`Status`");
+        self.expect(
+            is_reported,
+            seen::APPLIED_GREW,
+            "`Applied` in `Status` never grew, so a member that lags is not noticed",
+        );
+        self.require(
+            has_state,
+            seen::STATE_CHANGED,
+            "`State` in `Status` never changed, so a wrong state is not noticed. Report the data that requests change, or no `State`",
+        );
+        self.expect(
+            is_reported,
+            seen::BECOMES_LEADER,
+            "`IsLeader` in `Status` was never true, so no fault was aimed at a leader",
+        );
+    }
+
+    fn snapshots(&mut self) {
+        let reports_snapshots = !self.service.snapshot_logs.is_empty();
+        let reports_restores = !self.service.restore_logs.is_empty();
+        let requirements = [
+            (
+                reports_restores,
+                "wavetank cannot tell if one was taken and restored: set `SnapshotLogs` and `RestoreLogs`",
+            ),
+            (!reports_snapshots || self.has(seen::SNAPSHOT_TAKEN), "none was taken"),
+            (self.has(seen::SNAPSHOT_RESTORED), "none was restored"),
+        ];
+        self.property(
+            &format!("snapshots ({} restored)", self.count(seen::SNAPSHOT_RESTORED)),
+            "snapshots",
+            &requirements,
+        );
+        self.expect(
+            reports_snapshots,
+            seen::SNAPSHOT_TAKEN,
+            "no snapshot was taken: no log line matched `SnapshotLogs`. Pass `SnapshotEntries` on to the server",
+        );
+        self.expect(
+            reports_restores,
+            seen::SNAPSHOT_RESTORED,
+            "no snapshot was restored: no log line matched `RestoreLogs`",
+        );
+    }
+
+    fn members(&mut self, members_change: bool) {
+        let requirements = [
+            (members_change, "no `AddMember`"),
+            (self.has(branches::VOTER_ADDED), "no member was added"),
+            (self.has(seen::APPLIED_GREW), "only a `Status` shows that a new member catches up"),
+        ];
+        self.property("a new member catches up", "new members", &requirements);
+        // A change that keeps failing violates liveness. So these mean that no run has requested one.
+        self.expect(members_change, branches::VOTER_ADDED, "`AddMember` never succeeded");
+        self.expect(members_change, branches::MEMBER_REMOVED, "`RemoveMember` never succeeded");
+    }
+
+    fn own_checks(&mut self) {
+        let built_in = || invariants::checks().chain([names::HISTORY]);
+        let is_own = |name: &&String| built_in().all(|check| check != name.as_str());
+        for name in self.counts.checks.keys().filter(is_own) {
+            self.evidence.warnings.push(format!(
+                "your check {name} did not run: it reads a Raft's state, which a service does not show"
+            ));
+            self.evidence.explained_checks.push(name.clone());
+        }
+    }
+}
