@@ -3,16 +3,14 @@
 
 part_tokio() {
     need python3 nodejs:node gcc
-    local packages=(--package={features,wavetank-tokio,on-tonic,doctests,compat,mutants,mistakes})
     # The part `workspace` runs the services of releases.
-    local ignored=(--include-ignored --skip services::)
+    local ignored=(--ignored --skip services::)
     if ! has_fuse; then
         ignored+=(--skip a_mounted_disk)
         not_tested "what real disks keep. This needs FUSE"
     fi
-    step "compiling" compile_tests "${packages[@]}"
-    step "tokio, tonic, the code in the pages, old files, and that each mutant fits" \
-        cargo test --locked --no-fail-fast "${packages[@]}" -- "${ignored[@]}"
+    step "long tests on tokio, and old files" \
+        cargo_shared test --no-fail-fast --test={system,whole_raft,on_tonic,disks,stored_data} -- "${ignored[@]}"
 }
 
 part_examples() {
@@ -39,28 +37,15 @@ part_coverage() {
 part_workspace() {
     need python3 nodejs:node curl gcc openssl
     need_go
-    local programs ignored=()
-    programs=$(test_programs_of "${other_packages[@]}")
+    step "cargo test --workspace" cargo_wide test --no-fail-fast
+    step "services of releases" tests_named services:: cargo_wide test --test stored_data -- --ignored
     if has_fuse; then
-        ignored=(--include-ignored)
+        # The part `server` runs torture.
+        step "power losses on real files" \
+            cargo_wide test --no-fail-fast --test power_loss --test server -- --ignored --skip torture_passes
     else
-        programs=$(grep -vx -- --test=power_loss <<< "$programs")
-        not_tested "power losses on real files, and other ignored tests. This needs FUSE"
-        step "a power-loss test fails without FUSE" tests_named passes_only_with_fuse \
-            cargo_wide test --test power_loss --
-        step "programs of releases" tests_named "programs_of_releases services::" \
-            cargo_wide test --test stored_data -- --ignored
+        not_tested "power losses on real files. This needs FUSE"
     fi
-    mapfile -t programs <<< "$programs"
-    # The part `server` runs torture.
-    step "adapters, the server and power losses" \
-        cargo_wide test --no-fail-fast --lib --bins "${programs[@]}" -- "${ignored[@]}" --skip torture_passes
-    step "what needs a feature of wavetank" \
-        tests_named "logs:: other_rafts:: histories_of_raft_rs golden_hashes::" \
-        cargo_wide test --no-fail-fast --test api --test command --test seeds --
-    step "scenarios with another Raft" tests_named "another_implementation published_code" \
-        cargo_wide test --test scenarios --
-    step "the code in the pages" cargo_wide test --no-fail-fast --doc
 }
 
 # Runs the exam on the Raft $1, of which only the failures in the file $2 are expected.

@@ -12,19 +12,19 @@ parts_for_path() {
         quality/found/hashicorp-raft/*.ron) echo gates:small ;;
         quality/found/etcd-server/*.ron | quality/found/nats/*.ron | quality/found/raftexample/*.ron) echo services:small ;;
         # Their code is compiled.
-        README.md | docs/*.md) echo tokio ;;
+        README.md | docs/*.md) echo more-tests ;;
         *.md) ;;
         adapters/go/internal/hooks/* | adapters/go/facts/* | adapters/go/cmd/*/facts.go) echo go hooks:small ;;
         quality/services/on-etcd/*) echo go hooks:small ;;
         # The example for etcd's library imports these.
         adapters/go/lines/* | adapters/go/internal/pipe/*) echo go smoke ;;
         adapters/go/* | examples/hashicorp-*/* | quality/services/*) echo go ;;
-        adapters/loader/* | quality/binaries/* | wavetank/embedded/service/*) echo binaries units ;;
-        adapters/service/* | adapters/linux/* | quality/linux/*) echo more-tests units go binaries ;;
+        adapters/loader/* | quality/binaries/* | wavetank/embedded/service/*) echo more-tests binaries ;;
+        adapters/service/* | adapters/linux/* | quality/linux/*) echo more-tests go binaries ;;
         wavetank/tests/servers/*) echo go binaries ;;
-        adapters/tokio/* | quality/tonic/* | quality/compat/* | quality/doctests/* | quality/mutants/*) echo tokio ;;
+        adapters/tokio/* | quality/tonic/* | quality/compat/* | quality/doctests/* | quality/mutants/*) echo more-tests tokio ;;
         adapters/openraft-tokio/*) echo openraft ;;
-        adapters/raft-rs/* | driver/* | server/* | power-loss/*) echo workspace ;;
+        adapters/raft-rs/* | server/* | power-loss/*) echo workspace ;;
         adapters/pipe/* | examples/js-raft/* | examples/etcd-raft/* | quality/rafts/*.js) echo more-tests smoke ;;
         quality/rafts/*) echo gates:small ;;
         examples/*.rs | examples/*.toml) echo examples ;;
@@ -32,12 +32,11 @@ parts_for_path() {
         examples/etcd-server/* | examples/nats/* | examples/raftexample/*) echo services:small ;;
         wavetank/src/files/page* | wavetank/tests/command/pages*) echo more-tests smoke ;;
         wavetank/tests/command/* | wavetank/tests/programs/* | wavetank/tests/services/*) echo more-tests ;;
-        wavetank/src/*) echo more-tests units python-guide ;;
-        # Their mutants must still apply.
-        raft-core/* | wal/*) echo tokio ;;
-        sim/engine/* | process/* | fs/* | store/* | quality/planted/*) echo more-tests ;;
-        sim/* | wire/* | adapters/raft-core/* | wavetank/examples/*) echo more-tests units ;;
-        linearizability/*) echo units known-histories ;;
+        wavetank/src/*) echo more-tests python-guide ;;
+        # The mutants of the Raft must still apply.
+        raft-core/* | adapters/raft-core/*) echo more-tests ;;
+        sim/* | fs/* | quality/planted/* | wavetank/built-in/* | wavetank/examples/*) echo more-tests ;;
+        linearizability/*) echo more-tests known-histories ;;
         Cargo.* | .cargo/* | wavetank/Cargo.toml | wavetank/build.rs) parts_for commit ;;
     esac
     case $1 in

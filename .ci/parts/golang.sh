@@ -7,7 +7,7 @@ source .ci/parts/expect.sh
 
 # Runs the tests in wavetank/tests/servers that have one of these words in their names.
 test_servers() {
-    tests_named "$*" cargo test --locked --test servers --
+    tests_named "$*" cargo_shared test --test servers --
 }
 
 test_hashes() {

@@ -23,7 +23,7 @@ part_questions() {
     start_interpreters_quickly
     step "each question finds its bug" mutants "$quick_bugs $quick_others" --exam
     WAVETANK_TIMER_SEEDS=$(amount 8 1) step "no question depends on lucky timers" \
-        tests_named timers:: cargo test --locked --test programs -- --include-ignored
+        tests_named timers:: cargo_shared test --test programs -- --include-ignored
     step "model checking finds rare bugs" mutants new-leader-stays-joint --scopes
 }
 

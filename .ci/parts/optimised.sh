@@ -2,9 +2,9 @@
 # The job `optimised`: long searches, in optimised builds.
 
 part_release() {
-    step "the main job" cargo run --release --locked -- explore --seeds 1000
-    step "scenarios" cargo run --release --locked -- run scenarios
-    step "every run of elections" cargo run --release --locked -- model-check scenarios/scopes/elections.ron
+    step "the main job" cargo run -p wavetank --release --locked -- explore --seeds 1000
+    step "scenarios" cargo run -p wavetank --release --locked -- run scenarios
+    step "every run of elections" cargo run -p wavetank --release --locked -- model-check scenarios/scopes/elections.ron
     step "optimised runs are the same" .ci/test_optimised_hashes raft-core
 }
 
@@ -14,19 +14,19 @@ new_seeds() {
 }
 
 part_seeds() {
-    step "new seeds" cargo run --release --locked -- explore --seeds "$(amount 30000 50)" "$(new_seeds)"
+    step "new seeds" cargo run -p wavetank --release --locked -- explore --seeds "$(amount 30000 50)" "$(new_seeds)"
 }
 
 part_scopes() {
     local scope scopes="changes_of_members handover joint_configuration power_loss snapshots reads"
     for scope in $(amount "$scopes" joint_configuration); do
-        step "$scope" cargo run --release --locked -- model-check "scenarios/scopes/$scope.ron"
+        step "$scope" cargo run -p wavetank --release --locked -- model-check "scenarios/scopes/$scope.ron"
     done
 }
 
 part_other_seeds() {
     step "optimised runs are the same" .ci/test_optimised_hashes
-    local explore=(cargo run --release --locked --features wavetank/raft-rs -- explore)
+    local explore=(cargo run -p wavetank --release --locked --features wavetank/raft-rs -- explore)
     explore+=(--seeds "$(amount 2000 20)")
     # Not new seeds: some of its known bugs are too rare to have an entry in the file.
     step "TiKV's raft" with_known adapters/raft-rs/known.ron "${explore[@]}" raft-rs

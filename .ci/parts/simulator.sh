@@ -1,15 +1,20 @@
 # shellcheck shell=bash
-# The job `simulator`: the simulator and the command, in the build of plain `cargo test`.
+# The job `simulator`: the simulator and the command.
 
 part_start() {
     need python3
     step "the README's first command" cargo run --locked -- explore --seeds 200
-    step "compiling" compile_tests
-    local package
-    # Cargo and wavetank print such commands after a failure.
-    for package in simulation unit-tests wavetank; do
-        step "cargo test -p $package compiles nothing" compiles_nothing test --no-run --package "$package"
-    done
+    step "its tests share that build" shares_the_engine
+}
+
+shares_the_engine() {
+    local of_command of_tests
+    of_command=$(engine_of build --package simulation)
+    of_tests=$(engine_of test --no-run)
+    [[ $of_command != "$of_tests" ]] || return 0
+    echo "error: \`cargo test\` compiles the engine again, because it adds a feature to one of its dependencies." >&2
+    echo "Find it with \`cargo tree --format '{p} {f}'\`, and add it to quality/simulation/Cargo.toml" >&2
+    return 1
 }
 
 part_tests() {
@@ -25,7 +30,8 @@ replays_one_seed() {
 }
 
 part_more_tests() {
-    step "cargo test-more" cargo test-more --locked --no-fail-fast
+    need python3 nodejs:node gcc
+    step "the other packages" cargo_shared test --no-fail-fast
 }
 
 part_tutorial() {
@@ -55,24 +61,7 @@ part_known_histories() {
         not_tested "histories with known verdicts. This needs LINEARIZABILITY_DIR"
         return
     fi
-    step "histories with known verdicts" cargo test --locked --test known_histories
-}
-
-part_units() {
-    # With the first three packages, the features are those of `cargo test`, whose build is used again.
-    local small=(--package={wavetank,features,unit-tests,wavetank-sim,linearizability})
-    small+=(--package={raft-wire,wavetank-raft-core,wavetank-service,wavetank-loader})
-    # quality/unit-tests compiles the other tests of these.
-    local large=(--package={wavetank-{engine,process,raft,store,pipe,fs},raft-wal}) programs
-    need python3
-    # Those of linearizability run in the part `known-histories`.
-    programs=$(test_programs_of wavetank-{sim,raft-core} raft-wire)
-    mapfile -t programs <<< "$programs"
-    # `upgrade` contains the third example, with its tests.
-    local targets=(--lib "${programs[@]}" --example own_check --example upgrade)
-    step "compiling" compile_tests "${small[@]}" "${targets[@]}"
-    step "unit tests" cargo test --locked --no-fail-fast "${small[@]}" "${targets[@]}" -- --include-ignored
-    step "doctests" cargo test --locked --no-fail-fast "${small[@]}" "${large[@]}" --doc
+    step "histories with known verdicts" cargo_shared test --test known_histories
 }
 
 part_smoke() {
@@ -84,7 +73,7 @@ part_smoke() {
         snapshots_need_no_changes_of_members a_leader_that_commits_slowly golden_hashes::
     )
     step "a few ignored tests" tests_named "${chosen_tests[*]}" \
-        cargo test --locked --test command --test programs -- --ignored
+        cargo_shared test --test command --test programs -- --ignored
 }
 
 part_ignored() {
@@ -95,9 +84,10 @@ part_ignored() {
     step "vet of the benchmark of etcd's raft" "$GO" -C benches/etcd-loop vet .
     # The parts `libraries` and `designs` run the first two.
     # The others are ignored only if their data is missing.
-    step "what cargo test ignores" cargo test --locked --no-fail-fast --test '*' -- --ignored \
-        --skip libraries:: --skip designs::nightly --skip without_their_data \
-        --skip its_known_verdict --skip histories_of_knossos
+    step "what cargo test ignores" cargo test --locked --no-fail-fast --tests -- --ignored --skip without_their_data
+    step "what the other packages ignore" cargo_shared test --no-fail-fast \
+        --test={api,command,linux,programs,scenarios,seeds,servers,services,tidy,wal} -- --ignored \
+        --skip libraries:: --skip designs::nightly --skip its_known_verdict --skip histories_of_knossos
 }
 
 # With UPDATE_GOLDEN=1, this records the hashes.
@@ -106,26 +96,26 @@ part_hashes() {
     need_go
     step "Rafts in Rust" tests_named golden_hashes:: cargo_wide test --test seeds --
     step "a Raft on tokio" tests_named golden_hashes cargo_wide test --test whole_raft --
-    step "Rafts in JavaScript" tests_named golden_hashes:: cargo test --locked --test programs -- --ignored
+    step "Rafts in JavaScript" tests_named golden_hashes:: cargo_shared test --test programs -- --ignored
     step "compiling etcd-server" examples/etcd-server/build
     step "compiling nats" examples/nats/build
     step "compiling hashicorp-service" build_hashicorp_binary
     test_hashes ""
-    step "the revisions" tests_named revisions_follow cargo test --locked --test tidy --
+    step "the revisions" tests_named revisions_follow cargo_shared test --test tidy --
 }
 
 part_designs() {
     need nodejs:node
     start_interpreters_quickly
-    step "other designs" tests_named designs::nightly cargo test --locked --test programs -- --ignored --nocapture
+    step "other designs" tests_named designs::nightly cargo_shared test --test programs -- --ignored --nocapture
 }
 
 part_determinism() {
-    DETERMINISM_SEEDS=$(amount 50 3) step "more seeds" tests_named determinism:: cargo test --locked --test seeds --
+    DETERMINISM_SEEDS=$(amount 50 3) step "more seeds" tests_named determinism:: cargo_shared test --test seeds --
 }
 
 part_linux() {
-    local linux_tests=(cargo test --locked --test linux --)
+    local linux_tests=(cargo_shared test --test linux --)
     # Syncs cost nothing on tmpfs.
     LINUX_SEEDS=0..$(amount 100000 500) TMPDIR=/dev/shm step "sequences on tmpfs" tests_named agrees "${linux_tests[@]}"
     LINUX_SEEDS=100000..$(amount 105000 100500) step "sequences on a disk, and the model alone" "${linux_tests[@]}"
@@ -135,7 +125,7 @@ part_libraries() {
     need python3 gcc strace libraft-dev:/usr/include/raft.h "$etcd_in_go"
     need_go
     need_from_pip PySyncObj==0.3.17
-    step "bugs without the simulator" tests_named libraries:: cargo test --locked --test programs -- --ignored
+    step "bugs without the simulator" tests_named libraries:: cargo_shared test --test programs -- --ignored
 }
 
 part_compat() {

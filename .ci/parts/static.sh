@@ -15,9 +15,8 @@ part_lints() {
         --package={wavetank-openraft-tokio,openraft-inventory}
     # This also fails if a file that the targets include by its path has moved.
     step "formatting of the fuzz targets" cargo fmt --check --manifest-path quality/fuzz/Cargo.toml
-    # The sources of `unit-tests` are checked in their own packages.
     step "Rust, with the benchmarks" \
-        cargo clippy --keep-going --workspace --exclude unit-tests "${all_targets[@]}" \
+        cargo clippy --keep-going --workspace "${all_targets[@]}" \
         --features "$features" --locked -- -D warnings
     step "Rust, as a user's test compiles it" env RUSTFLAGS= \
         cargo clippy --package wavetank --lib --no-default-features --locked -- -D warnings

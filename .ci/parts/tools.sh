@@ -52,54 +52,35 @@ tests_named() {
 
 # ---- Builds
 #
-# Cargo compiles the simulator again for other features or flags. All per-commit tests share the build
-# of plain `cargo test`. Other parts also use plain `--release`, and `cargo_wide`.
+# Cargo compiles the simulator again for other features or flags. So there are four builds: that of the README's
+# commands, `cargo_shared`, `cargo_wide` and `--release`.
 
 features=wavetank/raft-rs,wavetank/proptest,wavetank-kv/mistakes
-# What plain `cargo test` leaves out. The benchmarks are only compiled, by the lints.
-other_packages=(
-    wavetank-raft-rs wavetank-tokio on-tonic wavetank-driver wavetank-kv
-    power-loss compat doctests mutants mistakes
-)
+# Plain `cargo test` has tested the first three. The others are slow to compile, and are tested at a push.
+not_shared=(simulation wavetank-raft wavetank-raft-types wavetank-kv wavetank-driver wavetank-benches wavetank-raft-rs)
 
-# A subcommand of Cargo for these packages and wavetank, with all features.
+# A subcommand of Cargo for the packages that are tested at each commit.
+cargo_shared() {
+    cargo "$1" --locked --workspace "${not_shared[@]/#/--exclude=}" "${@:2}"
+}
+
+# A subcommand of Cargo for all packages, with all features.
 cargo_wide() {
-    cargo "$1" --locked --package={wavetank,features} "${other_packages[@]/#/--package=}" \
-        --features "$features" "${@:2}"
+    cargo "$1" --locked --workspace --features "$features" "${@:2}"
 }
 
-# Builds target/debug/wavetank.
+# Builds target/debug/wavetank. Because a test is named, it has the features of the tests, and shares their build.
 build_command() {
-    cargo build --locked --bin wavetank
+    cargo_shared build --bin wavetank --test tidy
 }
 
-# Prints the file of wavetank's library in the build with these arguments of Cargo.
-library_of() {
+# Prints the file of the engine's library in the build with these arguments of Cargo.
+engine_of() {
     cargo "$@" --locked --message-format json-render-diagnostics | python3 -c '
 import json, sys
 built = [line for line in map(json.loads, sys.stdin) if line["reason"] == "compiler-artifact"]
-[library] = [it for it in built if it["target"]["name"] == "wavetank" and not it["executable"]]
+[library] = [it for it in built if it["target"]["name"] == "wavetank_engine"]
 print(library["filenames"][0])
-'
-}
-
-# Compiles the tests that these arguments select, and fails unless they share the build of the command.
-compile_tests() {
-    local of_command of_tests
-    of_command=$(library_of build --bin wavetank)
-    of_tests=$(library_of test --no-run "$@")
-    [[ $of_command != "$of_tests" ]] || return 0
-    echo "error: these tests compile wavetank again, because they add a feature to one of its dependencies." >&2
-    echo "Find it with \`cargo tree --format '{p} {f}'\`, and add it to quality/features/Cargo.toml" >&2
-    return 1
-}
-
-# Fails unless Cargo has already built everything for these arguments.
-compiles_nothing() {
-    cargo "$@" --locked --message-format json | python3 -c '
-import json, sys
-stale = [line["target"]["name"] for line in map(json.loads, sys.stdin) if line.get("fresh") is False]
-sys.exit(f"error: {stale} compiled again. Add the features that differ to quality/features" if stale else 0)
 '
 }
 
@@ -114,17 +95,6 @@ write_profile() {
 test_examples() {
     write_profile
     (cd examples && PROPTEST_RNG_SEED=1 cargo --config "$profile" test --locked "$@")
-}
-
-# Prints `--test=NAME` for each test program of these packages.
-test_programs_of() {
-    cargo metadata --format-version 1 --no-deps --locked | python3 -c '
-import json, sys
-for package in json.load(sys.stdin)["packages"]:
-    for target in package["targets"]:
-        if package["name"] in sys.argv and target["kind"] == ["test"]:
-            print("--test=" + target["name"])
-' "$@"
 }
 
 # Tests these examples with their bugs, and without.

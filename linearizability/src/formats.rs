@@ -1,12 +1,16 @@
 //! Reads and writes history files. The supported formats are Jepsen histories, JSON lines, and
 //! reports from etcd's robustness tests.
 
+#[cfg(feature = "formats")]
 mod words;
 mod order;
 mod json;
+#[cfg(feature = "formats")]
 mod edn;
+#[cfg(feature = "formats")]
 pub mod jepsen;
 pub mod json_lines;
+#[cfg(feature = "formats")]
 pub mod etcd;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -198,7 +198,7 @@ pub struct Note {
 
 /// The number of operations with each outcome.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[cfg_attr(feature = "formats", derive(serde::Serialize))]
+#[cfg_attr(feature = "json-lines", derive(serde::Serialize))]
 pub struct OutcomeCounts {
     /// The number of operations that returned a response.
     pub completed: u64,
@@ -382,7 +382,7 @@ impl<I, O> History<I, O> {
     }
 
     /// The same history with other inputs and outputs.
-    #[cfg(feature = "formats")]
+    #[cfg(feature = "json-lines")]
     pub(crate) fn map<J, P>(self, input: impl Fn(I) -> J, output: impl Fn(O) -> P) -> History<J, P> {
         let Self { events, operations, open, notes } = self;
         let operations = operations.into_iter().map(|operation| operation.map(&input, &output));
@@ -390,7 +390,7 @@ impl<I, O> History<I, O> {
     }
 
     /// The same history, in which each operation has a client of its own.
-    #[cfg(feature = "formats")]
+    #[cfg(feature = "json-lines")]
     pub(crate) fn with_separate_clients(mut self) -> Self {
         for operation in &mut self.operations {
             operation.client = ClientId(operation.id.0);

@@ -38,7 +38,7 @@ pub fn judge_until(
 /// # Errors
 /// Returns the same errors as `json_lines::read`. Also returns an error for the first response
 /// whose type does not match its request.
-#[cfg(feature = "formats")]
+#[cfg(feature = "json-lines")]
 pub fn read(text: &str) -> Result<History<Command, Reply>, crate::formats::ReadError> {
     crate::formats::json_lines::read_answers(text, Command::can_have)
 }
@@ -47,7 +47,7 @@ pub fn read(text: &str) -> Result<History<Command, Reply>, crate::formats::ReadE
 ///
 /// # Errors
 /// Returns the same errors as [`read`].
-#[cfg(feature = "formats")]
+#[cfg(feature = "json-lines")]
 pub fn read_all(text: &str) -> Result<crate::formats::Recording<Command, Reply>, crate::formats::ReadError> {
     crate::formats::json_lines::read_all(text, Command::can_have)
 }

@@ -113,7 +113,7 @@ pub mod specifications;
 pub mod verdict;
 mod states;
 pub mod oracle;
-#[cfg(feature = "formats")]
+#[cfg(feature = "json-lines")]
 pub mod formats;
 mod sets;
 mod model;
@@ -130,7 +130,7 @@ mod core_operations;
 mod story;
 mod check;
 pub mod key_value;
-#[cfg(feature = "formats")]
+#[cfg(feature = "json-lines")]
 pub mod of_strings;
 pub mod hints;
 pub mod online;

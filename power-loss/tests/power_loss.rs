@@ -1,7 +1,7 @@
 //! The disks behave like a real file system until their power fails, and then keep what the manual
 //! pages promise. Stores that rely on more are found.
 //!
-//! All tests here but one need FUSE, and fail without it.
+//! All tests here but one need FUSE, and run only with `--include-ignored`.
 
 #[path = "power_loss/like_a_real_one.rs"]
 mod like_a_real_one;
@@ -40,6 +40,7 @@ fn sync(path: &Path) {
 }
 
 #[test]
+#[ignore = "needs FUSE"]
 fn a_power_loss_counts_the_pages_that_it_takes() {
     let disks = mount("pages", 0);
     let mut seen = BTreeSet::new();
@@ -59,6 +60,7 @@ fn a_power_loss_counts_the_pages_that_it_takes() {
 }
 
 #[test]
+#[ignore = "needs FUSE"]
 fn names_are_durable_after_a_sync_of_their_folder() {
     let disks = mount("names", 0);
     let mut survived = [0, 0];
@@ -101,6 +103,7 @@ fn names_are_durable_after_a_sync_of_their_folder() {
 }
 
 #[test]
+#[ignore = "needs FUSE"]
 fn after_a_failed_sync_the_next_one_succeeds_and_writes_nothing() {
     let disks = mount("failed-sync", 0);
     let mut found = BTreeSet::new();
@@ -140,6 +143,7 @@ fn after_a_failed_sync_the_next_one_succeeds_and_writes_nothing() {
 
 /// Logs are truncated when they are opened, and often to the length that they have.
 #[test]
+#[ignore = "needs FUSE"]
 fn a_failed_sync_takes_nothing_that_was_durable() {
     let disks = mount("truncated", 0);
     for length in [5_000, 4_500, 300] {
@@ -161,6 +165,7 @@ fn a_failed_sync_takes_nothing_that_was_durable() {
 
 /// fsync(2): all descriptors that were open hear of an error, each of them once.
 #[test]
+#[ignore = "needs FUSE"]
 fn every_open_descriptor_hears_of_a_failed_sync() {
     let disks = mount("descriptors", 0);
     let path = disks.folder("a").unwrap().join("file");
@@ -180,6 +185,7 @@ fn every_open_descriptor_hears_of_a_failed_sync() {
 
 /// fsync(2): a sync also writes the metadata.
 #[test]
+#[ignore = "needs FUSE"]
 fn times_survive() {
     let disks = mount("times", 0);
     let folder = disks.folder("a").unwrap();
@@ -200,6 +206,7 @@ fn times_survive() {
 }
 
 #[test]
+#[ignore = "needs FUSE"]
 fn a_folder_is_used_once() {
     let disks = mount("used-once", 0);
     let path = disks.folder("a").unwrap().join("file");
@@ -210,6 +217,7 @@ fn a_folder_is_used_once() {
 }
 
 #[test]
+#[ignore = "needs FUSE"]
 fn a_full_disk_takes_writes_only_where_space_is_reserved() {
     let disks = mount("full", 0);
     let folder = disks.folder("a").unwrap();
@@ -234,6 +242,7 @@ fn a_full_disk_takes_writes_only_where_space_is_reserved() {
 }
 
 #[test]
+#[ignore = "needs FUSE"]
 fn disks_have_the_faults_of_simulated_ones() {
     let disks = mount("faults", 0);
     let path = disks.folder("a").unwrap().join("file");
@@ -253,6 +262,7 @@ fn disks_have_the_faults_of_simulated_ones() {
 
 /// Not every store writes with `write`, and not every one is written in Rust.
 #[test]
+#[ignore = "needs FUSE"]
 fn memory_maps_and_locks_work() {
     let script = r#"
 import fcntl, mmap, os, sys
@@ -286,6 +296,7 @@ with open("map", "w+b") as file:
 
 /// What the kernel remembers of a file must not outlive a power loss, nor what a process has open.
 #[test]
+#[ignore = "needs FUSE"]
 fn no_stale_data_appears_after_a_power_loss() {
     let disks = mount("before", 0);
     for _ in 0..20 {
@@ -309,6 +320,7 @@ fn no_stale_data_appears_after_a_power_loss() {
 const LEAVES_MOUNT: &str = "POWER_LOSS_TEST_LEAVES_MOUNT";
 
 #[test]
+#[ignore = "needs FUSE"]
 fn a_killed_test_leaves_no_mount_behind() {
     // The list of mounts has octal digits for spaces.
     let is_mounted = || fs::read_to_string("/proc/self/mounts").unwrap().contains("power\\040loss,\\040left");

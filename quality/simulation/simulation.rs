@@ -1,7 +1,7 @@
 //! Tests `raft-core` in the simulator, in the same way as you would test your own Raft.
 //!
 //! Run these tests with `cargo test --test simulation`. They take turns, and those after a failure
-//! are skipped, so that one bug gives one report.
+//! fail without running, so that one bug gives one report.
 
 mod support;
 
@@ -9,7 +9,7 @@ use proptest::{prelude::*, test_runner::RngSeed};
 use support::{Turn, assert_rich};
 use wavetank::{Harness, strategies};
 
-/// For your own Raft, write `Harness::adapter::<MyRaft>()`. This one is already compiled into the simulator.
+/// For your own Raft, write `Harness::adapter::<MyRaft>()`. This one comes with wavetank.
 fn harness() -> Harness {
     Harness::named("raft-core")
 }
@@ -18,7 +18,7 @@ fn harness() -> Harness {
 /// `WAVETANK_SEED=32` replays one seed with its trace, and `WAVETANK_SEEDS=10000` runs more seeds.
 #[test]
 fn random_histories() {
-    let Some(_turn) = Turn::take() else { return };
+    let _turn = Turn::take();
     let summary = harness().seeds(0..100).run();
     assert_rich(&summary);
 }
@@ -26,7 +26,7 @@ fn random_histories() {
 /// A seed always produces the same run.
 #[test]
 fn replay_of_one_seed() {
-    let Some(_turn) = Turn::take() else { return };
+    let _turn = Turn::take();
     let first = harness().replay(17);
     let second = harness().replay(17);
     assert!(first.trace() == second.trace(), "seed 17 produced two different traces");
@@ -35,7 +35,7 @@ fn replay_of_one_seed() {
 /// proptest generates scripts of elections, requests, lost messages, partitions and crashes.
 #[test]
 fn scripts_from_proptest() {
-    let Some(_turn) = Turn::take() else { return };
+    let _turn = Turn::take();
     let config = ProptestConfig {
         cases: 100,
         rng_seed: RngSeed::Fixed(1),
@@ -50,7 +50,7 @@ fn scripts_from_proptest() {
 /// The exam has a scripted test for each bug that is known from other Rafts.
 #[test]
 fn the_exam() {
-    let Some(_turn) = Turn::take() else { return };
+    let _turn = Turn::take();
     harness().quiet().exam();
 }
 
@@ -58,6 +58,6 @@ fn the_exam() {
 /// new and changed traces.
 #[test]
 fn traces_of_scenarios() {
-    let Some(_turn) = Turn::take() else { return };
+    let _turn = Turn::take();
     wavetank::assert_golden_traces!(harness(), "../../scenarios", compact);
 }

@@ -33,6 +33,4 @@ pub use cluster::{action, event, implementation};
 pub use environment::{choices, client, clock, disk, kv, network, time};
 pub use failure::{explain, shrink, story};
 pub use limits::{memory, stopwatch};
-#[cfg(feature = "proptest")]
-pub use random::strategies;
 pub use random::{explore, fault_injector, model, run, swarm, trial};

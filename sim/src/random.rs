@@ -6,8 +6,6 @@
 //! - [`trial`]: detects which features an implementation supports.
 
 pub mod explore;
-#[cfg(feature = "proptest")]
-pub mod strategies;
 
 pub use wavetank_engine::cluster::trial;
 pub use wavetank_runs::random::{fault_injector, model, run, swarm};

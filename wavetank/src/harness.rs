@@ -177,7 +177,7 @@ mod notes;
 mod details;
 mod failure;
 mod reduce;
-mod exploration;
+pub(crate) mod exploration;
 mod skipped;
 mod compact;
 mod run;
@@ -274,6 +274,8 @@ pub struct Harness {
     is_quiet: bool,
     /// Whether a failure is returned to the caller, which may not want it printed.
     expects_failure: bool,
+    /// Whether a search that passes ends with the summary of `wavetank explore`, in which nothing idle is an error.
+    prints_overview: bool,
 }
 
 /// For implementations that block on their disk: keeps disk latencies at 3 ms or below, unless the
@@ -396,6 +398,7 @@ impl Harness {
             known_failures: None,
             is_quiet: false,
             expects_failure: false,
+            prints_overview: false,
         }
     }
 

@@ -8,6 +8,7 @@ pub use crate::{
         saved::SavedRun,
         scenario::files_in,
     },
+    harness::exploration::explore,
     known::rewrite_known_failures,
     minimize::{Found, find, minimize_as_usual},
     model_check::{continue_search, search},

@@ -51,6 +51,7 @@
 mod cargo;
 mod shell;
 mod exact_seed;
+mod figures;
 mod precondition;
 mod service_report;
 mod run_summary;

@@ -94,11 +94,13 @@ impl ShrunkFailure {
     }
 
     /// A line for each other failure that shrinking has met.
+    #[cfg(feature = "cli")]
     pub(crate) fn other_failures(&self) -> Vec<String> {
         self.other_failures_among(|_| true)
     }
 
     /// The same for some failures only.
+    #[cfg(feature = "cli")]
     pub(crate) fn other_failures_among(&self, is_wanted: impl Fn(&Signature) -> bool) -> Vec<String> {
         let violations = self.others.iter().map(|other| &other.violation);
         violations.filter(|other| is_wanted(&Signature::of(other))).map(other_failure).collect()

@@ -10,6 +10,7 @@
 )]
 
 pub(crate) mod gaps;
+pub(crate) mod overview;
 mod earlier;
 pub(crate) mod groups;
 pub(crate) mod seeds;

@@ -18,11 +18,11 @@
 //! wavetank also shrinks the first failure with its own shrinker and saves it as a scenario file.
 //! While proptest continues shrinking, later failures of the same check report that scenario.
 
+mod options;
+
 use std::{fmt, num::NonZeroUsize};
 
 use proptest::{collection::vec, prelude::*, sample::subsequence};
-pub use wavetank_sim::strategies::{run_options, run_options_for};
-
 use wavetank_sim::{
     environment::{
         disk::{Fate, Fates},
@@ -36,6 +36,7 @@ use crate::{
     harness::{Harness, Playable},
     play::Skipping,
 };
+pub use options::{run_options, run_options_for};
 
 /// A script that was generated without knowledge of the cluster's state. [`Harness::play`] skips
 /// any steps that cannot be executed, so every generated script can run on every implementation.

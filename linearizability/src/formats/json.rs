@@ -11,6 +11,7 @@ use serde_json::{Deserializer, value::RawValue};
 use super::{CUT_OFF, Contents, ReadError, ReadProblem, UNCLOSED, shown};
 
 /// An object of JSON.
+#[cfg(feature = "formats")]
 pub(super) type Object = serde_json::Map<String, serde_json::Value>;
 
 /// Collects the text of each value. It keeps those before an error, since a file may be cut off.
@@ -57,6 +58,7 @@ pub(super) fn is_json(text: &str) -> bool {
     from_first_value(text).strip_prefix('{').is_some_and(|object| object.trim_start().starts_with('"'))
 }
 
+#[cfg(feature = "formats")]
 pub(super) fn first_object(text: &str) -> Option<Object> {
     take_object(&mut from_first_value(text)).ok()
 }
@@ -152,6 +154,7 @@ fn is_unfinished(value: &str) -> bool {
 }
 
 /// Reads the object with which a text begins.
+#[cfg(feature = "formats")]
 pub(super) fn take_object(rest: &mut &str) -> Result<Object, ReadProblem> {
     let mut objects = Deserializer::from_str(rest).into_iter();
     match objects.next() {

@@ -195,6 +195,7 @@ impl<I, O> Recording<I, O> {
     }
 
     /// The same recording, sorted by time if the file has another order than correct recordings.
+    #[cfg(feature = "formats")]
     pub(super) fn put_in_order(self) -> Result<Self, ReadError> {
         if USUAL_DISORDER_NS < self.disorder_ns { self.by_time() } else { Ok(self) }
     }

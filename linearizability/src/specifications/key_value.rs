@@ -12,8 +12,8 @@ use crate::{
 
 /// An operation on the map.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[cfg_attr(feature = "formats", derive(serde::Serialize, serde::Deserialize))]
-#[cfg_attr(feature = "formats", serde(rename_all = "snake_case", deny_unknown_fields))]
+#[cfg_attr(feature = "json-lines", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "json-lines", serde(rename_all = "snake_case", deny_unknown_fields))]
 pub enum Command {
     /// Reads a key.
     Get {
@@ -32,7 +32,7 @@ pub enum Command {
         /// The key to compare and write.
         key: String,
         /// The expected value, or `None` if the key must not exist.
-        #[cfg_attr(feature = "formats", serde(deserialize_with = "said"))]
+        #[cfg_attr(feature = "json-lines", serde(deserialize_with = "said"))]
         expected: Option<String>,
         /// The new value of the key.
         value: String,
@@ -63,8 +63,8 @@ pub enum Command {
 
 /// The response to a map operation.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[cfg_attr(feature = "formats", derive(serde::Serialize, serde::Deserialize))]
-#[cfg_attr(feature = "formats", serde(rename_all = "snake_case", deny_unknown_fields))]
+#[cfg_attr(feature = "json-lines", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "json-lines", serde(rename_all = "snake_case", deny_unknown_fields))]
 pub enum Reply {
     /// The response to a get: the value of the key, or `None` if the key does not exist.
     Value(Option<String>),
@@ -75,7 +75,7 @@ pub enum Reply {
         /// Whether the key had the expected value and was therefore written.
         ok: bool,
         /// The value that the operation found.
-        #[cfg_attr(feature = "formats", serde(deserialize_with = "said"))]
+        #[cfg_attr(feature = "json-lines", serde(deserialize_with = "said"))]
         actual: Option<String>,
     },
     /// The response to a failed compare-and-set, used when the history does not record the value
@@ -138,7 +138,7 @@ impl fmt::Display for Reply {
 }
 
 /// Reads a value or `null`. A missing field is an error, because it could mean either.
-#[cfg(feature = "formats")]
+#[cfg(feature = "json-lines")]
 fn said<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Option<String>, D::Error> {
     serde::Deserialize::deserialize(deserializer)
 }

@@ -11,8 +11,8 @@ use crate::specification::{Keys, Outcomes, Specification};
 
 /// An operation on a lock.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-#[cfg_attr(feature = "formats", derive(serde::Serialize, serde::Deserialize))]
-#[cfg_attr(feature = "formats", serde(rename_all = "snake_case"))]
+#[cfg_attr(feature = "json-lines", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "json-lines", serde(rename_all = "snake_case"))]
 pub enum Input<K> {
     /// Acquires a lock.
     Acquire(K),
@@ -34,8 +34,8 @@ pub enum Input<K> {
 
 /// The response to a lock operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-#[cfg_attr(feature = "formats", derive(serde::Serialize, serde::Deserialize))]
-#[cfg_attr(feature = "formats", serde(rename_all = "snake_case"))]
+#[cfg_attr(feature = "json-lines", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "json-lines", serde(rename_all = "snake_case"))]
 pub enum Output {
     /// The client acquired the lock.
     Acquired {

@@ -11,8 +11,8 @@ use crate::{
 
 /// An operation on a queue.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-#[cfg_attr(feature = "formats", derive(serde::Serialize, serde::Deserialize))]
-#[cfg_attr(feature = "formats", serde(rename_all = "snake_case"))]
+#[cfg_attr(feature = "json-lines", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "json-lines", serde(rename_all = "snake_case"))]
 pub enum Input<K, T> {
     /// Adds an element to the back of the queue.
     Enqueue(K, T),
@@ -22,8 +22,8 @@ pub enum Input<K, T> {
 
 /// The response to a queue operation.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-#[cfg_attr(feature = "formats", derive(serde::Serialize, serde::Deserialize))]
-#[cfg_attr(feature = "formats", serde(rename_all = "snake_case"))]
+#[cfg_attr(feature = "json-lines", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "json-lines", serde(rename_all = "snake_case"))]
 pub enum Output<T> {
     /// The response to an enqueue.
     Enqueued,

@@ -13,8 +13,8 @@ use crate::{
 
 /// An operation on the set.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-#[cfg_attr(feature = "formats", derive(serde::Serialize, serde::Deserialize))]
-#[cfg_attr(feature = "formats", serde(rename_all = "snake_case"))]
+#[cfg_attr(feature = "json-lines", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "json-lines", serde(rename_all = "snake_case"))]
 pub enum Input<T> {
     /// Adds an element.
     Add(T),
@@ -28,9 +28,9 @@ pub enum Input<T> {
 
 /// The response to a set operation.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-#[cfg_attr(feature = "formats", derive(serde::Serialize, serde::Deserialize))]
-#[cfg_attr(feature = "formats", serde(rename_all = "snake_case"))]
-#[cfg_attr(feature = "formats", serde(bound(deserialize = "T: serde::Deserialize<'de>")))]
+#[cfg_attr(feature = "json-lines", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "json-lines", serde(rename_all = "snake_case"))]
+#[cfg_attr(feature = "json-lines", serde(bound(deserialize = "T: serde::Deserialize<'de>")))]
 pub enum Output<T: Ord> {
     /// The response to an add or a remove.
     Done,
@@ -39,12 +39,12 @@ pub enum Output<T: Ord> {
     /// The element is not in the set.
     Absent,
     /// All elements in the set.
-    Elements(#[cfg_attr(feature = "formats", serde(deserialize_with = "each_once"))] BTreeSet<T>),
+    Elements(#[cfg_attr(feature = "json-lines", serde(deserialize_with = "each_once"))] BTreeSet<T>),
 }
 
 /// Reads the elements of a set. A repeated one is refused, because dropping it would hide a
 /// violation. [`read_set`](crate::of_strings::read_set) keeps it, for strings.
-#[cfg(feature = "formats")]
+#[cfg(feature = "json-lines")]
 fn each_once<'de, D, T>(deserializer: D) -> Result<BTreeSet<T>, D::Error>
 where
     D: serde::Deserializer<'de>,

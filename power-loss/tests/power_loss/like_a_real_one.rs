@@ -88,6 +88,7 @@ fn tree(folder: &Path) -> BTreeMap<String, (u32, u64, Vec<u8>)> {
 }
 
 #[test]
+#[ignore = "needs FUSE"]
 fn operations_have_the_results_of_a_real_file_system() {
     let disks = mount("like-a-real-one", 0);
     let (mut succeeded, mut failed) = ([0; 21], [0; 21]);

@@ -21,6 +21,7 @@ fn mistake(result: Result<Report, Failure>) -> String {
 }
 
 #[test]
+#[ignore = "needs FUSE"]
 fn a_broken_store_is_not_reported_as_data_loss() {
     let refused = |_: &mut Files, _: &str, _: &[u8]| Err::<(), _>("the table is missing");
     let other = |store: &mut Files, key: &str| store.read(&key.replace("key", "other"));
@@ -43,6 +44,7 @@ fn a_broken_store_is_not_reported_as_data_loss() {
 }
 
 #[test]
+#[ignore = "needs FUSE"]
 fn a_test_on_another_thread_is_refused() {
     let run = || PowerLoss::new(Files::open, Files::replace_and_sync, Files::read).try_run();
     let unnamed = thread::spawn(run).join().unwrap();
@@ -70,6 +72,7 @@ thread_local! {
 
 /// Another process, which holds the test's pipes and would outlive the store, ends with it.
 #[test]
+#[ignore = "needs FUSE"]
 fn leftover_subprocesses_of_the_store_do_not_block_the_test() {
     let open = |folder: &Path| {
         AT_EXIT.set(Some(Hangs));
@@ -88,6 +91,7 @@ fn again(test: &str, variable: &str, value: &str) -> Output {
 }
 
 #[test]
+#[ignore = "needs FUSE"]
 fn a_seed_is_repeated_with_other_power_losses() {
     let output = again("stores::a_log_passes_if_it_is_synced", "WAVETANK_SEED", "1");
     let told = String::from_utf8_lossy(&output.stdout);
@@ -95,6 +99,7 @@ fn a_seed_is_repeated_with_other_power_losses() {
 }
 
 #[test]
+#[ignore = "needs FUSE"]
 fn only_a_missing_fuse_leaves_a_store_untested() {
     let file = Path::new(env!("CARGO_TARGET_TMPDIR")).join("a-file");
     fs::write(&file, "").unwrap();

@@ -87,12 +87,14 @@ impl<const REMOVES_FIRST: bool> Storage for Entries<REMOVES_FIRST> {
 }
 
 #[test]
+#[ignore = "needs FUSE"]
 fn a_log_store_that_removes_old_entries_first_passes() {
     let result = tried(&PowerLoss::storage::<Entries<true>>().power_losses(80));
     result.unwrap_or_else(|damaged| panic!("{damaged}"));
 }
 
 #[test]
+#[ignore = "needs FUSE"]
 fn a_log_store_that_mixes_old_and_new_entries_is_found() {
     let found = tried(&PowerLoss::storage::<Entries<false>>().power_losses(2_000));
     found.expect_err("a new entry stands before an old one");

@@ -58,12 +58,14 @@ impl Implementation for Several {
 }
 
 #[test]
+#[ignore = "needs FUSE"]
 fn any_text_is_compared_as_it_is() {
     let result = tried(&PowerLoss::of(Several { is_atomic: true }).power_losses(3));
     result.unwrap_or_else(|damaged| panic!("{}", damaged.problem));
 }
 
 #[test]
+#[ignore = "needs FUSE"]
 fn a_write_that_is_there_in_part_is_found() {
     let found = tried(&PowerLoss::of(Several { is_atomic: false }));
     let damaged = found.expect_err("the items are written one by one");

@@ -55,6 +55,7 @@ impl Files {
 }
 
 #[test]
+#[ignore = "needs FUSE"]
 fn a_store_that_syncs_file_and_folder_passes() {
     let test = PowerLoss::new(Files::open, Files::replace_and_sync, Files::read).power_losses(80);
     let test = test.fault(Fault::Crash).fault(Fault::FullDisk);
@@ -64,6 +65,7 @@ fn a_store_that_syncs_file_and_folder_passes() {
 }
 
 #[test]
+#[ignore = "needs FUSE"]
 fn a_store_that_forgets_the_folder_is_found() {
     let found = tried(&PowerLoss::new(Files::open, Files::replace, Files::read));
     let damaged = found.expect_err("the folder was not synced");
@@ -73,6 +75,7 @@ fn a_store_that_forgets_the_folder_is_found() {
 /// The folder of a log is synced after the first record, if at all: ext4 writes all names with each
 /// sync.
 #[test]
+#[ignore = "needs FUSE"]
 fn a_log_whose_name_is_not_synced_passes_on_ext4() {
     let open = |folder: &Path| Log::open(folder, false, true);
     let test = PowerLoss::new(open, Log::write, Log::read).file_system(FileSystem::Ext4).power_losses(80);
@@ -81,6 +84,7 @@ fn a_log_whose_name_is_not_synced_passes_on_ext4() {
 }
 
 #[test]
+#[ignore = "needs FUSE"]
 fn a_log_whose_name_is_not_synced_is_found() {
     let test = PowerLoss::new(|folder| Log::open(folder, false, true), Log::write, Log::read);
     let found = tried(&test);
@@ -89,6 +93,7 @@ fn a_log_whose_name_is_not_synced_is_found() {
 }
 
 #[test]
+#[ignore = "needs FUSE"]
 fn a_value_that_is_replaced_in_place_is_torn() {
     let test = PowerLoss::new(Files::open, Files::overwrite, Files::read).variable("CARGO_PKG_NAME");
     let found = tried(&test);
@@ -168,6 +173,7 @@ fn log(is_synced: bool) -> PowerLoss {
 }
 
 #[test]
+#[ignore = "needs FUSE"]
 fn a_log_passes_if_it_is_synced() {
     log(true).power_losses(80).run();
     // Without FUSE, `run` returns too.
@@ -175,6 +181,7 @@ fn a_log_passes_if_it_is_synced() {
 }
 
 #[test]
+#[ignore = "needs FUSE"]
 fn a_log_is_found_if_it_is_not_synced() {
     let found = tried(&log(false));
     let damaged = found.expect_err("it is never synced");
@@ -184,6 +191,7 @@ fn a_log_is_found_if_it_is_not_synced() {
 /// Each record has whole pages: the key, a line end, the value, and zeros. It trusts the length of
 /// the log: no page of it can be without data.
 #[test]
+#[ignore = "needs FUSE"]
 fn a_log_that_trusts_its_length_is_found_on_ext4() {
     const RECORD: usize = 4 * 4096;
     let open = |folder: &Path| {
@@ -218,6 +226,7 @@ fn a_log_that_trusts_its_length_is_found_on_ext4() {
 }
 
 #[test]
+#[ignore = "needs FUSE"]
 fn a_log_that_goes_on_after_a_failed_sync_is_found() {
     let found = tried(&log(true).fault(Fault::FailedSync).power_losses(2_000));
     let damaged = found.expect_err("later records stand behind a hole");
@@ -226,6 +235,7 @@ fn a_log_that_goes_on_after_a_failed_sync_is_found() {
 
 /// The record is only in memory. The next process reads it there, syncs, and reports it.
 #[test]
+#[ignore = "needs FUSE"]
 fn a_log_that_trusts_what_it_reads_after_a_failed_sync_is_found() {
     let test = PowerLoss::new(|folder| Log::open(folder, true, true), Log::write_or_halt, Log::read);
     let found = tried(&test.fault(Fault::FailedSync).power_losses(2_000));
@@ -237,6 +247,7 @@ fn a_log_that_trusts_what_it_reads_after_a_failed_sync_is_found() {
 }
 
 #[test]
+#[ignore = "needs FUSE"]
 fn a_log_that_halts_after_a_failed_sync_and_writes_again_what_it_reads_passes() {
     let open = |folder: &Path| {
         let path = folder.join("log");
@@ -254,6 +265,7 @@ fn a_log_that_halts_after_a_failed_sync_and_writes_again_what_it_reads_passes() 
 
 /// What is written after the disk has room again stands behind the first part of a record.
 #[test]
+#[ignore = "needs FUSE"]
 fn a_log_that_leaves_half_a_record_on_a_full_disk_is_found() {
     // Each record begins in one page and ends in another one.
     const MORE: [u8; 5_000] = [0; 5_000];
@@ -287,6 +299,7 @@ impl Marked {
 
 /// After a failed sync a store may refuse to open. If it opens, it has to hold everything.
 #[test]
+#[ignore = "needs FUSE"]
 fn only_a_store_that_does_not_open_may_say_that_it_is_damaged() {
     let open = |folder: &Path| Files::open(folder).map(Marked);
     let open_checked = move |folder: &Path| open(folder).and_then(|store| store.check().map(|()| store));

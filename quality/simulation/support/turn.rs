@@ -1,11 +1,11 @@
-//! Runs tests one at a time, in alphabetical order, and skips those after the first failure.
+//! Runs tests one at a time, in alphabetical order, and fails those after the first failure without running them.
 //!
 //! Most bugs fail several of the tests, and each test would shrink and print its own report. A test only
 //! waits for others that have started, so any of them can be filtered out, ignored or renamed.
 
 use std::{
     collections::BTreeSet,
-    io::{self, Write as _},
+    panic,
     sync::{
         Condvar, Mutex,
         atomic::{AtomicBool, Ordering},
@@ -28,19 +28,19 @@ pub(crate) struct Turn {
 }
 
 impl Turn {
-    /// Waits for the earlier tests. Returns `None` if one of them has failed.
+    /// Waits for the earlier tests. Fails this test if one of them has failed.
     #[expect(clippy::disallowed_methods, reason = "this orders tests, and affects no run")]
-    pub(crate) fn take() -> Option<Self> {
+    pub(crate) fn take() -> Self {
         let turn = Self { test: thread::current().name().unwrap_or_default().to_owned() };
         STARTED.lock().unwrap().insert(turn.test.clone());
         thread::sleep(HEAD_START);
         drop(TURN_ENDED.wait_while(STARTED.lock().unwrap(), |started| started.first() != Some(&turn.test)));
         if HAS_FAILED.load(Ordering::SeqCst) {
-            // A running test cannot become an ignored one. Unlike `eprintln!`, this is shown although it passes.
-            _ = writeln!(io::stderr(), "note: {} is skipped, because an earlier test has failed", turn.test);
-            return None;
+            eprintln!("not run, because an earlier test has failed");
+            // A running test cannot become an ignored one. Unlike `panic!`, this prints no backtrace.
+            panic::resume_unwind(Box::new(()));
         }
-        Some(turn)
+        turn
     }
 }
 

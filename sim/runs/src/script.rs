@@ -16,7 +16,7 @@
 //! `script/player/action.rs`, and a translation for `wavetank export`. A step that takes time or
 //! consists of several actions needs an arm in `Player::step` instead of an action. The tests
 //! require a scenario or test that uses the step, and a row in `docs/reference.md`, which
-//! `UPDATE_GOLDEN=1 cargo test --test tidy` generates.
+//! `UPDATE_GOLDEN=1 cargo test -p wavetank --test tidy` generates.
 //!
 //! To add a condition, add a variant to [`Condition`], evaluate it in `script/evaluation.rs`, and
 //! state what it must see in `script/sight.rs`.

@@ -44,10 +44,7 @@ fn built_in_with_cargo() -> Option<String> {
     if !env::current_dir().ok()?.starts_with(&workspace) {
         command += &format!(" --manifest-path {}", quoted(workspace.join("Cargo.toml").to_str()?));
     }
-    // Only the build of the whole workspace has this feature, from `quality/features`.
-    if !cfg!(feature = "proptest") {
-        command += " -p wavetank";
-    }
+    command += " -p wavetank";
     match env::current_exe().ok()?.parent()?.file_name()?.to_str()? {
         "debug" => (),
         "release" => command += " --release",

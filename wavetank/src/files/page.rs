@@ -66,6 +66,7 @@ pub(crate) struct Row<'a> {
 }
 
 /// One side of a comparison between two runs.
+#[cfg(feature = "cli")]
 #[derive(Debug)]
 pub(crate) struct Side<'a> {
     /// The run's title.
@@ -243,6 +244,7 @@ pub(crate) fn with_report(title: &str, report: &impl Serialize, rows: &[Row<'_>]
 }
 
 /// Renders two runs side by side as an HTML trace, starting at their first difference.
+#[cfg(feature = "cli")]
 pub(crate) fn side_by_side(title: &str, sides: &[Side<'_>; 2]) -> String {
     fill(title, &(), &sides.each_ref().map(DrawnRun::from))
 }

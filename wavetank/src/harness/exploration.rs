@@ -1,6 +1,6 @@
 //! Runs the seeds of a test, and turns the findings into a panic message or a summary.
 
-use std::{ops::Range, path::Path};
+use std::{ops::Range, path::Path, time::Duration};
 
 use wavetank_sim::{
     checking::{invariants, names},
@@ -17,6 +17,7 @@ use super::{Failure, Harness, Origin, Place, directions, notes::Pace};
 use crate::{
     determinism::Divergence,
     exam::{SearchOutcome, catalogue::Question},
+    figures,
     files::mistake,
     known::Gate,
     report::{self, Line},
@@ -24,6 +25,7 @@ use crate::{
         Findings, Observer, Search,
         gaps::{self, Gap, Reason},
         groups::{Group, Shrinking},
+        overview,
         seeds::{Enough, Runs, Seeds, Unrepeatable},
     },
     tested::Tested,
@@ -139,14 +141,14 @@ impl Harness {
             until: None,
             enough: Enough::Failure,
             prefers_short_terms: false,
-            may_double: true,
+            may_double: !self.prints_overview,
             samples_determinism: true,
         };
         let found = self.search(tested, gate, &[], Some(seeds), &place)?;
         let outcome = found.outcome();
         let objection = found.objection().map(|(_, reason)| reason);
         let Findings { runs, groups, warnings, blind_spots, gaps, known, doubts, .. } = found;
-        let Runs { summary, unrepeatable, .. } = runs.unwrap_or_default();
+        let Runs { summary, unrepeatable, wall, .. } = runs.unwrap_or_default();
         if let Some(unrepeatable) = unrepeatable {
             return Err(Failure::not_repeatable(unrepeatable));
         }
@@ -191,9 +193,31 @@ impl Harness {
         }
         warnings.iter().for_each(|warning| self.announce_lines(&warning.lines()));
         self.announce_evidence(&summary);
+        if self.prints_overview {
+            self.print_overview(&summary, &gaps, wall);
+            return Ok(summary);
+        }
         self.check_gaps(&summary, gaps)?;
         self.print_pass(&summary);
         Ok(summary)
+    }
+
+    /// Ends a search that has passed as `wavetank explore` does.
+    fn print_overview(&self, summary: &Summary, gaps: &[Gap], wall: Duration) {
+        let advice = overview::more_seeds(summary.runs());
+        let untested = overview::by_importance(gaps).into_iter().flatten();
+        let untested = Vec::from_iter(untested.map(|alike| alike.text(&advice)));
+        let mut lines = Vec::from_iter((!untested.is_empty()).then(|| Line::plain("not tested:")));
+        lines.extend(overview::untested(&Vec::from_iter(untested.iter().map(String::as_str))));
+
+        let (faults, checks) = (overview::effective_faults(summary), overview::exercised_checks(summary));
+        lines.push(Line::plain(format!("{faults}; {checks}")));
+        lines.push(Line::plain(overview::work(summary, wall)));
+        lines.extend(report::deviations(&*self.tested.program, summary).map(Line::plain));
+        let seeds = figures::count(summary.runs(), "seed");
+        let name = self.tested.name();
+        lines.push(Line::plain(format!("passed: {seeds} of {name}: {}", overview::outcomes(summary))));
+        lines.iter().for_each(|line| self.print_result(&line.to_string()));
     }
 
     fn print_pass(&self, summary: &Summary) {
@@ -283,4 +307,13 @@ impl Harness {
         };
         unknown.map(warning).collect()
     }
+}
+
+/// Runs the seeds of a harness, and prints the summary of `wavetank explore`. This needs no feature.
+///
+/// # Errors
+/// Returns the same errors as [`Harness::try_run`].
+#[track_caller]
+pub fn explore(harness: Harness) -> Result<Summary, Failure> {
+    Harness { prints_overview: true, ..harness }.test(Place::here(), None)
 }

@@ -1,7 +1,7 @@
 //! Tests that need a program which not every computer has.
 //!
 //! Rust cannot skip a test once it runs. So such a test is ignored, with the program as the reason,
-//! and `cargo test-more -- --ignored` runs it. Then it fails if the program is missing.
+//! and `cargo test -p wavetank -- --ignored` runs it. Then it fails if the program is missing.
 
 use std::{env, process::Command};
 

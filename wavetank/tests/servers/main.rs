@@ -1,8 +1,8 @@
 //! Runs real Go services and binaries through the command, and asserts on its JSON.
 //!
 //! ```text
-//! cargo test --test servers go::        # needs Go, or its path in GO
-//! cargo test --test servers binary::    # needs gcc with a static C library, and Python
+//! cargo test -p wavetank --test servers go::        # needs Go, or its path in GO
+//! cargo test -p wavetank --test servers binary::    # needs gcc with a static C library, and Python
 //! ```
 //!
 //! The tests in `nightly` take minutes, and some need the examples to be built.

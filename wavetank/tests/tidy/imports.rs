@@ -3,7 +3,7 @@
 use crate::tree::File;
 
 /// In these crates, an import names the module's real place, and no short path that `lib.rs` offers to users.
-const WITH_REAL_PATHS: [&str; 3] = ["sim/engine/src/", "sim/src/", "wavetank/src/"];
+const WITH_REAL_PATHS: [&str; 4] = ["sim/engine/src/", "sim/runs/src/", "sim/src/", "wavetank/src/"];
 
 pub(crate) fn out_of_order(files: &[File]) -> Vec<String> {
     let mut complaints = Vec::new();

@@ -58,16 +58,6 @@ fn every_member_inherits_the_lints() {
 }
 
 #[test]
-fn cargo_test_runs_all_tests_of_the_optimised_packages() {
-    assert_tidy(sources::forgotten_tests);
-}
-
-#[test]
-fn every_test_binary_runs() {
-    assert_tidy(sources::tests_that_never_run);
-}
-
-#[test]
 fn modules_are_in_reading_order() {
     assert_tidy(imports::out_of_order);
 }

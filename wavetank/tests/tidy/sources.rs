@@ -121,39 +121,6 @@ pub(crate) fn members_without_lints(files: &[File]) -> Vec<String> {
     without.map(|member| format!("{member}/Cargo.toml does not inherit the workspace's lints")).collect()
 }
 
-/// The package that compiles the tests of others. It has to list each of their test programs.
-const UNIT_TESTS: &str = "quality/unit-tests/Cargo.toml";
-
-pub(crate) fn forgotten_tests(files: &[File]) -> Vec<String> {
-    let manifest = files.iter().find(|file| file.path == UNIT_TESTS).expect("it is there");
-    let is_listed = |path: &str| manifest.text.contains(&format!("\"../../{path}\""));
-    let is_forgotten = |file: &&File| {
-        let Some((package, name)) = file.path.split_once("/tests/") else { return false };
-        let is_program = file.has_extension("rs") && (!name.contains('/') || name.ends_with("/main.rs"));
-        is_program && is_listed(&format!("{package}/src/lib.rs")) && !is_listed(&file.path)
-    };
-    files.iter().filter(is_forgotten).map(|file| format!("{UNIT_TESTS} lacks {}", file.path)).collect()
-}
-
-/// These test binaries need external data or compilers, so they have parts of CI to themselves.
-const WITH_OWN_PARTS: [&str; 2] = ["known_histories", "servers"];
-
-/// Finds the test binaries that neither `cargo test` nor `cargo test-more` runs.
-pub(crate) fn tests_that_never_run(files: &[File]) -> Vec<String> {
-    let config = files.iter().find(|file| file.path == ".cargo/config.toml").expect("it is there");
-    let selected = config.text.split("--test ").skip(1).filter_map(|rest| rest.split([' ', '"']).next());
-    let run = Vec::from_iter(selected.chain(WITH_OWN_PARTS));
-    let mut complaints = Vec::new();
-    for manifest in files.iter().filter(|file| file.path.ends_with("Cargo.toml")) {
-        let tables = manifest.text.split("\n[").filter_map(|table| table.strip_prefix("[test]]\nname = \""));
-        let left_out = tables.filter(|table| table.contains("\ntest = false"));
-        let names = left_out.filter_map(|table| table.split('"').next()).filter(|name| !run.contains(name));
-        complaints
-            .extend(names.map(|name| format!("{}: add {name} to the alias `test-more`", manifest.path)));
-    }
-    complaints
-}
-
 /// The members that a workspace's manifest lists.
 pub(crate) fn members(manifest: &str) -> Vec<&str> {
     let list = manifest.split_once("\nmembers = [").and_then(|(_, rest)| rest.split_once(']'));
@@ -173,31 +140,6 @@ mod tests {
         let clean = File::new("a/src/b.rs", "//! Page.\n#[expect(dead_code, reason = \"shown below\")]\n");
         let skipped = File::new("a/tests/b.rs", "#[ignore = \"needs node\"]\n");
         assert_eq!(leftovers(&[clean, skipped, File::new("notes.md", "todo!")]), [""; 0]);
-    }
-
-    #[test]
-    fn a_test_program_that_is_not_listed_is_found() {
-        let manifest =
-            || File::new(UNIT_TESTS, "path = \"../../a/src/lib.rs\"\npath = \"../../a/tests/b.rs\"");
-        for (path, complaints) in [
-            ("a/tests/b.rs", 0),
-            ("a/tests/b/part.rs", 0),
-            ("other/tests/c.rs", 0),
-            ("a/tests/c.rs", 1),
-            ("a/tests/c/main.rs", 1),
-        ] {
-            assert_eq!(forgotten_tests(&[manifest(), File::new(path, "")]).len(), complaints, "{path}");
-        }
-    }
-
-    #[test]
-    fn a_test_binary_that_never_runs_is_found() {
-        for (name, is_default, complaints) in [("ab", false, 0), ("a", true, 0), ("a", false, 1)] {
-            let config = File::new(".cargo/config.toml", "test-more = \"test --test ab\"");
-            let manifest =
-                File::new("Cargo.toml", &format!("\n[[test]]\nname = \"{name}\"\ntest = {is_default}"));
-            assert_eq!(tests_that_never_run(&[config, manifest]).len(), complaints, "{name}");
-        }
     }
 
     #[test]

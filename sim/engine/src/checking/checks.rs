@@ -21,7 +21,7 @@
 //! To write a custom check, implement [`Check`] and pass it to the simulator. To add a built-in
 //! check, implement `BuiltIn` in a new file next to the others, register it in [`built_in`], and
 //! add its name to [`names`]. To show that the check fires, add a Raft that violates the invariant
-//! to `wavetank/tests/seeds/broken.rs`. Then run `UPDATE_GOLDEN=1 cargo test --test tidy` to list
+//! to `wavetank/tests/seeds/broken.rs`. Then run `UPDATE_GOLDEN=1 cargo test -p wavetank --test tidy` to list
 //! the check in `docs/checks.md`.
 //!
 //! Checks only run in response to facts. To enforce a time limit, read [`ObservedServer::clock`]
@@ -277,7 +277,7 @@ impl Finding {
     /// Attributes the violation to a [rule](RULES), which an implementation may be allowed to break.
     #[must_use]
     pub fn breaks(self, rule: &str) -> Self {
-        debug_assert!(RULES.iter().any(|known| known.name == rule), "unknown rule {rule}");
+        assert!(RULES.iter().any(|known| known.name == rule), "unknown rule {rule}");
         self.about(|about| About { rule: Some(rule.to_owned()), ..about })
     }
 

@@ -11,7 +11,10 @@ use wavetank_sim::{
 use super::Exploration;
 use crate::{
     command::{findings::Item, implementations, invocation, render},
-    search::gaps::{self, AlikeGaps, Gap, Reason},
+    search::{
+        gaps::{self, AlikeGaps, Gap, Reason},
+        overview,
+    },
     tested::Tested,
 };
 
@@ -43,10 +46,7 @@ impl Gaps {
             _ if found.runs.is_interrupted => "this exploration was interrupted".to_owned(),
             _ if summary.passed == 0 => "no run has passed".to_owned(),
             None => "try a longer --until".to_owned(),
-            Some(_) => {
-                let seeds = summary.runs().saturating_mul(found.seeds_per_run);
-                format!("try --seeds {}", seeds.saturating_mul(10))
-            }
+            Some(_) => overview::more_seeds(summary.runs().saturating_mul(found.seeds_per_run)),
         };
         let mut listed = found.found.gaps.clone();
         let mut warnings = Vec::new();
@@ -98,8 +98,7 @@ impl Gaps {
             text: alike.text(&self.advice),
             details: alike.names.iter().filter_map(meaning).collect(),
         };
-        let (unplanned, others): (Vec<_>, Vec<_>) =
-            gaps::by_reason(&self.listed).into_iter().partition(AlikeGaps::is_unplanned);
+        let [others, unplanned] = overview::by_importance(&self.listed);
         let mut items = Vec::new();
         if self.is_cut_short {
             items.push(Item::from("whatever the failures hide: they ended most runs early".to_owned()));

@@ -1,6 +1,6 @@
 //! Turns the results of an exploration into findings, and prints them or a line of JSON.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::collections::BTreeMap;
 
 use wavetank_sim::{
     cluster::implementation::{Audit, Evidence},
@@ -25,7 +25,7 @@ use crate::{
     exam::SearchOutcome,
     known::Objection,
     report::{self, Line, Tone},
-    search::seeds::Runs,
+    search::{overview, seeds::Runs},
     warning::Warning,
 };
 
@@ -50,7 +50,7 @@ pub(super) fn print_json(found: &Exploration<'_>, failures: &[Reported<'_>], out
         .with("events", summary.events)
         // Explorations of earlier versions have none.
         .with_any("hash", (summary.hash.0 != 0).then(|| summary.hash.to_string()))
-        .with("virtual_seconds", render::seconds(virtual_time(summary)))
+        .with("virtual_seconds", render::seconds(overview::virtual_time(summary)))
         .with("wall_seconds", render::seconds(found.runs.wall))
         .with("implementation", implementation)
         .with("median", summary.median())
@@ -80,10 +80,6 @@ pub(super) fn print_json(found: &Exploration<'_>, failures: &[Reported<'_>], out
 
 fn reads_its_own_disks(found: &Exploration<'_>) -> bool {
     found.program().is_some_and(|program| matches!(program.audit(), Audit::ByItself))
-}
-
-fn virtual_time(summary: &Summary) -> Duration {
-    Duration::from_nanos(u64::try_from(summary.virtual_nanoseconds).unwrap_or(u64::MAX))
 }
 
 pub(in crate::command) fn findings(found: &Exploration<'_>, failures: &[Reported<'_>]) -> FindingsText {
@@ -126,13 +122,7 @@ pub(in crate::command) fn findings(found: &Exploration<'_>, failures: &[Reported
 /// How much work was done, and what its result rests on.
 fn figures(found: &Exploration<'_>) -> Vec<String> {
     let Exploration { implementation, summary, runs: Runs { wall, .. }, .. } = found;
-    let mut lines = vec![format!(
-        "{} in {}, {} per second; {} of virtual time",
-        count(summary.events, "event"),
-        render::duration(*wall),
-        number(render::rate(summary.events, *wall)),
-        render::duration(virtual_time(summary)),
-    )];
+    let mut lines = vec![overview::work(summary, *wall)];
     lines.extend(wavetank_service::advice_on_cost());
     if reads_its_own_disks(found) {
         // The durability checks relied on what the implementation itself read from its disks.
@@ -210,7 +200,6 @@ fn verdict(found: &Exploration<'_>) -> Line {
         let why = format!(": no run of {implementation} finished in time. Try a longer --until");
         return Line::new(Tone::Open, "inconclusive", why);
     }
-    let (failed, inconclusive) = (summary.failed.len() as u64, summary.inconclusive.len() as u64);
     let (tone, word) = match found.found.outcome_of_runs() {
         SearchOutcome::Passed => (Tone::Passed, "passed"),
         SearchOutcome::Failed => (Tone::Failed, "FAILED"),
@@ -221,9 +210,7 @@ fn verdict(found: &Exploration<'_>) -> Line {
         Some(wanted) => format!("{} of {}", number(summary.runs()), count(wanted, "seed")),
         None => count(summary.runs(), "seed"),
     };
-    let (passed, failed, inconclusive) = (number(summary.passed), number(failed), number(inconclusive));
-    let mut outcomes = format!("{passed} passed, {failed} failed, {inconclusive} inconclusive");
-    outcomes.extend((0 < summary.known).then(|| format!(", {} known", number(summary.known))));
+    let mut outcomes = overview::outcomes(summary);
     if let Some(Objection::TooFrequent(_)) = found.found.known.objection {
         outcomes += ", which is too many";
     }

@@ -17,6 +17,7 @@ use crate::command::{
     findings::{Counted, Section},
     render::{count, number},
 };
+use crate::search::overview;
 
 pub(super) fn properties(evidence: &Evidence) -> Section {
     let scope = if evidence.has_other_runs { " (a failing run may have broken them)" } else { "" };
@@ -34,7 +35,13 @@ pub(super) fn checks(summary: &Summary) -> Section {
         seed: first_seed(summary, name),
     }));
     let legend = "evaluations: how often the check applied; exercised: how often it could have failed";
-    table("checks exercised", &["check", "evaluations", "exercised"], rows, vec![legend.to_owned()])
+    Section {
+        heading: overview::exercised_checks(summary),
+        brief: None,
+        columns: &["check", "evaluations", "exercised"],
+        rows,
+        lines: vec![legend.to_owned()],
+    }
 }
 
 pub(super) fn faults(summary: &Summary) -> Section {
@@ -49,7 +56,8 @@ pub(super) fn faults(summary: &Summary) -> Section {
     let legend = "effective: how often it took effect, such as a partition that stopped a message. \
                   A rate is planned once per run, and can strike many times";
     let lines = [legend].into_iter().chain(nothing_lost(summary)).map(str::to_owned).collect();
-    table("planned faults that took effect", &["fault", "planned", "injected", "effective"], rows, lines)
+    let columns = &["fault", "planned", "injected", "effective"];
+    Section { heading: overview::effective_faults(summary), brief: None, columns, rows, lines }
 }
 
 fn table(title: &str, columns: &'static [&'static str], rows: Vec<Counted>, lines: Vec<String>) -> Section {

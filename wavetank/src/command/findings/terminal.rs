@@ -7,11 +7,9 @@ use crate::{
         render::number,
         style::{HEADING, OPEN},
     },
-    report::{self, Line, Tone},
+    report,
+    search::overview,
 };
-
-/// How many items the short list of what was not tested has.
-const MAX_UNTESTED: usize = 5;
 
 impl FindingsText {
     /// Prints what only `--verbose` shows.
@@ -44,12 +42,7 @@ impl FindingsText {
         if !self.untested.is_empty() {
             output.styled(HEADING, "not tested", " (`--verbose` has details):");
         }
-        for Item { text, .. } in self.untested.iter().take(MAX_UNTESTED) {
-            output.report(&report::fitting(&Line::new(Tone::Plain, "  - ", text)));
-        }
-        if MAX_UNTESTED < self.untested.len() {
-            output.line(format_args!("  - and {} more", self.untested.len() - MAX_UNTESTED));
-        }
+        output.report(&overview::untested(&Vec::from_iter(self.untested.iter().map(|item| &*item.text))));
         for brief in self.briefs() {
             output.line(brief);
         }

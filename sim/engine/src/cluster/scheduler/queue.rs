@@ -75,7 +75,7 @@ impl Queue {
         match self.tied.front() {
             Some(tied) if tied.time == time => self.tied.push_back(entry),
             tied => {
-                debug_assert!(tied.is_none_or(|tied| tied.time < time), "time has run backwards");
+                assert!(tied.is_none_or(|tied| tied.time < time), "time has run backwards");
                 self.insert(entry);
             }
         }

@@ -5,36 +5,17 @@
 //! failure. With these strategies, proptest generates the configuration instead, and shrinks it
 //! when the run fails. The report then shows only what is required to trigger the failure. The
 //! random choices made during the run come from a separate seed, which is not shrunk.
-//!
-//! ```
-//! # use wavetank_sim as wavetank;
-//! # use wavetank_raft_core::RaftCore as MyRaft;
-//! use proptest::{prelude::*, test_runner::TestRunner};
-//! use wavetank::{implementation, run::{self, Keep, Subject, Verdict}, strategies, swarm::FaultModel};
-//!
-//! // Put this in a test; `proptest!` does the same. With a `Harness`, call its `run_one` instead.
-//! let programs = [implementation::replica::<MyRaft>()];
-//! let runs = (strategies::run_options(&FaultModel::default()), any::<u64>().no_shrink());
-//! let mut runner = TestRunner::new(ProptestConfig::with_cases(4));
-//! runner
-//!     .run(&runs, |(options, seed)| {
-//!         let report = run::run(&options, Subject::new(&programs), seed, Keep::default());
-//!         prop_assert_eq!(report.verdict, Verdict::Pass);
-//!         Ok(())
-//!     })
-//!     .unwrap();
-//! ```
 
 use std::sync::Arc;
 
 use proptest::{prelude::*, sample::select};
-use wavetank_engine::{
-    cluster::implementation::Implementation,
-    environment::choices::{Choices, Random},
-};
-use wavetank_runs::random::{
+use wavetank_sim::random::{
     model::ChosenAmounts,
     swarm::{Amount, FaultModel, RunOptions},
+};
+use wavetank_sim::{
+    cluster::implementation::Implementation,
+    environment::choices::{Choices, Random},
 };
 
 /// Returns a strategy that generates run configurations. The configurations do not specify an

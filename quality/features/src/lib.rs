@@ -1,1 +1,0 @@
-//! This package has no code. Its manifest lets `cargo run`, `cargo test` and CI share one build.

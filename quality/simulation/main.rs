@@ -1,0 +1,39 @@
+//! What plain `cargo run` starts: random runs of the reference Raft, with all checks.
+//!
+//! It is `wavetank explore` without options, so that a first build leaves out the rest of the command.
+
+use std::{env, process::ExitCode};
+
+use wavetank::{Harness, internal};
+
+const DEFAULT_SEEDS: u64 = 200;
+
+// The same exit codes as those of the command.
+const NOT_PASSED: u8 = 1;
+const INVALID_ARGUMENTS: u8 = 2;
+
+fn main() -> ExitCode {
+    let arguments = Vec::from_iter(env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned()));
+    let Some(seeds) = seeds_in(&arguments) else {
+        eprintln!(
+            "error: plain `cargo run` takes only `explore --seeds N`, and tests the reference Raft.\n\
+             For the whole command, put `-p wavetank` after `cargo run`"
+        );
+        return ExitCode::from(INVALID_ARGUMENTS);
+    };
+    match internal::explore(Harness::named("raft-core").seeds(0..seeds)) {
+        Ok(_) => ExitCode::SUCCESS,
+        Err(failure) => {
+            eprintln!("{failure}");
+            ExitCode::from(NOT_PASSED)
+        }
+    }
+}
+
+fn seeds_in(arguments: &[String]) -> Option<u64> {
+    match Vec::from_iter(arguments.iter().map(String::as_str))[..] {
+        [] => Some(DEFAULT_SEEDS),
+        ["explore", "--seeds", seeds] => seeds.parse().ok().filter(|seeds| 0 < *seeds),
+        _ => None,
+    }
+}
