@@ -25,18 +25,18 @@ struct FullAdapterToCopy;
 /// The examples of the traits pass the tests that their documentation names.
 ///
 /// ```
-#[doc = include_str!("../../../process/doc/adapter.rs")]
+#[doc = include_str!("../../../sim/process/doc/adapter.rs")]
 /// let harness = wavetank::Harness::adapter::<LoneVoter>();
 /// harness.cluster(1).campaign(1).put("x", "1").settle().lose_power(1).restart(1).campaign(1).get("x");
 /// ```
 ///
 /// ```
-#[doc = include_str!("../../../process/doc/storage.rs")]
+#[doc = include_str!("../../../sim/process/doc/storage.rs")]
 /// wavetank::Harness::storage::<OneFile>().replay(1);
 /// ```
 ///
 /// ```
-#[doc = include_str!("../../../process/doc/database.rs")]
+#[doc = include_str!("../../../sim/process/doc/database.rs")]
 /// use wavetank::{Harness, KvWorkload, kv::Kv};
 /// Harness::database::<Saved<Kv>>(KvWorkload::default()).replay(1);
 /// ```
@@ -60,16 +60,16 @@ struct AnyLanguage;
 #[doc = include_str!("../../../raft-core/README.md")]
 struct Core;
 
-#[doc = include_str!("../../../wire/README.md")]
+#[doc = include_str!("../../../raft-core/wire/README.md")]
 struct Wire;
 
-#[doc = include_str!("../../../wal/README.md")]
+#[doc = include_str!("../../../raft-core/wal/README.md")]
 struct Wal;
 
 #[doc = include_str!("../../../fs/README.md")]
 struct Files;
 
-#[doc = include_str!("../../../process/README.md")]
+#[doc = include_str!("../../../sim/process/README.md")]
 struct Process;
 
 #[doc = include_str!("../../../adapters/raft-core/README.md")]
@@ -81,7 +81,7 @@ struct RaftRsAdapter;
 #[doc = include_str!("../../../linearizability/README.md")]
 struct Linearizability;
 
-#[doc = include_str!("../../../store/README.md")]
+#[doc = include_str!("../../../sim/store/README.md")]
 struct Store;
 
 #[doc = include_str!("../../../wavetank/README.md")]

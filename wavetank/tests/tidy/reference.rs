@@ -12,7 +12,7 @@ const PAGE: &str = "docs/reference.md";
 
 const MODEL: &str = "sim/runs/src/random/model.rs";
 const STEPS: &str = "sim/engine/src/language/step.rs";
-const SEMANTICS: &str = "process/src/semantics.rs";
+const SEMANTICS: &str = "sim/process/src/semantics.rs";
 
 /// One level of indentation.
 const LEVEL: &str = "    ";

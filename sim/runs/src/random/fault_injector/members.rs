@@ -1,5 +1,5 @@
 //! Single-server and joint membership changes. Each kind of change has a name in
-//! `process/src/replica/branches.rs`, under which its occurrences are counted.
+//! `sim/process/src/replica/branches.rs`, under which its occurrences are counted.
 
 use wavetank_process::{
     Control,
