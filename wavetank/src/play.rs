@@ -221,7 +221,7 @@ pub(crate) fn ask(question: &Scenario, subject: Subject<'_>) -> Asked {
         outcome.verdict = Err(mistake);
     }
     if outcome.verdict == Ok(Verdict::Pass)
-        && let Some(mistake) = situation.unmet(&outcome.trace, &declared)
+        && let Some(mistake) = situation.unmet(&outcome.trace, declared)
     {
         outcome.verdict = Err(mistake);
     }
@@ -528,7 +528,7 @@ impl Scenario {
             // Only a trace shows whether the events happened.
             if !self.preconditions.is_empty()
                 && !report.trace.is_empty()
-                && let Some(unmet) = situation.unmet(&report.trace, &programs[0].declaration())
+                && let Some(unmet) = situation.unmet(&report.trace, programs[0].declaration())
             {
                 report.verdict =
                     Verdict::Inconclusive(Inconclusive::UnmetPrecondition.because(unmet.without_level()));

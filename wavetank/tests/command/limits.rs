@@ -17,7 +17,7 @@ use std::{
 
 use wavetank::{
     harness::{Failure, Harness},
-    implementation, internal, scenario,
+    internal, scenario,
 };
 use wavetank_sim::{
     cluster::cutoff::Cutoff,

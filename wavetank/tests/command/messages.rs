@@ -34,15 +34,15 @@ fn runs_are_compared_in_steps_logs_and_values() {
 #[test]
 fn a_scenario_is_written_for_a_bug_report_and_as_tests() {
     let written = scenario("written.ron", "put(key: \"x\", value: \"1\"), crash(n3)");
-    let schedule = |form| wavetank(&["export", &written, "--as", form]).exited(0);
-    schedule("sentences")
+    let export = |form| wavetank(&["export", &written, "--as", form]).exited(0);
+    export("sentences")
         .says(
             "1. n1 is told to campaign.\n2. All messages and their replies are delivered. \
                n1 is the leader in term 1.",
         )
         .says("n1 receives the command \"put x=1\"");
-    schedule("etcd-raft").says("\npropose 1 put_x_1\n----\nok\n").says("# n3 crashes.");
-    schedule("raft-rs").says("#[test]\nfn scenario_written() {").says("    cluster.stop(3);\n");
+    export("etcd-raft").says("\npropose 1 put_x_1\n----\nok\n").says("# n3 crashes.");
+    export("raft-rs").says("#[test]\nfn scenario_written() {").says("    cluster.stop(3);\n");
     let paused = scenario("paused.ron", "pause(n3)");
     wavetank(&["export", &paused, "--as", "etcd-raft"]).exited(3).complains("cannot express this: n3 pauses");
     let saved = path("written-saved.ron");

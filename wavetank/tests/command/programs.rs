@@ -152,12 +152,12 @@ fn every_subcommand_takes_each_spelling() {
     let passes = |line: String| sandbox.wavetank(&line.split(' ').collect::<Vec<_>>()).exited(0);
     let (exam, explore) = ("exam --only quorum-off-by-one", "explore --seeds 1 --output night");
     let timed =
-        [exam, explore, "replay leads.ron", "shrink leads.ron", "explain leads.ron", "exhaust scope.ron"];
+        [exam, explore, "replay leads.ron", "shrink leads.ron", "explain leads.ron", "model-check scope.ron"];
     for line in timed {
         passes(format!("{line} raft-core --until 1h --threads 1"));
         passes(format!("{line} --implementation raft-core --until 1h"));
     }
-    for line in ["run leads.ron", "schedule leads.ron"] {
+    for line in ["run leads.ron", "export leads.ron"] {
         passes(format!("{line} raft-core --threads 1"));
     }
     for line in ["check history.txt", "merge night"] {
@@ -165,7 +165,7 @@ fn every_subcommand_takes_each_spelling() {
         passes(format!("{line} --until 1h"));
     }
     // The last argument is not ignored.
-    for line in timed.into_iter().chain(["run leads.ron", "schedule leads.ron"]) {
+    for line in timed.into_iter().chain(["run leads.ron", "export leads.ron"]) {
         let words = line.split(' ').chain(["./tides --high"]).collect::<Vec<_>>();
         sandbox.wavetank(&words).exited(2).complains("./tides --high cannot be started");
     }

@@ -139,7 +139,7 @@ fn a_missing_subcommand_or_option_gets_the_command_that_was_meant() {
         wavetank(words).exited(2).complains(meant);
     }
     let help = wavetank(&["--help"]).exited(0);
-    help.says("\n  export ").says(": schedule]").says("\n  model-check ").says(": exhaust]");
+    help.says("\n  export ").says("\n  model-check ");
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use std::{fs, path::Path, process::Stdio};
 
 use serde_json::Value;
-use wavetank::{implementation, internal::SavedRun};
+use wavetank::internal::SavedRun;
 use wavetank_sim::{
     choices::{Choices, Random},
     explore::Summary,

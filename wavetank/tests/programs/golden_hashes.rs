@@ -1,7 +1,5 @@
 //! The first runs of the Rafts in JavaScript are the same on every machine.
 
-use wavetank::implementation;
-
 use crate::{any_language::workspace, golden::assert_runs_recorded, needs};
 
 #[test]

@@ -10,7 +10,7 @@
 use std::{fs, ops::Range, path::Path, process::Command};
 
 use serde_json::Value;
-use wavetank::{Amount, FaultModel, implementation};
+use wavetank::{Amount, FaultModel};
 use wavetank_sim::{
     choices::{Choices, Random},
     run::{self, Keep, Subject, Verdict},

@@ -1,7 +1,7 @@
 //! One run is its configuration and its choices, and nothing else: the same seed gives the same hash, whatever
 //! else is different.
 
-use std::{env, process::Command};
+use std::{env, ops::ControlFlow, process::Command};
 
 use rayon::{ThreadPoolBuilder, prelude::*};
 use wavetank::{
@@ -12,7 +12,7 @@ use wavetank_sim::{
     action::Action,
     choices::{Choices, Random},
     cluster::Cluster,
-    explore::explore,
+    explore::explore_implementation,
     run::{self, Entry, Keep, Report, Subject, run_seed_of},
     swarm::RunOptions,
 };

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use wavetank_sim::{
     cluster::implementation::{Audit, Evidence},
-    random::explore::{Outcome, Summary},
+    random::explore::Outcome,
 };
 
 use super::{

@@ -4,7 +4,7 @@ use std::{fs, process::Command, sync::Arc};
 
 use planted::messages::VotesForEverybody;
 use wavetank::{
-    implementation::{self, Implementation},
+    implementation::Implementation,
     internal::{self, Drawing},
     scenario,
 };

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use planted::black_box::{self, Bug};
-use wavetank::implementation::{self, Implementation};
+use wavetank::implementation::Implementation;
 use wavetank_process::{
     logging::{Level, Line},
     raft_core::NodeId,

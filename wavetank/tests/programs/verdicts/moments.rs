@@ -2,11 +2,7 @@
 
 use std::{fs, path::Path, sync::Arc};
 
-use wavetank::{
-    Amount, FaultModel,
-    implementation::{self, Implementation},
-    process::LastingFault,
-};
+use wavetank::{Amount, FaultModel, implementation::Implementation, process::LastingFault};
 use wavetank_sim::{
     choices::{Choices, Random},
     run::{self, Keep, Subject, Verdict},

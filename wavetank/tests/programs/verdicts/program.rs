@@ -2,11 +2,7 @@
 
 use std::{fs, path::Path, sync::Arc};
 
-use wavetank::{
-    checks::Violation,
-    implementation::{self, Implementation},
-    internal, scenario,
-};
+use wavetank::{checks::Violation, implementation::Implementation, internal, scenario};
 use wavetank_sim::run::{Subject, Verdict};
 
 use crate::{examples::edited, needs};

@@ -25,8 +25,10 @@ fn a_report_lists_only_settings_that_reach_the_program() {
     let with_limits = command("with-limits", &[], "");
     let without = command("without-limits", &[("['read', 'limits']", "['read']")], "");
     let cluster = ScenarioCluster { voters: 5, pre_vote: false, ..ScenarioCluster::default() };
-    assert_eq!(cluster.settings_for(&with_limits).as_deref(), Some("(pre_vote: false, voters: 5)"));
-    assert_eq!(cluster.settings_for(&without).as_deref(), Some("(voters: 5)"));
+    let settings =
+        |command| cluster.settings_without(&wavetank_built_in::piped(command).declaration().untold_settings);
+    assert_eq!(settings(&with_limits).as_deref(), Some("(pre_vote: false, voters: 5)"));
+    assert_eq!(settings(&without).as_deref(), Some("(voters: 5)"));
 }
 
 /// The recovery phase adds a server. Another change would leave only its own consequences to be seen.
