@@ -14,6 +14,8 @@ pub(crate) use waits::waits;
 
 use textwrap::{Options, WordSplitter};
 use wavetank_process::{DeclarationSyntax, log_line};
+#[cfg(feature = "cli")]
+use wavetank_sim::signature::Signature;
 use wavetank_sim::{
     checking::{checks::Violation, invariants},
     cluster::{
@@ -26,7 +28,6 @@ use wavetank_sim::{
         run::{Inconclusive, Report, Verdict},
         swarm::RunOptions,
     },
-    signature::Signature,
 };
 
 use crate::{
@@ -482,7 +483,7 @@ mod tests {
         account.violation.about = About { rule: Some("vote-kept".to_owned()), ..About::default() };
         account.needs = vec!["n2 crashes".to_owned(), "together(…)".repeat(90)];
         let report = steps(&account, Some("(voters: 2)".to_owned()));
-        let long_need = format!("{}together(… …", "together(…)".repeat(8));
+        let long_need = format!("{}…", "together(…)".repeat(9));
         let expected = [
             "  n2: it withdrew its vote",
             "invariant: a server keeps its vote until the term ends (paper, Figure 2).",
@@ -540,7 +541,7 @@ mod tests {
         let long = format!("10 {}end", "entry ".repeat(20));
         let report = texts(&steps(&account("Own", "it is wrong", &[&long, &long]), None));
         assert!(report.iter().all(|line| line.chars().count() <= WIDTH), "{report:#?}");
-        let ends = report.iter().filter(|line| *line == "          entry entry entry entry entry end");
+        let ends = report.iter().filter(|line| *line == "          entry entry entry entry end");
         assert_eq!(ends.count(), 2, "{report:#?}");
     }
 
@@ -554,7 +555,10 @@ mod tests {
         let settings = format!("({})", "voters: 2, ".repeat(12));
         let report = texts(&steps(&account, Some(settings)));
         assert!(report.iter().all(|line| line.chars().count() <= WIDTH), "{report:#?}");
-        assert!(report[1].starts_with(r#"    it answered: {"term":1},"#), "{report:#?}");
+        assert!(
+            report[1] == "    it answered:" && report[2].starts_with(r#"    {"term":1},"#),
+            "{report:#?}"
+        );
         assert!(report.contains(&"    KeyError".to_owned()), "{report:#?}");
     }
 

@@ -154,8 +154,10 @@ impl Cause {
 
 /// Keeps the end of a program's output. `ending` says how it has ended.
 pub fn last_output(lines: &[PrintedLine<'_>], stack: &Stack, ending: &str) -> LastOutput {
-    let last = &lines[lines.len().saturating_sub(LAST_LINES)..];
-    let texts = last.iter().map(|line| shortened(line.text, WHOLE_ERROR));
+    let (earlier, last) = lines.split_at(lines.len().saturating_sub(LAST_LINES));
+    // Without it, the crash would look like a plain exit after the last line.
+    let earlier_error = earlier.iter().rfind(|line| LastOutput::names_an_error(line.text));
+    let texts = earlier_error.into_iter().chain(last).map(|line| shortened(line.text, WHOLE_ERROR));
     LastOutput {
         lines: if last.is_empty() { vec![ending.to_owned()] } else { texts.collect() },
         recent: last.iter().filter(|line| line.age < LAST_MOMENT).count(),

@@ -344,12 +344,6 @@ impl Adapter for Piped {
         self.conversation.digest()
     }
 
-    /// Used only for traces. The program does not expose its log, so after recovery only the last
-    /// entry is compared with the disk.
-    fn log_behind(&self, index: LogIndex) -> Option<(EntryId, LogSlice)> {
-        Some(self.mirror.log.behind(index.0))
-    }
-
     fn describe(bytes: &[u8]) -> Option<Description> {
         Some(ProgramMessage::read(bytes).ok()?.description.clone())
     }
@@ -368,6 +362,12 @@ impl Adapter for Piped {
 }
 
 impl Internals for Piped {
+    /// Used only for traces. The program does not expose its log, so after recovery only the last
+    /// entry is compared with the disk.
+    fn log_behind(&self, index: LogIndex) -> Option<(EntryId, LogSlice)> {
+        Some(self.mirror.log.behind(index.0))
+    }
+
     fn forget_leader(&mut self) -> Option<Result<(), Refusal>> {
         if let Err(refusal) = self.require_support(Extra::ForgetLeader) {
             return Some(Err(refusal));

@@ -8,7 +8,7 @@ use raft_types::{
     ConfChange, Configuration, EntryId, LogIndex, LogSlice, NodeId, SnapshotMeta, SnapshotOutcome,
 };
 use wavetank_process::{
-    Adapter, Boot, Declaration, Description, FollowerProgress, LastingFault, Observation, Outputs,
+    Adapter, Boot, Declaration, Description, FollowerProgress, Internals, LastingFault, Observation, Outputs,
     ReadOutcome, Recovered, Refusal, RequestId, Semantics,
 };
 
@@ -268,15 +268,25 @@ impl Adapter for RaftRs {
         self.log_behind(LogIndex(0)).map(|(_, log)| log)
     }
 
-    fn log_behind(&self, index: LogIndex) -> Option<(EntryId, LogSlice)> {
-        Some(log::behind(&self.node.raft.raft_log, index))
-    }
-
     fn describe(bytes: &[u8]) -> Option<Description> {
         message::read(bytes).ok().map(|message| message.1.clone())
     }
 
     fn render(bytes: &[u8], command: &dyn Fn(&[u8]) -> String) -> String {
         message::render(bytes, command)
+    }
+
+    fn internals(&self) -> &dyn Internals {
+        self
+    }
+
+    fn internals_mut(&mut self) -> &mut dyn Internals {
+        self
+    }
+}
+
+impl Internals for RaftRs {
+    fn log_behind(&self, index: LogIndex) -> Option<(EntryId, LogSlice)> {
+        Some(log::behind(&self.node.raft.raft_log, index))
     }
 }

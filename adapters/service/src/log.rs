@@ -262,11 +262,12 @@ impl Log {
         // What a Go service has written to its real standard error follows its log.
         let last_errors = PrintedLine::all_in(end.last_errors.as_deref().unwrap_or_default());
         let output = last_output(&[&log[..], &last_errors].concat(), &end.stack, &end.crash.report);
-        end.crash.last_output = Some(LastOutput { is_exit_of_service: end.exit.is_some(), ..output });
         end.crash.context.get_or_insert_default();
         if let Some(death) = end.death.take() {
             self.identify(&death, &log, end);
         }
+        // Only now is it known whether the exit was a panic.
+        end.crash.last_output = Some(LastOutput { is_exit_of_service: end.exit.is_some(), ..output });
         let crash = &mut end.crash;
 
         if let Some(suspect) = &end.suspect {

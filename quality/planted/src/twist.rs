@@ -292,10 +292,6 @@ impl Adapter for Twisted {
         self.core.log()
     }
 
-    fn log_behind(&self, index: LogIndex) -> Option<(EntryId, LogSlice)> {
-        self.core.log_behind(index)
-    }
-
     fn describe(bytes: &[u8]) -> Option<Description> {
         RaftCore::describe(of_any_version(bytes))
     }
@@ -314,6 +310,10 @@ impl Adapter for Twisted {
 }
 
 impl Internals for Twisted {
+    fn log_behind(&self, index: LogIndex) -> Option<(EntryId, LogSlice)> {
+        self.core.log_behind(index)
+    }
+
     fn excuses_peer(&self) -> bool {
         !self.twist.accuses() || self.core.excuses_peer()
     }

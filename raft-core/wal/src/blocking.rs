@@ -13,7 +13,7 @@ use crate::{
 /// A [`Wal`] combined with its disk. Every call blocks until the disk I/O is complete.
 ///
 /// ```
-/// use raft_core::{Entry, EntryId, HardState, LogIndex, LogSlice, NodeId, Payload, Term};
+/// use raft_types::{Entry, EntryId, HardState, LogIndex, LogSlice, NodeId, Payload, Term};
 /// use raft_wal::{BlockingWal, FileDisk, Record};
 ///
 /// let directory = tempfile::tempdir()?;

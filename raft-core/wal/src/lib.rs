@@ -27,7 +27,7 @@
 //! waiting for the previous one, and several records can share one sync:
 //!
 //! ```
-//! use raft_core::{HardState, LogIndex, Term};
+//! use raft_types::{HardState, LogIndex, Term};
 //! use raft_wal::disk::{Request, RequestId, Response};
 //! use raft_wal::{Completed, Opening, Progress, Record};
 //!

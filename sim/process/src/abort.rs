@@ -112,6 +112,16 @@ pub struct LastOutput {
     pub is_exit_of_service: bool,
 }
 
+impl LastOutput {
+    /// Whether a runtime names an error in this line. The last such line is kept, however early it comes.
+    pub fn names_an_error(line: &str) -> bool {
+        let name = line.split([':', ' ']).next().unwrap_or_default();
+        let is_exception = name.ends_with("Error") || name.ends_with("Exception");
+        let is_panic = line.starts_with("panic: ") || line.starts_with("fatal error: ");
+        is_exception || is_panic || line.contains(" panicked at ") || line.contains(": Assertion ")
+    }
+}
+
 /// What has caused a [crash](CrashInfo).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum CrashCause {

@@ -526,14 +526,6 @@ pub trait Adapter: Sized + 'static {
         None
     }
 
-    /// Returns the id of the entry that precedes the [log](Self::log), together with the entries
-    /// after `index`. If the log starts after `index`, all of its entries are returned. While a
-    /// trace is being recorded, this method is called on every log change, so an implementation
-    /// with a long log should copy only the requested entries.
-    fn log_behind(&self, index: LogIndex) -> Option<(EntryId, LogSlice)> {
-        self.log().map(|log| part_behind(&log, index))
-    }
-
     // How messages are shown.
 
     /// Describes a message, or returns `None` if the bytes are not a valid message. This function
@@ -564,4 +556,9 @@ pub trait Adapter: Sized + 'static {
         // It has no size, so this allocates nothing.
         Box::leak(Box::new(NoInternals))
     }
+}
+
+/// Returns the entry before an implementation's log, and its entries after `index`.
+pub(crate) fn log_behind(raft: &impl Adapter, index: LogIndex) -> Option<(EntryId, LogSlice)> {
+    raft.internals().log_behind(index).or_else(|| Some(part_behind(&raft.log()?, index)))
 }

@@ -431,7 +431,7 @@ impl<A: Adapter, L: LogStore, S: StateMachine> Process for Replica<A, L, S> {
     }
 
     fn log_behind(&self, index: LogIndex) -> Option<(EntryId, LogSlice)> {
-        self.running()?.raft.log_behind(index)
+        crate::adapter::log_behind(&self.running()?.raft, index)
     }
 
     fn configuration(&self) -> Option<Configuration> {

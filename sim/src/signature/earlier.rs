@@ -100,7 +100,7 @@ impl Failure<'_> {
         if lines.iter().any(|line| line.starts_with("os.Exit(")) {
             return None;
         }
-        let position = lines.iter().rposition(|line| names_an_error(line))?;
+        let position = lines.iter().rposition(|line| LastOutput::names_an_error(line))?;
         // Rust prints its message on the next line.
         let is_of_rust = lines[position].contains(" panicked at ") && position + 1 < lines.len();
         Some(position + usize::from(is_of_rust))
@@ -133,11 +133,14 @@ impl Failure<'_> {
         let Some((headline, place)) = self.headline().zip(place) else { return false };
         let caller = entry.caller.as_deref().filter(|caller| *caller != ANY).unwrap_or_default();
         if entry.at == self.seen.at {
-            // Python prints the caller's frame two lines earlier, and other runtimes on the next line.
-            let neighbours = [place.checked_sub(2), Some(place + 1)].into_iter().flatten();
-            let mut frames =
-                neighbours.filter_map(|line| lines.get(line)).filter(|it| it.starts_with([' ', '\t']));
-            return frames.any(|frame| identifiers(frame).any(|name| name == caller));
+            // Python prints the caller's frame two lines earlier, and its source text next. Other runtimes
+            // print the caller on the next line.
+            if lines[place].trim_start().starts_with("File \"") {
+                let frame = place.checked_sub(2).map(|line| &lines[line]);
+                return frame.and_then(|frame| identifiers(frame).last()) == Some(caller);
+            }
+            let frame = lines.get(place + 1).filter(|line| line.starts_with([' ', '\t']));
+            return frame.is_some_and(|frame| identifiers(frame).any(|name| name == caller));
         }
         // Skipped frames are printed between the error and today's place.
         let between = lines.get(headline.min(place) + 1..headline.max(place)).unwrap_or_default();
@@ -321,13 +324,6 @@ fn quotes_of_signal<'v>(signal: &'v str, recent: &[String]) -> [Quote<'v>; 2] {
 fn is_named_in(lines: &[String], names: &str) -> bool {
     let printed = Vec::from_iter(lines.iter().flat_map(|line| identifiers(line)));
     identifiers(names).all(|name| printed.contains(&name))
-}
-
-fn names_an_error(line: &str) -> bool {
-    let name = line.split([':', ' ']).next().unwrap_or_default();
-    let is_exception = name.ends_with("Error") || name.ends_with("Exception");
-    let is_panic = line.starts_with("panic: ") || line.starts_with("fatal error: ");
-    is_exception || is_panic || line.contains(" panicked at ") || line.contains(": Assertion ")
 }
 
 fn is_error(line: &str) -> bool {

@@ -59,7 +59,7 @@ mod tests {
             ("a", "[{ :process 0}", Some(Jepsen)),
             ("a", "#jepsen.history.Op{:process 0}", Some(Jepsen)),
             ("a.log", "\n {\"event\":1}", Some(JsonLines)),
-            ("a", "my history\n\n[\n{\n\"event\":1}]", Some(JsonLines)),
+            ("a", "\n[\n{\n\"event\":1}]", Some(JsonLines)),
             ("a.json", "[{\"process\": 0}]", Some(Jepsen)),
             ("a.json", "{\"ClientId\": 0, \"Input\": {}, \"Call\": 1}", Some(Etcd)),
             ("a", "my history\n[{:process 0, :type :ok}]", Some(Jepsen)),

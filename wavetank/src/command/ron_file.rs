@@ -24,9 +24,12 @@ impl RonFile {
             return None;
         };
         match &*found {
-            "Scenario" | "story" | "cluster" | "script" => Some(Self::Scenario),
-            "SavedRun" | "hash" | "options" => Some(Self::SavedRun),
-            "Service" | "mounts" => Some(Self::Service),
+            "Scenario" | "story" | "implementation" | "cluster" | "seed" | "given" | "seen" | "breaks"
+            | "script" | "then" | "preconditions" | "may_refuse" | "may" | "variants" => Some(Self::Scenario),
+            "SavedRun" | "hash" | "options" | "done" => Some(Self::SavedRun),
+            "Service" | "mounts" | "command" | "env" | "folders" | "files" | "client" | "requests" => {
+                Some(Self::Service)
+            }
             _ => None,
         }
     }
@@ -43,6 +46,7 @@ mod tests {
             ("/* ( */ Scenario(storry: \"s\")", Some(RonFile::Scenario)),
             ("(story: \"s\")", Some(RonFile::Scenario)),
             ("#![enable(implicit_some)]\nService (", Some(RonFile::Service)),
+            ("(implementation: \"./raft\")", Some(RonFile::Scenario)),
             ("{:process 0}", None),
             ("# A page\nScenario(\n    story: \"s\",\n)", None),
             ("", None),

@@ -196,8 +196,9 @@ impl Mistake {
         let (place, label) = misfit.unwrap_or_else(|| (place, wording::words(&error.code)));
         let mistake = Self::new(path, source, place, title, label);
         // The parser may have stopped at a character that looks right, or cannot be seen.
-        let next = [place.start, place.end].map(|offset| source.get(offset..)?.chars().next());
-        match next.into_iter().flatten().find(|character| !character.is_ascii()) {
+        let marked = source.get(place.start..place.end).unwrap_or_default();
+        let next = source.get(place.end..).and_then(|rest| rest.chars().next());
+        match marked.chars().chain(next).find(|character| !character.is_ascii()) {
             Some(character) => mistake.with(&format!("{character:?} is not ASCII")),
             None => mistake,
         }

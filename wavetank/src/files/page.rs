@@ -132,6 +132,7 @@ struct StoryLine {
     place: Option<usize>,
 }
 
+#[cfg(feature = "cli")]
 impl<'a> From<&'a Side<'a>> for DrawnRun<'a, Value> {
     fn from(side: &'a Side<'a>) -> Self {
         let facts = Facts {

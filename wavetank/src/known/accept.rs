@@ -176,10 +176,13 @@ fn update_outdated(entries: &mut Vec<Entry>, seen: &Seen) -> usize {
     updatable.len()
 }
 
-/// A question or scenario that has not run may fail with another current signature, and still needs the old entry.
+/// A question, a scenario or a seed that has not run may fail with another current signature, and still needs the
+/// old entry.
 fn can_be_updated(entry: &Entry, seen: &Seen) -> bool {
     let Occurrences { questions, scenarios, .. } = seen.occurrences(&entry.signature);
+    let is_of_seeds = !entry.rates.is_empty() || entry.questions.is_empty() && entry.scenarios.is_empty();
     seen.shows_outdated(entry)
+        && (!is_of_seeds || 0 < seen.runs)
         && entry.questions.is_subset(&questions)
         && entry.scenarios.is_subset(&scenarios)
 }

@@ -447,6 +447,21 @@ fn a_history_with_a_byte_order_mark_is_read_in_that_encoding() {
 }
 
 #[test]
+fn a_log_with_parts_in_two_encodings_is_refused() {
+    let (write, stale_read) = (answered("write", "1", "1"), answered("read", "nil", "2"));
+    let utf16 = |text: &str| Vec::from_iter(text.encode_utf16().flat_map(u16::to_le_bytes));
+    let marked_write = utf16(&format!("\u{feff}{write}"));
+    for (name, parts) in [
+        ("then-utf16.log", [write.clone().into_bytes(), utf16(&stale_read)]),
+        ("then-utf8.log", [marked_write.clone(), stale_read.clone().into_bytes()]),
+        ("then-more-utf8.log", [marked_write, format!(" {stale_read}").into_bytes()]),
+    ] {
+        fs::write(path(name), parts.concat()).unwrap();
+        wavetank(&["check", &path(name)]).exited(2).complains("different encodings");
+    }
+}
+
+#[test]
 fn a_character_that_cannot_be_seen_is_named() {
     let event = r#"{"event":"invoke","op":1,"client":1,"input":{"get":{"key":"x"}}}"#;
     let write = answered("write", "1", "1");

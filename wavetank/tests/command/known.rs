@@ -307,3 +307,49 @@ fn accepting_names_the_fault_that_a_frequent_failure_needs() {
     assert!(!file.contains("needs:"), "{file}");
     told.complains("still occurs when any one kind of fault is disabled");
 }
+
+/// Writes a Raft that runs these lines of Python in its first campaign, and a file with one entry of version 2.
+fn with_old_entry(name: &str, crash: &str, signature: &str) -> Sandbox {
+    let sandbox = Sandbox::with_python(name);
+    let campaign = "    def campaign(self):\n";
+    sandbox.raft("raft.py", &[(campaign, &format!("{campaign}{crash}\n"))]);
+    let entry = format!(r#"(signature: (check: "Panic", {signature}), reason: "bug 7")"#);
+    sandbox.write("known.ron", &format!("KnownFailures(version: 2, failures: [{entry}])"));
+    sandbox
+}
+
+const ONE_SEED: [&str; 6] = ["explore", "python3 ./raft.py", "--seeds", "1", "--shrink", "0"];
+
+#[test]
+#[ignore = "needs python3"]
+fn an_old_entry_for_an_exit_does_not_excuse_an_error_long_before_the_last_line() {
+    let signature = r#"kind: "exited", message: "shutting down""#;
+    for (first_line, code) in [("starting", 0), ("ValueError: log is corrupt", 1)] {
+        let crash = format!(r#"        exit("{first_line}\n" + "closing\n" * 70 + "shutting down")"#);
+        with_known(&with_old_entry("known-long-exit", &crash, signature), &[&ONE_SEED]).exited(code);
+    }
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn an_old_entry_does_not_take_a_word_of_the_source_for_its_caller() {
+    let crash = "        def must(load): raise ValueError(load)\n        must('torn')";
+    for (caller, code) in [("campaign", 0), ("load", 1)] {
+        let signature = format!(r#"at: "raft.py must", caller: "{caller}", message: "ValueError: torn""#);
+        with_known(&with_old_entry("known-caller", crash, &signature), &[&ONE_SEED]).exited(code);
+    }
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn only_a_search_replaces_an_old_entry_from_random_runs() {
+    let signature = r#"kind: "exited", message: "shutting down""#;
+    let sandbox = with_old_entry("known-old-seeds", r#"        exit("shutting down")"#, signature);
+    sandbox.write("s.ron", r#"Scenario(story: "s", script: [run_for("5s")])"#);
+    with_known(&sandbox, &[&["run", "s.ron", "--implementation", "python3 ./raft.py", "--accept"]]).exited(0);
+    let old_entry = format!(r#"(check: "Panic", {signature})"#);
+    assert!(sandbox.read("known.ron").contains(&old_entry));
+    with_known(&sandbox, &[&ONE_SEED, &["--accept"]]);
+    let known = sandbox.read("known.ron");
+    assert!(!known.contains(&old_entry) && known.contains("bug 7"), "{known}");
+}

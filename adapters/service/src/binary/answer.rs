@@ -13,8 +13,13 @@ use wavetank_process::{
 const KNOWN_FIELDS: [&str; 10] =
     ["id", "result", "value", "error", "record", "op", "key", "client", "sequence", "history"];
 
+/// Some libraries begin their output with a byte order mark.
+fn without_mark(line: &str) -> &str {
+    line.trim_start_matches('\u{feff}')
+}
+
 pub(super) fn parse(line: &str) -> Result<Value, &'static str> {
-    serde_json::from_str(line).map_err(|_| match line.len() {
+    serde_json::from_slice(without_mark(line).as_bytes()).map_err(|_| match line.len() {
         ..MAX_LINE_BYTES => "it is not JSON. Print anything else to standard error",
         _ => "it is longer than the limit of 64 MiB",
     })
@@ -51,7 +56,7 @@ fn fields_of(json: &str) -> Option<BTreeMap<String, &RawValue>> {
 
 /// Returns the texts of the index and the value in a line with `agree`.
 fn exact_statement(line: &str) -> Option<[String; 2]> {
-    let statement = fields_of(line)?.remove("agree")?.get();
+    let statement = fields_of(without_mark(line))?.remove("agree")?.get();
     // Serde also reads a struct from an array of its fields.
     let [_, index, value] = match fields_of(statement) {
         Some(fields) => ["subject", "index", "value"].map(|name| fields.get(name).copied()),

@@ -16,6 +16,7 @@
 //! [announces](crate::Replica::announcing) its formats.
 
 use bytes::Bytes;
+use raft_types::{EntryId, LogIndex, LogSlice};
 
 use super::Refusal;
 use crate::threads::Threads;
@@ -87,6 +88,12 @@ pub trait Internals {
     /// it keeps one in addition to the replica's, and 0 otherwise.
     fn own_state(&self) -> u128 {
         0
+    }
+
+    /// Like [`Process::log_behind`](crate::Process::log_behind), for an adapter that can copy only the
+    /// requested entries. Otherwise the replica takes them from the whole [log](super::Adapter::log).
+    fn log_behind(&self, _index: LogIndex) -> Option<(EntryId, LogSlice)> {
+        None
     }
 
     /// Returns the implementation's threads. Their preemption orders are executed in

@@ -403,7 +403,7 @@ impl<A: Adapter, S: StateMachine> Running<A, S> {
     /// remaining entries to the disk again, so they must not be too long.
     fn first_kept(&self, last: LogIndex) -> LogIndex {
         let mut first = LogIndex(last.0.saturating_sub(self.snapshots.options.keep_entries_behind_snapshot));
-        let Some((_, log)) = self.raft.log_behind(first) else { return first };
+        let Some((_, log)) = crate::adapter::log_behind(&self.raft, first) else { return first };
         let length = |entry: &Entry| match &entry.payload {
             Payload::Command(command) => command.len(),
             Payload::Noop | Payload::ConfChange(_) => 0,

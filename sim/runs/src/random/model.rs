@@ -143,7 +143,7 @@ macro_rules! table {
         /// override its field:
         ///
         /// ```
-        /// # use wavetank_engine as wavetank;
+        /// # use wavetank_runs::random::swarm as wavetank;
         /// use wavetank::{Amount, FaultModel};
         ///
         /// let model = FaultModel {

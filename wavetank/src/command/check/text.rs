@@ -18,8 +18,21 @@ const MAX_BYTES: u64 = 1 << 29;
 pub(super) fn read(path: &Path) -> Result<String, Mistake> {
     let unreadable = |source| Mistake::unreadable(path, &source);
     let bytes = io::read_bytes(path, MAX_BYTES).map_err(unreadable)?;
-    let (text, _, has_invalid_bytes) = encoding_rs::UTF_8.decode(&bytes);
+    let (text, encoding, has_invalid_bytes) = encoding_rs::UTF_8.decode(&bytes);
     let text = io::with_line_feeds(&text);
+    // The reader of logs skips other lines, so it would miss a part in another encoding. UTF-16 has zeros when it is
+    // read as UTF-8, and UTF-8 is one line of foreign letters when it is read as UTF-16.
+    let unfinished_line = text.rsplit('\n').next().unwrap_or_default();
+    let is_mixed = match encoding == encoding_rs::UTF_8 {
+        true => text.contains('\0') && is_log(&text),
+        false => has_invalid_bytes || !unfinished_line.is_ascii() && is_log(&text),
+    };
+    if is_mixed {
+        return Err(Mistake::with_advice(
+            format!("{}: a part of the file is not {} text", path.display(), encoding.name()),
+            "it may be cut off, or have parts in different encodings: save all of it as UTF-8",
+        ));
+    }
     if !has_invalid_bytes {
         return Ok(text);
     }

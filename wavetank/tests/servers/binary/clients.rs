@@ -19,8 +19,11 @@ fn with_client(old: &str, new: &str) -> Subject {
 #[test]
 fn ordinary_spellings_and_further_fields_are_read() {
     let fields = r#"Value=perform(request), record=None, node="n1", id=float(request["id"])"#;
-    let subject = with_client("value=perform(request)", fields);
-    assert!(!subject.play(&[WAIT, PUT, GET, "recover"]).passes().has_warning("client"));
+    for subject in
+        [with_client("value=perform(request)", fields), with_client("print(json", r#"print("\ufeff" + json"#)]
+    {
+        assert!(!subject.play(&[WAIT, PUT, GET, "recover"]).passes().has_warning("client"));
+    }
 }
 
 #[test]

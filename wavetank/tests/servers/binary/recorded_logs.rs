@@ -110,3 +110,19 @@ fn from_a_binary_without_symbols() {
     let server = SERVER.replace("abort();", "exit(134);");
     assert_matches_as_recorded("stripped binary", &program_with(&["-s"], &server));
 }
+
+#[test]
+fn an_entry_for_an_exit_does_not_excuse_a_panic_after_its_line() {
+    const LINE: &str = "ERROR cannot reach peer";
+    const PANIC: &str =
+        "panic: index out of range\n\ngoroutine 1 [running]:\nmain.apply()\n\t/src/main.go:7 +0x1d\n";
+    let subject = program(SERVER);
+    let signature = format!(r#"(check: "Panic", kind: "exited", message: "{LINE}", error: "{LINE}")"#);
+    subject.write("known.ron", format!("KnownFailures(version: 2, failures: [(signature: {signature})])"));
+    subject.write("mounted/ending", "2");
+    for (rest, seeds) in [("", 1), (PANIC, 0)] {
+        subject.write("mounted/log", format!("{LINE}\n{rest}"));
+        let report = subject.explore_with(1, &["--known=known.ron"]);
+        assert_eq!(report.field("known_failures")[0]["seeds"], seeds, "{rest}");
+    }
+}
