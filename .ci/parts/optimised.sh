@@ -43,10 +43,7 @@ part_fuzz() {
     need g++
     local host target limit settings=()
     host=$(rustc -vV | sed -n 's/^host: //p')
-    if [[ -z ${SMALL:-} ]]; then
-        write_profile
-        settings=(--config "$profile")
-    fi
+    [[ -n ${SMALL:-} ]] || settings=(--config profile.dev.opt-level=1)
     # The package has no lock file of its own.
     cp Cargo.lock quality/fuzz
     # Coverage by function is five times as fast as that of cargo-fuzz, and needs no other tool. With

@@ -134,6 +134,5 @@ part_compat() {
         return
     fi
     need python3
-    write_profile
     step "what is released still works" env COMPAT_TARGET="$CARGO_TARGET_DIR" "$COMPAT_DIR/compat"
 }

@@ -84,17 +84,9 @@ print(library["filenames"][0])
 '
 }
 
-# Writes the workspace's profile where Cargo finds it from every project in the target folder.
-profile=$CARGO_TARGET_DIR/.cargo/config.toml
-write_profile() {
-    mkdir -p "${profile%/*}"
-    .ci/print_cargo_profile > "$profile"
-}
-
 # Tests the examples. In their folder, Cargo finds the flags for tokio.
 test_examples() {
-    write_profile
-    (cd examples && PROPTEST_RNG_SEED=1 cargo --config "$profile" test --locked "$@")
+    (cd examples && PROPTEST_RNG_SEED=1 cargo test --locked "$@")
 }
 
 # Tests these examples with their bugs, and without.
