@@ -24,6 +24,7 @@ pub mod random;
 pub mod failure;
 
 pub use wavetank_engine::{checking, environment, limits};
+#[cfg(feature = "services")]
 pub use wavetank_runs::black_box;
 pub use wavetank_runs::{exhaustive, script};
 

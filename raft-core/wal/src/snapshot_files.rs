@@ -4,9 +4,10 @@
 //! overwritten until a record that references a later snapshot is durable. The snapshot referenced
 //! by the on-disk log is therefore always intact.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use bytes::Bytes;
+use litemap::LiteMap;
 use raft_types::EntryId;
 
 use crate::{
@@ -19,7 +20,7 @@ use crate::{
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct SnapshotFiles {
     /// The files that no record names yet, by slot.
-    unnamed: BTreeMap<u64, Unnamed>,
+    unnamed: LiteMap<u64, Unnamed>,
     /// The file that the last record names.
     named: Option<u64>,
     /// The files that earlier records name, each with the number of the record that names another

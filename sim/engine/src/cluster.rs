@@ -57,6 +57,7 @@ mod messages;
 mod clients;
 mod demand;
 mod raft_view;
+#[cfg(feature = "services")]
 mod black_box;
 pub mod trial;
 mod design;
@@ -83,6 +84,8 @@ use crate::{
 };
 
 use action::{Action, Applied, DiskRequestId, Effect};
+#[cfg(feature = "services")]
+pub use black_box::AsService;
 pub use copy::Uncopied;
 pub use demand::Demands;
 pub use digests::with_digests;
@@ -99,9 +102,7 @@ pub use statistics::Tally;
 pub use statistics::{REJOINED_EMPTY, UNREACHABLE_REPORTED};
 pub use subject::Subject;
 use world::World;
-pub use {
-    black_box::AsService, journal::Journal, per_server::position, server::SimulatedServer, timeline::Moment,
-};
+pub use {journal::Journal, per_server::position, server::SimulatedServer, timeline::Moment};
 
 #[doc(no_inline)]
 pub use crate::limits::{cutoff, debugger};
@@ -282,7 +283,7 @@ impl Cluster {
     /// Takes the dump once its event has passed. Call this only between events.
     fn dump_if_due(&mut self) {
         if self.world.journal.is_dump_due() {
-            black_box::finish_dump(self);
+            Rc::clone(&self.world.view).finish_dump(self);
         }
     }
 }

@@ -17,6 +17,10 @@
 //!    [Actions](cluster::action) change it, and [events](cluster::event) record what happened.
 
 #![expect(missing_docs, missing_debug_implementations, reason = "the crate is internal")]
+#![cfg_attr(
+    not(feature = "services"),
+    expect(unused, unreachable_pub, reason = "only the code of services uses it")
+)]
 
 pub mod environment;
 pub mod checking;

@@ -90,6 +90,7 @@ pub const GROUPS_UNNAMED: &str = "groups_unnamed";
 pub const GROUP_EXEMPT: &str = "group_exempt";
 
 /// Returns an equal string that is never freed. Each is allocated only once.
+#[cfg(feature = "services")]
 pub fn interned(name: &str) -> &'static str {
     use std::{
         collections::BTreeSet,

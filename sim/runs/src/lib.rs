@@ -11,10 +11,12 @@
 //! 3. [Model checking](exhaustive), which explores every possible run within a small scope.
 //! 4. [`black_box`], which turns a service into an implementation, and brings its clients.
 
+#![cfg_attr(not(feature = "services"), expect(unused, reason = "only the code of services uses it"))]
 #![expect(missing_docs, reason = "the crate is internal, and obvious names need none")]
 
 mod steering;
 pub mod script;
 pub mod random;
 pub mod exhaustive;
+#[cfg(feature = "services")]
 pub mod black_box;

@@ -7,6 +7,7 @@ use std::{
     sync::Arc,
 };
 
+use litemap::LiteMap;
 use serde::Serialize;
 use wavetank_process::{
     Bytes, ClientId, Observation, Vocabulary,
@@ -43,9 +44,9 @@ pub struct Backdrop {
     /// What the user has to know about a service, although it fails no check.
     pub warnings: BTreeSet<String>,
     /// What each server of a service has shown of its configuration.
-    pub clues: BTreeMap<NodeId, Clues>,
+    pub clues: LiteMap<NodeId, Clues>,
     /// Where the servers of a service wait, if it has stalled.
-    pub stacks: BTreeMap<NodeId, Stacks>,
+    pub stacks: LiteMap<NodeId, Stacks>,
     /// In the order of their events.
     pub annotations: Vec<Annotation>,
     /// Names the time limit that the cluster has missed, and how to raise it. It is not part of the violation,

@@ -40,7 +40,6 @@ use crate::{
     environment::{disk::FileDamage, order::inserted, time::Span},
 };
 
-pub(super) use inspection::finish_dump;
 pub use queries::AsService;
 
 pub(super) struct BlackBoxView {
@@ -194,7 +193,11 @@ impl View for BlackBoxView {
     }
 
     fn finish_trace(&self, cluster: &mut Cluster) {
-        finish_dump(cluster);
+        self.finish_dump(cluster);
+    }
+
+    fn finish_dump(&self, cluster: &mut Cluster) {
+        inspection::finish_dump(cluster);
     }
 }
 

@@ -8,7 +8,6 @@ use super::{
     Action, Cluster, ClusterOptions, Journal, Keep, PerServer, Shared, SimulatedServer, Subject, What, World,
     answers::Answers,
     backdrop::Backdrop,
-    black_box::{self, BlackBoxView},
     black_box_state::ServiceState,
     checker::Checker,
     implementation::{self, Implementation},
@@ -97,11 +96,14 @@ impl Cluster {
         }
         let declaration = programs[0].declaration();
         let (view, service): (Rc<dyn View>, _) = match declaration.service {
+            #[cfg(feature = "services")]
             Some(service) => {
-                options = black_box::adapted(options, service);
-                let view = BlackBoxView::new(service, &mem::take(&mut checks));
+                options = super::black_box::adapted(options, service);
+                let view = super::black_box::BlackBoxView::new(service, &mem::take(&mut checks));
                 (Rc::new(view), ServiceState::new(service, &options))
             }
+            #[cfg(not(feature = "services"))]
+            Some(_) => panic!("this build cannot run a service. Enable the feature `cli` of wavetank"),
             None => {
                 let view = RaftView { first_index_is_zero: declaration.vocabulary.first_index_is_zero };
                 (Rc::new(view), ServiceState::default())

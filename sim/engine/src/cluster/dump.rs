@@ -2,8 +2,7 @@
 //!
 //! Reading its stacks may change how a process continues. So the rest of such a run must be ignored.
 
-use std::collections::BTreeMap;
-
+use litemap::LiteMap;
 use wavetank_process::{Bytes, fs::simulated::disk::Files, logging::Line, raft_core::NodeId, service::Call};
 
 use super::backdrop::Stacks;
@@ -16,7 +15,7 @@ pub struct Dump {
     /// The last event that it does include, once it is complete. The inputs that have waited for a busy process are
     /// handled together, so this may be later.
     pub taken_at: Option<u64>,
-    pub servers: BTreeMap<NodeId, ServerDump>,
+    pub servers: LiteMap<NodeId, ServerDump>,
     /// Each message with its sender and its receiver, at the time when it was sent.
     pub messages: Vec<(Time, [NodeId; 2], Bytes)>,
     pub calls: Vec<Call>,

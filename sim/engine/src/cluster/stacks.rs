@@ -14,7 +14,9 @@ pub(super) fn note_stacks_of_stall(
     if violation.is_some_and(|violation| names::is_about_inaction(&violation.check))
         && let Some(backdrop) = world.journal.backdrop()
     {
-        backdrop.stacks = simulated.iter_mut().map(|server| (server.id(), stacks(server, now))).collect();
+        for server in simulated.iter_mut() {
+            backdrop.stacks.insert(server.id(), stacks(server, now));
+        }
     }
 }
 

@@ -99,4 +99,7 @@ pub(super) trait View {
 
     /// Adds the final state to the trace, from which a report finds out where progress has stopped.
     fn finish_trace(&self, cluster: &mut Cluster);
+
+    /// Completes the open dump. Only a service has one.
+    fn finish_dump(&self, _: &mut Cluster) {}
 }

@@ -142,6 +142,7 @@ impl Service {
     }
 
     /// Returns the value of every setting, given some of them. After an upgrade, a given value may no longer exist.
+    #[cfg(feature = "services")]
     pub fn settings_with(&self, given: &Settings) -> Settings {
         let value = |(name, values): (&String, &Vec<String>)| {
             (

@@ -8,6 +8,7 @@ use xxhash_rust::xxh3::xxh3_64;
 use crate::Role;
 
 /// The checks keep a record for every index up to the highest, and a run appends far fewer entries.
+#[cfg(feature = "services")]
 const MAX_INDEX: u64 = 1_000_000;
 
 /// The rules that facts are checked for.
@@ -131,6 +132,7 @@ impl RaftFact {
     }
 }
 
+#[cfg(feature = "services")]
 impl GroupFact {
     /// Reads one line.
     ///
@@ -152,7 +154,7 @@ impl GroupFact {
     }
 }
 
-#[cfg(test)]
+#[cfg(all(test, feature = "services"))]
 mod tests {
     use super::*;
 

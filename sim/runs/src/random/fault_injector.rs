@@ -44,6 +44,7 @@ mod requests;
 mod quiet_period;
 mod losses;
 mod terms;
+#[cfg(feature = "services")]
 mod black_box;
 
 use std::collections::BTreeMap;

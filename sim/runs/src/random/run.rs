@@ -10,6 +10,7 @@ mod recovery;
 mod doubt;
 mod lasting;
 mod rejoin;
+#[cfg(feature = "services")]
 mod black_box;
 
 use std::{
@@ -365,7 +366,11 @@ impl Run {
     }
 
     fn of(options: RunOptions, cluster: Cluster, injector: FaultInjector, limit: u64) -> Self {
-        let plan = if cluster.service().is_some() { black_box::PLAN } else { recovery::PLAN };
+        let plan = match cluster.service() {
+            #[cfg(feature = "services")]
+            Some(_) => black_box::PLAN,
+            _ => recovery::PLAN,
+        };
         let recovery = RecoveryProgress::before(plan);
         let factor = cluster.recovery_factor();
         Self {
@@ -607,6 +612,7 @@ fn report(
     let mut branches = cluster.branches().clone();
     branches.extend(cluster.recorder().counters());
     let mut counters = cluster.counters().clone();
+    #[cfg(feature = "services")]
     counters.extend(cluster.as_service().crashes_by_place());
     let trace = cluster.take_trace(verdict.violation());
     let history = if trace.is_empty() { None } else { cluster.recorder().write() };
@@ -626,6 +632,7 @@ fn report(
         history,
         recording: cluster.take_recording(),
     };
+    #[cfg(feature = "services")]
     if let Verdict::Fail(violation) = &mut report.verdict {
         cluster.examine(violation);
     }

@@ -6,6 +6,7 @@
 //! chosen for the others.
 
 mod validate;
+#[cfg(feature = "services")]
 mod black_box;
 
 use std::fmt;
@@ -90,6 +91,7 @@ impl RunOptions {
     /// # Panics
     /// Panics if the model is not [valid](FaultModel::validate).
     pub fn choose_from(model: &FaultModel, program: &dyn Implementation, choices: &mut Choices) -> Self {
+        #[cfg(feature = "services")]
         if let Some(service) = program.declaration().service {
             return black_box::choose(model, service, program, choices);
         }

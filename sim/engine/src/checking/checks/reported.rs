@@ -324,7 +324,7 @@ impl Group {
     }
 }
 
-#[cfg(test)]
+#[cfg(all(test, feature = "services"))]
 mod tests {
     use wavetank_process::service::GroupFact;
 

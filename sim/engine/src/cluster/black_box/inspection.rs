@@ -27,7 +27,7 @@ pub(super) fn note_input(input: &Input, server: &mut SimulatedServer, world: &mu
 }
 
 /// Completes the dump, if one is open. Call this only between events.
-pub(in crate::cluster) fn finish_dump(Cluster { simulated, world, .. }: &mut Cluster) {
+pub(super) fn finish_dump(Cluster { simulated, world, .. }: &mut Cluster) {
     let Some(dump) = world.journal.dump() else { return };
     let fatal = world.checker.violation().filter(|violation| violation.ends_process());
     for server in simulated.iter_mut() {

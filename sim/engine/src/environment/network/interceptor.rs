@@ -2,8 +2,9 @@
 //!
 //! A single step can send a message and deliver it, so this has to happen when the message is sent.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
+use litemap::LiteMap;
 use wavetank_process::MessageKind;
 
 use super::Endpoint;
@@ -58,7 +59,7 @@ struct Rule {
 #[derive(Clone, Debug, Default)]
 pub struct Interceptor {
     /// The number of messages by link and kind, including those that were lost.
-    sent: BTreeMap<([Endpoint; 2], &'static str), u64>,
+    sent: LiteMap<([Endpoint; 2], &'static str), u64>,
     /// The rules in force, oldest first.
     rules: Vec<Rule>,
     /// The step of a rule that was lifted before it matched a message.
@@ -79,7 +80,7 @@ impl Interceptor {
 
     pub fn reset_counts(&mut self) {
         // The keys still say which kinds the implementation uses.
-        self.sent.values_mut().for_each(|count| *count = 0);
+        self.sent.iter_mut().for_each(|(_, count)| *count = 0);
     }
 
     /// The ends and the kinds of all messages since the script began.

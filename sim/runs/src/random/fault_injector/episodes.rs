@@ -93,6 +93,7 @@ pub(super) enum Goal {
     /// The same for all its file operations.
     UsedFiles(NodeId, usize),
     /// The cluster has restored more than this number of snapshots.
+    #[cfg(feature = "services")]
     Restored(u64),
     /// Any other condition on a server.
     Custom(fn(&Cluster, NodeId) -> bool, NodeId),
@@ -114,6 +115,7 @@ impl Goal {
             Self::Synced(server, before) => before < cluster.server(server).begun_syncs(),
             Self::UsedFiles(server, before) => before < cluster.server(server).file_operations().len(),
             Self::Custom(condition, server) => condition(cluster, server),
+            #[cfg(feature = "services")]
             Self::Restored(before) => before < cluster.as_service().restored_snapshots(),
         }
     }

@@ -7,7 +7,7 @@ use std::{
 
 use wavetank_process::raft_core::{LogIndex, NodeId};
 
-use super::{Budget, Counters, Operator, Planned, QuietPeriod, Schedule, Spec, Turn, black_box, disks};
+use super::{Budget, Counters, Operator, Planned, QuietPeriod, Schedule, Spec, Turn, disks};
 use wavetank_engine::{
     cluster::{Cluster, position},
     environment::{choices::Choices, odds::FaultOdds},
@@ -16,9 +16,10 @@ use wavetank_engine::{
 /// Returns the tactics for a cluster, and the odds of its episodes.
 pub(super) fn choose(cluster: &Cluster, choices: &mut Choices) -> (Box<dyn Tactics>, FaultOdds) {
     match cluster.service() {
-        Some(service) => black_box::tactics(service, choices),
+        #[cfg(feature = "services")]
+        Some(service) => super::black_box::tactics(service, choices),
         // A Raft gets the middle of each range.
-        None => (Box::new(RaftTactics), FaultOdds::draw(|bound| bound / 2)),
+        _ => (Box::new(RaftTactics), FaultOdds::draw(|bound| bound / 2)),
     }
 }
 

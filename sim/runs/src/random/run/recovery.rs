@@ -10,7 +10,7 @@ use wavetank_process::{
     raft_core::{ConfChange, MemberChange, NodeId, Term, Transition},
 };
 
-use super::{Run, Stage, black_box::Losses, overload::OverloadWatch};
+use super::{Run, Stage, overload::OverloadWatch};
 use crate::random::model::FaultKind;
 use wavetank_engine::{
     checking::members::Members,
@@ -134,7 +134,8 @@ pub(super) struct RecoveryProgress {
     /// Whether a change of members has been requested a second time.
     pub(super) has_retried: bool,
     /// The servers that a service has lost at the end of this phase.
-    pub(super) losses: Losses,
+    #[cfg(feature = "services")]
+    pub(super) losses: super::black_box::Losses,
     /// The number of elections when new clients were added. `None` once they have been added again.
     elections_at_probe: Option<u64>,
     /// The last term whose leader got a command because it had appended nothing.
@@ -153,7 +154,8 @@ impl RecoveryProgress {
             asked: None,
             stopped: None,
             rejoining: None,
-            losses: Losses::default(),
+            #[cfg(feature = "services")]
+            losses: Default::default(),
             has_retried: false,
             elections_at_probe: None,
             last_command: Term(0),
