@@ -56,8 +56,8 @@ tests_named() {
 # commands, `cargo_shared`, `cargo_wide` and `--release`.
 
 features=wavetank/raft-rs,wavetank/proptest,wavetank-kv/mistakes
-# Plain `cargo test` has tested the first three. The others are slow to compile, and are tested at a push.
-not_shared=(simulation wavetank-raft wavetank-raft-types wavetank-kv wavetank-driver wavetank-benches wavetank-raft-rs)
+# Plain `cargo test` has tested the first two. The others are slow to compile, and are tested at a push.
+not_shared=(simulation wavetank-raft wavetank-kv wavetank-driver wavetank-benches wavetank-raft-rs)
 
 # A subcommand of Cargo for the packages that are tested at each commit.
 cargo_shared() {

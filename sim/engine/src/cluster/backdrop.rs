@@ -44,7 +44,7 @@ pub struct Backdrop {
     /// What the user has to know about a service, although it fails no check.
     pub warnings: BTreeSet<String>,
     /// What each server of a service has shown of its configuration.
-    pub clues: LiteMap<NodeId, Clues>,
+    pub clues: BTreeMap<NodeId, Clues>,
     /// Where the servers of a service wait, if it has stalled.
     pub stacks: LiteMap<NodeId, Stacks>,
     /// In the order of their events.
