@@ -364,7 +364,7 @@ impl Harness {
         Self { others: wavetank_built_in::built_in(), ..Self::new(program, KvWorkload::default()) }
     }
 
-    /// Creates a test for a [built-in](implementation::built_in) implementation such as `raft-core`, or for a Raft in
+    /// Creates a test for a [built-in](crate::implementation::built_in) implementation such as `raft-core`, or for a Raft in
     /// another language by its command line.
     ///
     /// # Panics
@@ -428,8 +428,7 @@ impl Harness {
         self
     }
 
-    /// Allows a power loss to leave a disk in nearly any state that the man pages permit. See
-    /// [`crate::sim::disk::DiskOptions::strict`].
+    /// Allows a power loss to leave a disk in nearly any state that the man pages permit.
     pub fn strict_disks(mut self) -> Self {
         self.tested.has_strict_disks = true;
         self
@@ -456,7 +455,7 @@ impl Harness {
         self
     }
 
-    /// Allows the implementation to deliberately break a [rule](crate::sim::invariants). The report
+    /// Allows the implementation to deliberately break a rule. The report
     /// shows `reason` and the number of times the rule was broken. The check that covers the rule
     /// still reports all other violations.
     ///
@@ -468,7 +467,7 @@ impl Harness {
         self
     }
 
-    /// Treats breaking the given [rule](crate::sim::invariants) as a failure instead of a warning.
+    /// Treats breaking the given rule as a failure instead of a warning.
     ///
     /// # Panics
     /// Panics if the rule does not exist.

@@ -18,6 +18,14 @@
 //! assert_eq!(report.verdict, Verdict::Pass);
 //! ```
 
+/// Reads the files of a log store for the checks, with [`Audit::By`](crate::implementation::Audit::By).
+pub mod audit {
+    #[doc(inline)]
+    pub use wavetank_sim::checking::audit::{
+        Advance, AuditEntry, AuditSnapshot, Auditor, DurableState, Images,
+    };
+}
+
 /// The random decisions of a run, and the labels that keep them independent of each other.
 pub mod choices {
     #[doc(inline)]

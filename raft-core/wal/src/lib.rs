@@ -1,4 +1,4 @@
-//! A write-ahead log for [`raft_core`] that preserves a server's persistent state across a power
+//! A write-ahead log for Raft that preserves a server's persistent state across a power
 //! loss.
 //!
 //! Raft's storage requirements are simple. The term, vote and log entries must be durable before

@@ -19,8 +19,8 @@
 //! `SimulatedServer::handle` processes an input. It has access to the `World`, but never modifies
 //! another server.
 //!
-//! The simulator does not inject faults itself. They come from the [fault
-//! injector](crate::fault_injector) or from a scenario, and always go through [`Cluster::apply`].
+//! The simulator does not inject faults itself. They come from the fault
+//! injector or from a scenario, and always go through [`Cluster::apply`].
 //!
 //! See `ARCHITECTURE.md` for an end-to-end walkthrough of a single write.
 

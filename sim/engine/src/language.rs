@@ -1,7 +1,7 @@
 //! The script language: steps, conditions and names, as plain data.
 //!
 //! This module comes before the cluster because traces contain the steps that were taken. The
-//! [`script`](crate::script) module plays the steps and re-exports these types.
+//! `script` module of `wavetank-runs` plays the steps and re-exports these types.
 
 mod names;
 mod wrong_start;

@@ -153,8 +153,8 @@ impl<A: Adapter, L: LogStore, S: StateMachine> Replica<A, L, S> {
         }
     }
 
-    /// Makes the replica halt as soon as a message from a leader proves that this server has [lost
-    /// entries](Adapter::has_lost_entries), for example because its disk was replaced with an older
+    /// Makes the replica halt as soon as a message from a leader proves that this server has lost
+    /// entries, for example because its disk was replaced with an older
     /// copy. By default, the replica refuses the message and keeps running, so that a simulation
     /// can show the consequences.
     #[must_use]

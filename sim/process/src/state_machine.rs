@@ -30,7 +30,7 @@ pub trait StateMachine: Default + 'static {
     fn query(&self, request: &[u8]) -> Bytes;
 
     /// Called when a membership change takes effect. The argument is the change's
-    /// [`context`](raft_core::ConfChange::context), such as the address of a new member.
+    /// [`context`](raft_types::ConfChange::context), such as the address of a new member.
     fn members_changed(&mut self, _context: &[u8]) {}
 
     /// Renders a short description of a command for traces.

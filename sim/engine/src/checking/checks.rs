@@ -394,7 +394,7 @@ pub trait Check: Send {
         None
     }
 
-    /// Hashes the state of the check for [model checking](crate::exhaustive). Returns `false` if
+    /// Hashes the state of the check for model checking. Returns `false` if
     /// this is not supported, which is the default. A stateless check should return `true`.
     fn hash_state(&self, state: &mut StateHasher) -> bool {
         _ = state;

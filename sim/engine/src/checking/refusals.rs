@@ -5,9 +5,9 @@
 //! is lost, or that arrives after its timeout. So this check follows each attempt, and counts a
 //! refusal as soon as a server sends it. It has two sources of evidence:
 //!
-//! - [`entries`]: a committed entry has the request, although every attempt before it was refused. This
+//! - `entries`: a committed entry has the request, although every attempt before it was refused. This
 //!   also finds an effect that a retry hides from the clients.
-//! - [`history`]: the responses are not linearizable without the refused attempts. This needs no log.
+//! - `history`: the responses are not linearizable without the refused attempts. This needs no log.
 //!
 //! Refusals of reads are ignored, because a read has no effect even if it is committed.
 

@@ -108,7 +108,7 @@ impl Cluster {
         self.ids().find(|id| self.is_lost(*id) && members.contains(*id))
     }
 
-    /// The voters that are [gone](Self::is_gone), if the others are no quorum.
+    /// The voters that are gone, if the others are no quorum.
     pub fn lost_quorum(&self) -> Option<Vec<NodeId>> {
         self.needed_and_gone(self.latest_members())
             .or_else(|| self.needed_and_gone(self.uncommitted_members()?))

@@ -310,7 +310,7 @@ impl Cluster {
         self.simulated.of(server).is_some_and(|server| server.is_up())
     }
 
-    /// See [`SimulatedServer::pending_file_operation`].
+    /// See `SimulatedServer::pending_file_operation`.
     pub fn pending_file_operation(&self, server: NodeId) -> Option<usize> {
         self.simulated.of(server)?.pending_file_operation(self.now())
     }

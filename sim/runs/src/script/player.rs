@@ -174,7 +174,7 @@ impl Player {
         player
     }
 
-    /// Creates a player for a [recording](Self::repeat). Its servers are not started.
+    /// Creates a player for a recording. Its servers are not started.
     pub fn for_recording(
         options: &ClusterOptions,
         subject: Subject<'_>,

@@ -1,6 +1,6 @@
 //! Checks the Raft groups of a service, from the [facts](RaftFact) that its servers report.
 //!
-//! The simulator cannot read a service's disk or messages. So each [`Member`] rebuilds a log from the facts, and
+//! The simulator cannot read a service's disk or messages. So each `Member` rebuilds a log from the facts, and
 //! the four checks of Figure 3 read that log as they read a library's. Promises are checked without knowing any
 //! file format: whatever a member promises must be followed by a sync before the promise arrives.
 //!

@@ -97,7 +97,7 @@ pub trait Recorder {
     }
 
     /// Feeds all state that determines whether future responses are violations into the hasher, for
-    /// [model checking](crate::exhaustive). Returns `false` if this is not supported, which is the
+    /// model checking. Returns `false` if this is not supported, which is the
     /// default.
     fn hash_state(&self, state: &mut StateHasher) -> bool {
         _ = state;

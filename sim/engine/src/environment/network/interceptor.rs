@@ -55,7 +55,7 @@ struct Rule {
     has_matched: bool,
 }
 
-/// See the [module documentation](self).
+/// See the documentation of its module.
 #[derive(Clone, Debug, Default)]
 pub struct Interceptor {
     /// The number of messages by link and kind, including those that were lost.
