@@ -32,6 +32,7 @@ parts_for_path() {
         examples/etcd-server/* | examples/nats/* | examples/raftexample/*) echo services:small ;;
         wavetank/src/files/page* | wavetank/tests/command/pages*) echo more-tests smoke ;;
         wavetank/tests/command/* | wavetank/tests/programs/* | wavetank/tests/services/*) echo more-tests ;;
+        quality/simulation/main.rs | quality/simulation/Cargo.toml) echo start ;;
         wavetank/src/*) echo more-tests python-guide ;;
         # The mutants of the Raft must still apply.
         raft-core/* | adapters/raft-core/*) echo more-tests ;;

@@ -4,6 +4,8 @@
 part_start() {
     need python3
     step "the README's first command" cargo run --locked -- explore --seeds 200
+    WAVETANK_SEED=1 step "the command that its reports name" cargo run --locked > /dev/null
+    WAVETANK_SEED=one step "it refuses invalid input" exits_with 2 cargo run --locked
     step "its tests share that build" shares_the_engine
 }
 
@@ -82,9 +84,8 @@ part_ignored() {
     start_interpreters_quickly
     step "vet of the adapter for etcd's raft" "$GO" -C examples/etcd-raft vet .
     step "vet of the benchmark of etcd's raft" "$GO" -C benches/etcd-loop vet .
-    # The parts `libraries` and `designs` run the first two.
-    # The others are ignored only if their data is missing.
     step "what cargo test ignores" cargo test --locked --no-fail-fast --tests -- --ignored --skip without_their_data
+    # The parts `libraries` and `designs` run the first two that are skipped. The others are ignored only if their data is missing.
     step "what the other packages ignore" cargo_shared test --no-fail-fast \
         --test={api,command,linux,programs,scenarios,seeds,servers,services,tidy,wal} -- --ignored \
         --skip libraries:: --skip designs::nightly --skip its_known_verdict --skip histories_of_knossos

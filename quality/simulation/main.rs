@@ -1,16 +1,18 @@
 //! What plain `cargo run` starts: random runs of the reference Raft, with all checks.
 //!
 //! It is `wavetank explore` without options, so that a first build leaves out the rest of the command.
+//! The variables of a test, such as `WAVETANK_SEED`, take precedence over its arguments.
 
 use std::{env, process::ExitCode};
 
-use wavetank::{Harness, internal};
+use wavetank::{Failure, Harness, internal};
 
 const DEFAULT_SEEDS: u64 = 200;
 
 // The same exit codes as those of the command.
-const NOT_PASSED: u8 = 1;
-const INVALID_ARGUMENTS: u8 = 2;
+const FAILED: u8 = 1;
+const INVALID_INPUT: u8 = 2;
+const INCONCLUSIVE: u8 = 3;
 
 fn main() -> ExitCode {
     let arguments = Vec::from_iter(env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned()));
@@ -19,14 +21,29 @@ fn main() -> ExitCode {
             "error: plain `cargo run` takes only `explore --seeds N`, and tests the reference Raft.\n\
              For the whole command, put `-p wavetank` after `cargo run`"
         );
-        return ExitCode::from(INVALID_ARGUMENTS);
+        return ExitCode::from(INVALID_INPUT);
     };
-    match internal::explore(Harness::named("raft-core").seeds(0..seeds)) {
+    match internal::explore(Harness::named("raft-core").seeds(0..seeds), "cargo run") {
         Ok(_) => ExitCode::SUCCESS,
         Err(failure) => {
             eprintln!("{failure}");
-            ExitCode::from(NOT_PASSED)
+            ExitCode::from(exit_code(&failure))
         }
+    }
+}
+
+fn exit_code(failure: &Failure) -> u8 {
+    match failure {
+        Failure::Run(run) if run.report.verdict.violation().is_none() => INCONCLUSIVE,
+        Failure::Run(_)
+        | Failure::Scenario(_)
+        | Failure::NotRepeatable { .. }
+        | Failure::Objection { .. } => FAILED,
+        Failure::Unjudged { .. }
+        | Failure::Idle { .. }
+        | Failure::NothingJudged { .. }
+        | Failure::NothingTested { .. } => INCONCLUSIVE,
+        _ => INVALID_INPUT,
     }
 }
 

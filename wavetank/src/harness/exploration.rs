@@ -310,10 +310,12 @@ impl Harness {
 }
 
 /// Runs the seeds of a harness, and prints the summary of `wavetank explore`. This needs no feature.
+/// A report names `command` as the way to run the program again.
 ///
 /// # Errors
 /// Returns the same errors as [`Harness::try_run`].
 #[track_caller]
-pub fn explore(harness: Harness) -> Result<Summary, Failure> {
-    Harness { prints_overview: true, ..harness }.test(Place::here(), None)
+pub fn explore(harness: Harness, command: &'static str) -> Result<Summary, Failure> {
+    let place = Place { command: Some(command), ..Place::here() };
+    Harness { prints_overview: true, ..harness }.test(place, None)
 }

@@ -22,6 +22,8 @@ pub struct Place {
     pub test: Option<String>,
     /// The package name, taken from Cargo's environment variables.
     pub package: Option<String>,
+    /// The command that runs a program which is no test. That of a test is found in the build directory.
+    pub(super) command: Option<&'static str>,
 }
 
 impl Place {
@@ -32,6 +34,7 @@ impl Place {
             line: Location::caller(),
             test: thread.name().filter(|name| *name != "main").map(str::to_owned),
             package: env::var("CARGO_PKG_NAME").ok(),
+            command: None,
         }
     }
 
@@ -52,6 +55,9 @@ impl Place {
 
     /// The command that reruns this test. A runner that finds no test succeeds, so nothing here is guessed.
     fn command(&self) -> String {
+        if let Some(command) = self.command {
+            return command.to_owned();
+        }
         let executable = env::current_exe().unwrap_or_default();
         // Without this word, Cargo leaves out a test that is marked as ignored.
         let ignored = env::args().find(|word| word == "--ignored" || word == "--include-ignored");
