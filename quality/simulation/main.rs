@@ -3,7 +3,7 @@
 //! It is `wavetank explore` without options, so that a first build leaves out the rest of the command.
 //! The variables of a test, such as `WAVETANK_SEED`, take precedence over its arguments.
 
-use std::{env, process::ExitCode};
+use std::{env, path::Path, process::ExitCode};
 
 use wavetank::{Failure, Harness, internal};
 
@@ -23,8 +23,21 @@ fn main() -> ExitCode {
         );
         return ExitCode::from(INVALID_INPUT);
     };
-    match internal::explore(Harness::named("raft-core").seeds(0..seeds), "cargo run") {
-        Ok(_) => ExitCode::SUCCESS,
+    // A test writes to this folder too.
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR"))
+        .ancestors()
+        .nth(2)
+        .expect("the workspace")
+        .join("target/wavetank");
+    let harness = Harness::named("raft-core").seeds(0..seeds).directory(folder);
+    match internal::explore(harness, "cargo run") {
+        Ok(summary) => {
+            // Seeds print their own verdict.
+            if summary.runs() == 0 {
+                println!("passed");
+            }
+            ExitCode::SUCCESS
+        }
         Err(failure) => {
             eprintln!("{failure}");
             ExitCode::from(exit_code(&failure))
