@@ -13,8 +13,19 @@ part_tokio() {
         cargo_shared test --no-fail-fast --test={system,whole_raft,on_tonic,disks,stored_data} -- "${ignored[@]}"
 }
 
+# It shares its dependencies with the examples.
+test_new_crate() {
+    local crate=$PWD/target/new-crate
+    rm -rf "$crate"
+    target/debug/wavetank new rust "$crate" || return
+    cp examples/Cargo.lock "$crate"
+    CARGO_TARGET_DIR=$PWD/examples/target cargo test --manifest-path "$crate/Cargo.toml"
+}
+
 part_examples() {
     test_examples_twice --workspace
+    step "compiling the command" build_command
+    step "the crate of wavetank new" test_new_crate
 }
 
 part_coverage() {

@@ -76,7 +76,7 @@ impl Adapter for MyRaft {
             hard_state: Some(HardState::recovered(Term(2), NodeId::new(3))),
             commit: LogIndex(6),
             snapshot: None,
-            entries: Some(LogSlice::new(EntryId::new(1, 6), vec![entry]).expect("terms never decrease")),
+            entries: Some(LogSlice::new(EntryId::new(1, 6), vec![entry]).expect("the indexes are small")),
         });
         // Each committed entry once, in order, and again from the first after a restart. The
         // command of a no-op is `None`.

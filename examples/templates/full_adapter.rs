@@ -97,7 +97,7 @@ impl MyRaft {
                 Content::Noop | Content::Members(_) => self.configurations.payload(entry.index),
             },
         });
-        LogSlice::new(prev, converted.collect()).expect("terms never decrease")
+        LogSlice::new(prev, converted.collect()).expect("the indexes are small")
     }
 
     fn carry_out(&mut self, action: Action, outputs: &mut Outputs) {

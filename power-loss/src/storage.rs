@@ -57,7 +57,7 @@ fn persist(write: &RaftWrite, terms: &[u64]) -> io::Result<Persist> {
     };
     let previous = EntryId { term: Term(term), index: LogIndex(before) };
     let entries =
-        LogSlice::new(previous, write.entries.iter().map(entry).collect()).map_err(io::Error::other)?;
+        LogSlice::checked(previous, write.entries.iter().map(entry).collect()).map_err(io::Error::other)?;
     Ok(Persist {
         hard_state: write
             .vote

@@ -158,7 +158,7 @@ impl Storage for MemoryStorage {
     }
 
     fn recover(&self) -> Result<Recovered, Self::Error> {
-        let log = LogSlice::new(self.prev, self.entries.clone());
+        let log = LogSlice::checked(self.prev, self.entries.clone());
         Ok(Recovered {
             hard_state: self.hard_state,
             commit: self.commit,
@@ -185,7 +185,7 @@ mod tests {
 
     fn slice(prev: EntryId, terms: &[u64]) -> LogSlice {
         let entry = |&term: &u64| Entry { term: Term(term), payload: Payload::Noop };
-        LogSlice::new(prev, terms.iter().map(entry).collect()).expect("terms in order")
+        LogSlice::checked(prev, terms.iter().map(entry).collect()).expect("terms in order")
     }
 
     fn recovered() -> Recovered {

@@ -20,7 +20,8 @@
 //!
 //! | you have | you write | you call |
 //! |---|---|---|
-//! | a Raft library | an [`Adapter`], 150 lines or more | [`Harness::adapter`] |
+//! | a Raft library that persists before it sends | a [`Raft`], 60 lines or more | [`Harness::raft`] |
+//! | a Raft library with asynchronous writes | an [`Adapter`], 150 lines or more | [`Harness::adapter`] |
 //! | a Raft library that manages its own log | an [`Adapter`], and `use wavetank_fs as fs` instead of `use std::fs` | [`Harness::with_own_log`] |
 //! | a log store | a [`Storage`], about 40 lines, and the same import | [`Harness::storage`] |
 //! | a database | a [`Database`], about 60 lines, and the same import | [`Harness::database`] |
@@ -192,12 +193,16 @@ mod application;
 use std::{
     collections::BTreeSet,
     env,
+    num::NonZeroUsize,
     ops::Range,
     path::{Path, PathBuf},
     sync::{Arc, OnceLock},
 };
 
-use wavetank_process::{Adapter, Database, Server, StateMachine, Storage, WalStore};
+use wavetank_process::{
+    Adapter, Database, Server, StateMachine, Storage, WalStore,
+    raft::{Raft, RaftAdapter},
+};
 use wavetank_sim::{
     checking::{checks::Check, names},
     cluster::{
@@ -271,6 +276,8 @@ pub struct Harness {
     directory: Option<PathBuf>,
     /// The file of known failures.
     known_failures: Option<PathBuf>,
+    /// The most threads that the test uses. `None` for one on each core.
+    threads: Option<NonZeroUsize>,
     is_quiet: bool,
     /// Whether a failure is returned to the caller, which may not want it printed.
     expects_failure: bool,
@@ -322,7 +329,13 @@ impl std::fmt::Debug for Harness {
 }
 
 impl Harness {
-    /// Creates a test for a Raft library, using the simulator's log store and key-value store.
+    /// Creates a test for a Raft library that persists before it sends, using the simulator's log store and
+    /// key-value store.
+    pub fn raft<R: Raft>() -> Self {
+        Self::adapter::<RaftAdapter<R>>()
+    }
+
+    /// Like [`raft`](Self::raft), for a Raft library with asynchronous writes.
     pub fn adapter<A: Adapter>() -> Self {
         Self::implementation(implementation::replica::<A>())
     }
@@ -396,6 +409,7 @@ impl Harness {
             idle: BTreeSet::new(),
             directory: None,
             known_failures: None,
+            threads: None,
             is_quiet: false,
             expects_failure: false,
             prints_overview: false,
@@ -420,6 +434,25 @@ impl Harness {
     pub fn seeds(mut self, seeds: Range<u64>) -> Self {
         self.seeds = seeds;
         self
+    }
+
+    /// Limits the threads that run seeds, questions, shrinking and model checking. By default, all tests of a
+    /// binary share one thread for each core. The results do not depend on this.
+    ///
+    /// # Panics
+    /// Panics if `threads` is 0.
+    #[track_caller]
+    pub fn threads(mut self, threads: usize) -> Self {
+        self.threads = Some(NonZeroUsize::new(threads).expect("a test needs at least one thread"));
+        self
+    }
+
+    /// Does work that may use several threads.
+    fn on_threads<T: Send>(&self, work: impl FnOnce() -> T + Send) -> T {
+        let Some(threads) = self.threads else { return work() };
+        let pool = rayon::ThreadPoolBuilder::new().num_threads(threads.get()).build();
+        let cutoff = Cutoff::current();
+        pool.expect("the threads of a test").install(|| cutoff.enter(work))
     }
 
     /// Sets the fault model, which is used to choose the cluster, network and faults for each run.
@@ -493,8 +526,9 @@ impl Harness {
     }
 
     /// Sets a file of known failures. [`run`](Self::run), [`try_run`](Self::try_run) and
-    /// [`exam`](Self::exam) then fail only for violations that are not listed in it. Methods that run a
-    /// single seed or script, such as [`replay`](Self::replay), still report every violation.
+    /// [`exam`](Self::exam) then fail only for violations that are not listed in it. So do property tests:
+    /// [`run_one`](Self::run_one), and a script that a strategy has generated. A seed or a script that the test
+    /// names itself, as in [`replay`](Self::replay), still reports every violation.
     ///
     /// To create or update the file, run the test with `WAVETANK_ACCEPT=1`. A relative path starts at the
     /// test's package directory. The file is also the default for `--known` in [`command`](Self::command).

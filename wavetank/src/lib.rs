@@ -7,8 +7,8 @@
 //!
 //! # Example
 //!
-//! Implement [`Adapter`] for your Raft, and pass it to a [`Harness`]. This example tests the adapter
-//! of wavetank's reference Raft:
+//! Implement the four methods of [`Raft`], and call [`Harness::raft`]. A Raft with asynchronous writes
+//! implements [`Adapter`] instead, as wavetank's reference Raft does in this example:
 //!
 //! ```
 //! use wavetank::{Amount, FaultModel, Harness};
@@ -32,7 +32,8 @@
 //!
 //! | to test | implement | see |
 //! |---|---|---|
-//! | a Raft library | [`Adapter`] | [`Harness::adapter`], and [`process`] for the types in its methods |
+//! | a Raft library | [`Raft`] | [`Harness::raft`], and [`raft`] for the types in its methods |
+//! | a Raft library with asynchronous writes | [`Adapter`] | [`Harness::adapter`], and [`process`] for the types in its methods |
 //! | a log store | [`Storage`] | [`Harness::storage`] |
 //! | a state machine | [`StateMachine`] or [`Database`], and a [`Workload`] | [`Harness::state_machine`], [`client`], [`kv`], [`linearizability`] |
 //! | an application on openraft, or on another Raft on tokio | its [`Commands`] | [`Harness::application`] |
@@ -90,7 +91,10 @@ pub use {
     commands::Commands,
     harness::{Failure, Harness, TestCluster},
     linearizability, wavetank_process as process,
-    wavetank_process::{Adapter, Database, StateMachine, Storage},
+    wavetank_process::{
+        Adapter, Database, StateMachine, Storage,
+        raft::{self, Raft},
+    },
     wavetank_sim::{
         environment::kv,
         random::swarm::{Amount, FaultModel},

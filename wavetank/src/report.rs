@@ -245,6 +245,9 @@ pub(crate) fn message_lines(message: &str, longest: usize) -> Vec<Line> {
 /// The name of the rule that the violation breaks, how to declare a deviation from it, and what that gives up.
 /// Raft's safety properties are no rules, so they never get this advice.
 fn rule(violation: &Violation, trace: &[Event]) -> Vec<Line> {
+    if let Some(remedy) = &violation.about.remedy {
+        return paragraph(&format!("check the adapter first: {remedy}"));
+    }
     // The signature of a wrong refusal has no rule, so that is its detail.
     let name = violation.about.rule.as_deref().or(violation.about.detail.as_deref());
     let Some(rule) = name.and_then(|rule| invariants::find(rule).ok()) else { return Vec::new() };

@@ -15,7 +15,7 @@ use crate::{members, storage::MemoryStorage};
 pub(crate) fn log_slice(prev: EntryId, entries: &[eraftpb::Entry]) -> Result<LogSlice, String> {
     let convert = |entry: &eraftpb::Entry| Ok(Entry { term: Term(entry.term), payload: payload(entry)? });
     let converted = entries.iter().map(convert).collect::<Result<_, String>>()?;
-    let slice = LogSlice::new(prev, converted).map_err(|error| error.to_string())?;
+    let slice = LogSlice::checked(prev, converted).map_err(|error| error.to_string())?;
     for (entry, (id, _)) in entries.iter().zip(slice.iter()) {
         if entry.index != id.index.0 {
             return Err(format!("found an entry with index {} where {id} was expected", entry.index));

@@ -531,7 +531,7 @@ impl Supervisor {
                 _ => (),
             },
             Input::Timer => self.wake(context),
-            Input::Control(_) => (),
+            Input::Control(_) | Input::Typed { .. } => (),
         }
         for instruction in mem::take(&mut self.instructions) {
             match instruction {

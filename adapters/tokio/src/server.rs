@@ -263,7 +263,7 @@ impl<A: Application> Process for Tokio<A> {
         }
         let log = self.show(|storage| Some(A::log(storage)))?.into_iter();
         let entries = log.map(|(term, command)| Entry { term: Term(term), payload: command.into() });
-        let log = LogSlice::new(EntryId::ORIGIN, entries.collect());
+        let log = LogSlice::checked(EntryId::ORIGIN, entries.collect());
         Some(log.unwrap_or_else(|error| panic!("{} has an invalid log: {error}", A::NAME)))
     }
 

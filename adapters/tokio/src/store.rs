@@ -346,7 +346,7 @@ impl<E: Clone> LogView for Store<E> {
         let (before, count) = state.id(index).zip(state.count_to(index)).expect("the log reaches there");
         let entries = state.slots[count..].iter().map(|slot| slot.shown.clone()).collect();
         let log =
-            LogSlice::new(before, entries).unwrap_or_else(|error| panic!("the log is invalid: {error}"));
+            LogSlice::checked(before, entries).unwrap_or_else(|error| panic!("the log is invalid: {error}"));
         (state.base, log)
     }
 

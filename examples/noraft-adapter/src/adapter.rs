@@ -77,7 +77,7 @@ impl Noraft {
             };
             Entry { term: Term(position.term.get()), payload }
         });
-        LogSlice::new(id(entries.prev_position()), carried.collect()).expect("terms never decrease")
+        LogSlice::new(id(entries.prev_position()), carried.collect()).expect("the indexes are small")
     }
 
     fn message(&self, to: noraft::NodeId, call: &Call) -> (NodeId, Bytes) {

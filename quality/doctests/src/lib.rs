@@ -25,6 +25,13 @@ struct FullAdapterToCopy;
 /// The examples of the traits pass the tests that their documentation names.
 ///
 /// ```
+#[doc = include_str!("../../../sim/process/doc/raft.rs")]
+/// let mut cluster = wavetank::Harness::raft::<LoneVoter>().cluster(1);
+/// cluster.campaign(1).put("x", "1").settle().lose_power(1).restart(1).campaign(1).get("x").settle();
+/// assert_eq!(cluster.answer().as_deref(), Some("1"));
+/// ```
+///
+/// ```
 #[doc = include_str!("../../../sim/process/doc/adapter.rs")]
 /// let harness = wavetank::Harness::adapter::<LoneVoter>();
 /// harness.cluster(1).campaign(1).put("x", "1").settle().lose_power(1).restart(1).campaign(1).get("x");

@@ -17,5 +17,5 @@ pub use raft::*;
 use wavetank::Harness;
 
 fn harness() -> Harness {
-    Harness::adapter::<adapter::TinyRaft>()
+    Harness::raft::<adapter::TinyRaft>()
 }

@@ -42,6 +42,16 @@ impl Twist for WritesTwice {
     }
 }
 
+/// The adapter leaves committed entries without a command out of its outputs.
+#[derive(Clone, Debug, Default)]
+pub struct OmitsNoops;
+
+impl Twist for OmitsNoops {
+    fn drained(&mut self, _core: &mut RaftCore, outputs: &mut Outputs) {
+        outputs.committed.retain(|entry| entry.command.is_some());
+    }
+}
+
 /// Nobody can say what its messages are.
 #[derive(Clone, Debug, Default)]
 pub struct Mumbling;

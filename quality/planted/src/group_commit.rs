@@ -141,7 +141,7 @@ impl Process for Store {
                 self.next_ping = context.now().after(PING_INTERVAL.0);
                 self.peers.iter().for_each(|&to| context.emit(Output::Send { to, bytes: PING.into() }));
             }
-            Input::Message { .. } | Input::Control(_) => (),
+            Input::Message { .. } | Input::Typed { .. } | Input::Control(_) => (),
         }
         if self.syncing.is_none() && !self.waiting.is_empty() {
             self.syncs += 1;

@@ -20,7 +20,7 @@ pub fn adapter<T: twist::Twist + Default>() -> Arc<dyn Implementation> {
     declaration.moments = twist.moments();
     Arc::new(Planted {
         replica,
-        plant: |boot| boot.program = twist::name::<T>(),
+        plant: Box::new(|boot| boot.program = twist::name::<T>()),
         describes: twist.describes(),
         declaration,
     })
@@ -32,9 +32,18 @@ pub fn store<T: stores::Twist + Default>() -> Arc<dyn Implementation> {
     Arc::new(Planted {
         declaration: replica.declaration().clone(),
         replica,
-        plant: |_| stores::plant::<T>(),
+        plant: Box::new(|_| stores::plant::<T>()),
         describes: true,
     })
+}
+
+/// A replica whose settings are changed before each start.
+pub(crate) fn with_boot(
+    replica: Arc<dyn Implementation>,
+    plant: impl Fn(&mut Boot) + Send + Sync + 'static,
+) -> Arc<dyn Implementation> {
+    let declaration = replica.declaration().clone();
+    Arc::new(Planted { replica, plant: Box::new(plant), describes: true, declaration })
 }
 
 /// The reference Raft, whose disk the checks cannot read.
@@ -57,7 +66,7 @@ fn twisted_store(audit: fn() -> Audit) -> Arc<dyn Implementation> {
 struct Planted {
     replica: Arc<dyn Implementation>,
     /// Tells that part its twist.
-    plant: fn(&mut Boot),
+    plant: Box<dyn Fn(&mut Boot) + Send + Sync>,
     /// Whether it can say what its messages are.
     describes: bool,
     declaration: Declaration,

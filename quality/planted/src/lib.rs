@@ -15,6 +15,7 @@ pub mod state_machines;
 mod implementation;
 pub mod formats;
 pub mod witness;
+pub mod whole;
 pub mod black_box;
 pub mod group_commit;
 

@@ -107,7 +107,7 @@ fn log_slice() -> impl Strategy<Value = LogSlice> {
         });
     let hostile = (entry_id(), number(), 0..3usize).prop_map(|(prev, term, len)| {
         let entry = Entry { term: Term(term), payload: Payload::Noop };
-        LogSlice::new(prev, vec![entry; len]).unwrap_or_else(|_| LogSlice::empty(prev))
+        LogSlice::checked(prev, vec![entry; len]).unwrap_or_else(|_| LogSlice::empty(prev))
     });
     prop_oneof![3 => sound, 1 => hostile]
 }

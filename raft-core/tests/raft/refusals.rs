@@ -243,7 +243,8 @@ fn the_largest_numbers_do_no_harm() {
 #[test]
 fn entries_out_of_order_are_refused() {
     let entry = |term| Entry { term: Term(term), payload: Payload::Noop };
-    let slice = |prev, terms: &[u64]| LogSlice::new(prev, terms.iter().map(|&term| entry(term)).collect());
+    let slice =
+        |prev, terms: &[u64]| LogSlice::checked(prev, terms.iter().map(|&term| entry(term)).collect());
     assert!(slice(at(2, 5), &[2, 3]).is_ok());
     assert!(slice(at(2, 5), &[1]).is_err());
     assert!(slice(at(2, 5), &[3, 2]).is_err());

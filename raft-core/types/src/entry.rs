@@ -98,8 +98,8 @@ impl Entry {
     }
 }
 
-/// A contiguous run of log entries that follows the entry `prev`. Terms never decrease within a
-/// slice.
+/// A contiguous run of log entries that follows the entry `prev`. Deserializing a slice checks
+/// the [order](Self::check_order) of its terms.
 ///
 /// The entries are reference counted, so cloning or narrowing a slice does not copy them.
 #[derive(Clone)]
@@ -113,30 +113,47 @@ pub struct LogSlice {
 }
 
 impl LogSlice {
-    /// Creates a slice of the entries that directly follow `prev`.
+    /// Creates a slice of the entries that directly follow `prev`. It accepts any terms, so that an adapter
+    /// can show a corrupt log to the checks.
     ///
     /// # Errors
-    /// Returns an error if a term is zero, above [`Term::MAX`], or lower than the previous term, or
-    /// if the last index would exceed [`LogIndex::MAX`].
+    /// Returns an error if the last index would exceed [`LogIndex::MAX`].
     pub fn new(prev: EntryId, entries: Vec<Entry>) -> Result<Self, LogSliceError> {
         let last_index = (entries.len() as u64).saturating_add(prev.index.0);
         if LogIndex::MAX < LogIndex(last_index) {
             return Err(LogSliceError::IndexTooLarge { prev, len: entries.len() });
-        }
-        let mut term = prev.term;
-        for (index, entry) in (prev.index.0 + 1..).map(LogIndex).zip(&entries) {
-            if entry.term < term || entry.term == Term(0) || Term::MAX < entry.term {
-                return Err(LogSliceError::TermOutOfOrder { index, term: entry.term, previous: term });
-            }
-            term = entry.term;
         }
         let range = 0..entries.len();
         let entries = (!entries.is_empty()).then(|| entries.into());
         Ok(Self { prev, entries, range })
     }
 
-    /// Creates a slice of a log that has already checked the order of its entries. Otherwise, use
-    /// [`new`](Self::new).
+    /// Like [`new`](Self::new), for entries from a network or a disk.
+    ///
+    /// # Errors
+    /// Also returns the error of [`check_order`](Self::check_order).
+    pub fn checked(prev: EntryId, entries: Vec<Entry>) -> Result<Self, LogSliceError> {
+        let slice = Self::new(prev, entries)?;
+        slice.check_order()?;
+        Ok(slice)
+    }
+
+    /// Checks that a correct Raft can have these entries.
+    ///
+    /// # Errors
+    /// Returns an error if a term is zero, above [`Term::MAX`], or lower than the previous term.
+    pub fn check_order(&self) -> Result<(), LogSliceError> {
+        let mut previous = self.prev.term;
+        for (EntryId { term, index }, _) in self.iter() {
+            if term < previous || term == Term(0) || Term::MAX < term {
+                return Err(LogSliceError::TermOutOfOrder { index, term, previous });
+            }
+            previous = term;
+        }
+        Ok(())
+    }
+
+    /// Creates a slice of a log whose indexes are known to be valid.
     #[inline]
     pub fn of_log(prev: EntryId, entries: impl ExactSizeIterator<Item = Entry>) -> Self {
         let range = 0..entries.len();
@@ -272,7 +289,7 @@ impl TryFrom<RawLogSlice<Vec<Entry>>> for LogSlice {
     type Error = LogSliceError;
 
     fn try_from(raw: RawLogSlice<Vec<Entry>>) -> Result<Self, Self::Error> {
-        Self::new(raw.prev, raw.entries)
+        Self::checked(raw.prev, raw.entries)
     }
 }
 

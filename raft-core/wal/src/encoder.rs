@@ -1,7 +1,7 @@
 //! Encodes records as frames. This is the inverse of [`recover`](crate::recover).
 
 use bytes::Bytes;
-use raft_types::{EntryId, HardState, LogIndex};
+use raft_types::{EntryId, HardState, LogIndex, LogSlice, LogSliceError};
 
 use crate::{
     frame::{self, Record},
@@ -104,6 +104,7 @@ impl Encoder {
             "{durable_before} bytes are durable, but the file has only {}",
             self.end
         );
+        record.entries.as_ref().map_or(Ok(()), LogSlice::check_order)?;
         let last = self.state.last_after(record)?;
         if last.index < record.commit {
             return Err(EncodeError::CommitBeyondLog { commit: record.commit, last });
@@ -148,6 +149,9 @@ pub enum EncodeError {
     /// The record's entries or snapshot are inconsistent with the log.
     #[error(transparent)]
     Misfit(#[from] Misfit),
+    /// The terms of the record's entries are out of order.
+    #[error(transparent)]
+    Disordered(#[from] LogSliceError),
     /// The record's commit index is past the end of the log.
     #[error("commit index {commit} is past the end of the log, which ends at {last}")]
     CommitBeyondLog {

@@ -206,6 +206,9 @@ impl World {
     fn carry_out(&mut self, output: Output) -> Option<HaltReason> {
         match output {
             Output::Send { to, bytes } => self.network.send(to, For::Process, bytes),
+            Output::SendTyped { .. } => {
+                return Some(HaltReason::Other("a message without an encoding cannot be sent".to_owned()));
+            }
             Output::Disk { id, request } => {
                 if self.disk.send((id, request)).is_err() {
                     return Some(HaltReason::Other("the disk thread exited".to_owned()));

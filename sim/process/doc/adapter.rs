@@ -21,7 +21,7 @@ impl LoneVoter {
     fn append(&mut self, command: Option<Bytes>) {
         let Observation { term, vote, last, commit, .. } = self.state;
         let entry = Entry { term, payload: command.clone().into() };
-        let entries = LogSlice::new(last, vec![entry]).expect("terms never decrease");
+        let entries = LogSlice::new(last, vec![entry]).expect("the indexes are small");
         self.state.last = entries.last();
         self.open.push(Committed { id: entries.last(), command });
         let hard_state = Some(HardState::recovered(term, vote));

@@ -29,6 +29,13 @@ pub enum Abort {
         /// The last index that the state machine contains.
         applied: LogIndex,
     },
+    /// What the implementation has shown is so wrong that no check could be given it.
+    Broken {
+        /// What is wrong.
+        invariant: Broken,
+        /// The details, which follow the server's name.
+        message: String,
+    },
     /// A program has checks of its own, and one of them has failed.
     FailedCheck(FailedCheck),
     /// The process uses something that wavetank cannot simulate, which is no bug. The message follows the server's
@@ -38,7 +45,31 @@ pub enum Abort {
     Host(String),
 }
 
+/// The invariant of an [`Abort::Broken`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Broken {
+    /// The terms of a log decrease.
+    TermOrder,
+    /// A change of the voters begins or ends within a joint configuration.
+    OverlappingChanges,
+    /// A change of the voters leaves out the joint configuration that it needs.
+    SkippedJoint,
+    /// A configuration has no voters, or a server in two roles.
+    InvalidMembers,
+    /// The data of a snapshot does not belong to its index.
+    SnapshotData,
+    /// A snapshot is installed, but not stored.
+    SnapshotNotStored,
+    /// The adapter does not show what its Raft does.
+    Adapter,
+}
+
 impl Abort {
+    pub(crate) fn broken(invariant: Broken, message: String) -> Self {
+        Self::Broken { invariant, message }
+    }
+
     /// Ends the run. Only the simulator's own thread may call this.
     pub fn raise(self) -> ! {
         panic_any(self)

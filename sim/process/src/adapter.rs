@@ -34,6 +34,7 @@ use crate::{
     reasons::Refusal,
     semantics::{LastingFault, Semantics},
     state_hasher::StateHasher,
+    typed::TypedMessage,
 };
 
 pub use internals::Internals;
@@ -162,7 +163,7 @@ pub struct Outputs {
     pub snapshots: Vec<SnapshotSend>,
     /// Writes to persist, in order.
     pub writes: Vec<Persist>,
-    /// Entries to apply, in order.
+    /// Entries to apply, in order. This includes those without a command.
     pub committed: Vec<Committed>,
     /// The results of read requests.
     pub reads: Vec<(RequestId, ReadOutcome)>,
@@ -172,6 +173,10 @@ pub struct Outputs {
     pub(crate) refused: Vec<Bytes>,
     /// Changes of values, each with the position of its write in `writes`.
     pub(crate) values: Vec<(u64, String, Option<Bytes>)>,
+    /// The messages of a [`Raft`](crate::raft::Raft). They wait for the writes.
+    pub(crate) typed: Vec<(NodeId, TypedMessage)>,
+    /// The last entry and the state of a snapshot that such a Raft has received, and that a write installs.
+    pub(crate) received_snapshot: Option<(EntryId, Bytes)>,
 }
 
 impl Outputs {
@@ -214,17 +219,19 @@ impl Outputs {
     /// Returns `true` if there is no pending work.
     #[inline]
     pub fn is_empty(&self) -> bool {
-        let Self { sends, promises, snapshots, writes, committed, reads, .. } = self;
+        let Self { sends, promises, snapshots, writes, committed, reads, typed, .. } = self;
         sends.is_empty()
             && promises.is_empty()
             && snapshots.is_empty()
             && writes.is_empty()
             && committed.is_empty()
             && reads.is_empty()
+            && typed.is_empty()
     }
 }
 
-/// A Raft implementation that can be driven by a [`Replica`](crate::Replica).
+/// A Raft implementation that can be driven by a [`Replica`](crate::Replica). If it persists its state
+/// before it sends messages, [`Raft`](crate::raft::Raft) needs far less code.
 ///
 /// For each input, the replica calls the following methods in order:
 ///

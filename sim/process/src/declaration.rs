@@ -44,6 +44,9 @@ pub struct Declaration {
     /// Whether the implementation is a subprocess that uses the pipe protocol. If so, its name is a
     /// command line.
     pub is_program: bool,
+    /// Whether the implementation is a [`Raft`](crate::raft::Raft).
+    #[doc(hidden)] // Internal.
+    pub is_plain_raft: bool,
     /// Whether one subprocess serves all servers and many runs, as with the pipe protocol.
     #[doc(hidden)] // Internal.
     pub shares_subprocess: bool,
@@ -101,6 +104,7 @@ impl Default for Declaration {
             moments: &[],
             vocabulary: Vocabulary::default(),
             is_program: false,
+            is_plain_raft: false,
             shares_subprocess: false,
             is_preemptible: false,
             is_asked_only_as_leader: false,
@@ -177,6 +181,7 @@ impl Declaration {
             moments,
             vocabulary,
             is_program: _,
+            is_plain_raft: _,
             shares_subprocess: _,
             is_preemptible: _,
             is_asked_only_as_leader: _,

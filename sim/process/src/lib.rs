@@ -10,7 +10,8 @@
 //!
 //! | to test | implement |
 //! |---|---|
-//! | a Raft implementation | [`Adapter`] |
+//! | a Raft that persists before it sends | [`raft::Raft`] |
+//! | a Raft with asynchronous writes | [`Adapter`] |
 //! | a blocking log store | [`Storage`] |
 //! | an on-disk state machine | [`Database`] |
 //! | a server with its own storage and protocol | [`Process`] and [`Server`] |
@@ -39,14 +40,16 @@ mod message_kind;
 mod observation;
 mod reasons;
 mod abort;
-mod process;
 mod recent;
 pub mod message;
+mod typed;
+mod process;
 mod semantics;
 mod options;
 mod declaration;
 mod adapter;
 pub mod members;
+pub mod raft;
 mod server;
 mod log_store;
 mod state_machine;
@@ -57,7 +60,7 @@ mod replica;
 mod wal_store;
 mod storage;
 
-pub use abort::{Abort, CrashCause, CrashInfo, FailedCheck, LastOutput};
+pub use abort::{Abort, Broken, CrashCause, CrashInfo, FailedCheck, LastOutput};
 pub use adapter::{
     Adapter, Boot, Committed, Outputs, Persist, ReadOutcome, Recovered, SnapshotSend, StoredSnapshot,
 };
@@ -83,6 +86,7 @@ pub use server::Server;
 pub use state_hasher::StateHasher;
 pub use state_machine::{RestoreError, SnapshotSteps, StateMachine};
 pub use storage::{Blocking, NoStorage, Storage};
+pub use typed::TypedMessage;
 pub use wal_store::WalStore;
 pub use wavetank_fs as fs;
 #[doc(hidden)] // Internal.

@@ -8,7 +8,7 @@ use raft_types::{
 };
 
 use crate::{
-    abort::Abort,
+    abort::{Abort, Broken},
     adapter::{Boot, Recovered},
 };
 
@@ -73,10 +73,45 @@ impl Configurations {
     /// changes nothing.
     ///
     /// # Panics
-    /// Panics if the entry changes several members without joint consensus.
+    /// Ends the run with a violation of `ConfigurationSafety` if the entry changes the voters in an unsafe way.
+    /// Any other entry that wavetank's log cannot hold is reported as unsupported.
     pub fn payload(&self, index: u64) -> Payload {
-        let payload = exact_payload(self.at(index.saturating_sub(1)), self.at(index));
-        payload.unwrap_or_else(|words| Abort::Unsupported(words).raise())
+        let (before, after) = (self.at(index.saturating_sub(1)), self.at(index));
+        exact_payload(before, after).unwrap_or_else(|words| {
+            let Some(invariant) = unsafe_step(before, after) else { Abort::Unsupported(words).raise() };
+            let (before, after) = (voters_in_words(before), voters_in_words(after));
+            let message =
+                format!("wrote the configuration ({after}) at index {index}, directly after ({before})");
+            Abort::broken(invariant, message).raise()
+        })
+    }
+}
+
+/// The invariant that is broken if these voters directly follow each other in a log.
+fn unsafe_step(before: &Configuration, after: &Configuration) -> Option<Broken> {
+    let (before, after) = (before.voters(), after.voters());
+    match (before.outgoing(), after.outgoing()) {
+        (Some(_), Some(_)) => (before != after).then_some(Broken::OverlappingChanges),
+        // A change may also be taken back.
+        (Some(old), None) => {
+            (![old, before.incoming()].contains(&after.incoming())).then_some(Broken::OverlappingChanges)
+        }
+        (None, Some(old)) => (old != before.incoming()).then_some(Broken::SkippedJoint),
+        (None, None) => {
+            let (old, new) = (before.incoming().voters(), after.incoming().voters());
+            let all = old.len() + new.iter().filter(|id| !old.contains(id)).count();
+            let majority = |voters: &[NodeId]| voters.len() / 2 + 1;
+            (majority(old) + majority(new) <= all).then_some(Broken::SkippedJoint)
+        }
+    }
+}
+
+fn voters_in_words(configuration: &Configuration) -> String {
+    let listed = |half: &Majority| Vec::from_iter(half.voters().iter().map(NodeId::to_string)).join(" ");
+    let new = listed(configuration.voters().incoming());
+    match configuration.voters().outgoing() {
+        Some(old) => format!("old voters {}, new voters {new}", listed(old)),
+        None => new,
     }
 }
 
@@ -98,9 +133,11 @@ pub fn exact_payload(before: &Configuration, after: &Configuration) -> Result<Pa
     if let Payload::ConfChange(change) = &payload
         && !change.apply_to(before).is_ok_and(|changed| changed.configuration == *after)
     {
-        let words = "changes several members in one entry without joint consensus. The checks do not \
-            support such a change: reject it in `propose_change`";
-        return Err(words.to_owned());
+        let what = match before.is_joint() {
+            true => "changes members in another way than by ending its joint configuration",
+            false => "changes several members in one entry without joint consensus",
+        };
+        return Err(format!("{what}. The checks do not support such a change: refuse the request for it"));
     }
     Ok(payload)
 }

@@ -16,6 +16,7 @@ use crate::{
     service::{Pending, ServiceProcess},
     state_hasher::StateHasher,
     threads::Threads,
+    typed::TypedMessage,
 };
 
 /// The entry before the first one of `log`, and the entries of `log` after `index`.
@@ -97,6 +98,13 @@ pub enum Input {
         /// The message.
         bytes: Bytes,
     },
+    /// A message of a [`Raft`](crate::raft::Raft) arrived.
+    Typed {
+        /// The sender.
+        from: NodeId,
+        /// The message.
+        message: TypedMessage,
+    },
     /// The disk completed a request made by this incarnation.
     Disk {
         /// The id of the request.
@@ -139,6 +147,13 @@ pub enum Output {
         to: NodeId,
         /// The message.
         bytes: Bytes,
+    },
+    /// Send a message of a [`Raft`](crate::raft::Raft). Only the simulator can carry it.
+    SendTyped {
+        /// The receiver.
+        to: NodeId,
+        /// The message.
+        message: TypedMessage,
     },
     /// Send a request to the disk.
     Disk {

@@ -20,6 +20,7 @@
 //! across crates.
 
 pub mod branches;
+mod commands;
 mod backlog;
 mod formats;
 mod members;
@@ -31,7 +32,8 @@ mod state;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use backlog::Backlog;
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::Bytes;
+pub use commands::{frame_command, request_in, unframe_command};
 use raft_types::{Configuration, EntryId, LogIndex, LogSlice, NodeId};
 use raft_wal::{
     SECTOR,
@@ -40,13 +42,14 @@ use raft_wal::{
 use snapshots::Snapshots;
 
 use crate::{
+    abort::{Abort, Broken},
     adapter::{Adapter, Boot, Committed, Outputs, ReadOutcome, Recovered},
     frame::{self, Chunk, ChunkReply, Frame, Received},
     log_store::{DiskQueue, LogStore, StoreEvent},
     logging::{self, Level},
     message_kind::MessageKind,
     observation::{Description, Observation, Promise},
-    process::{ClientId, Context, Control, Input, Label, LocalTime, Outcome, Output, Process, RequestId},
+    process::{Context, Control, Input, Label, LocalTime, Outcome, Output, Process, RequestId},
     reasons::{HaltReason, Refusal},
     semantics::Writes,
     state_hasher::StateHasher,
@@ -96,6 +99,8 @@ struct Running<A, S> {
     durable: u64,
     /// Snapshots whose bytes became durable while the implementation waited for a write.
     saved_snapshots: VecDeque<EntryId>,
+    /// A snapshot that the implementation has received itself. Its write waits until the bytes are durable.
+    saving: Option<EntryId>,
     /// Whether each write has to be durable before the next input.
     writes_first: bool,
     /// The implementation's commit index at the last moment when it was not waiting for a write.
@@ -202,6 +207,9 @@ impl<A: Adapter, L: LogStore, S: StateMachine> Replica<A, L, S> {
                 running.persisted(number, io.context);
                 running.keep_snapshot(io);
             }
+            (StoreEvent::SnapshotSaved(last), Phase::Running(running)) if running.saving == Some(last) => {
+                running.saving = None;
+            }
             (StoreEvent::SnapshotSaved(last), Phase::Running(running)) if running.waits_for_write() => {
                 running.saved_snapshots.push_back(last);
             }
@@ -211,6 +219,10 @@ impl<A: Adapter, L: LogStore, S: StateMachine> Replica<A, L, S> {
     }
 
     fn start(&mut self, recovered: Recovered, context: &mut Context<'_>) -> Result<Running<A, S>, String> {
+        recovered
+            .log
+            .check_order()
+            .map_err(|error| format!("its log store has returned an invalid log: {error}"))?;
         let mut machine = S::default();
         let mut applied = EntryId::ORIGIN;
         if let Some(snapshot) = &recovered.snapshot {
@@ -248,6 +260,7 @@ impl<A: Adapter, L: LogStore, S: StateMachine> Replica<A, L, S> {
             writes: 0,
             durable: 0,
             saved_snapshots: VecDeque::new(),
+            saving: None,
             writes_first: A::semantics(&self.boot.program).writes == Writes::BeforeNextInput,
             settled_commit: raft.observe().commit,
             backlog: Backlog::new(&raft, &boot, self.tick),
@@ -291,7 +304,7 @@ impl<A: Adapter, L: LogStore, S: StateMachine> Replica<A, L, S> {
                 });
             }
             // A server that is still recovering ignores messages.
-            (Input::Message { .. } | Input::Timer, Phase::Recovering) => (),
+            (Input::Message { .. } | Input::Typed { .. } | Input::Timer, Phase::Recovering) => (),
             // `pass_time`, called above, has already told the implementation the time.
             (Input::Timer, Phase::Running(_)) => (),
             (Input::Message { from, bytes }, Phase::Running(running)) => {
@@ -303,6 +316,9 @@ impl<A: Adapter, L: LogStore, S: StateMachine> Replica<A, L, S> {
                         self.halt_for(HaltReason::LostEntries, context);
                     }
                 }
+            }
+            (Input::Typed { from, message }, Phase::Running(running)) => {
+                running.raft.internals_mut().step_typed(from, &message);
             }
             (Input::Request { id, bytes }, Phase::Running(running)) => running.request(id, bytes, context),
             (Input::Control(control), Phase::Running(running)) => {
@@ -369,7 +385,7 @@ impl<A: Adapter, L: LogStore, S: StateMachine> Process for Replica<A, L, S> {
                 Input::Control(_) => {
                     return context.emit(Output::ControlRefused { reason: Refusal::WriteInProgress });
                 }
-                Input::Start | Input::Message { .. } | Input::Request { .. } => {
+                Input::Start | Input::Message { .. } | Input::Typed { .. } | Input::Request { .. } => {
                     return self.held.push_back(input);
                 }
             }
@@ -477,7 +493,7 @@ impl<A: Adapter, S: StateMachine> Running<A, S> {
 
     /// Whether the implementation has to wait until a write is durable.
     fn waits_for_write(&self) -> bool {
-        self.writes_first && self.durable < self.writes
+        self.writes_first && (self.durable < self.writes || self.saving.is_some())
     }
 
     fn supply_election_timeout(&mut self, boot: &Boot, context: &mut Context<'_>) {
@@ -575,6 +591,9 @@ impl<A: Adapter, S: StateMachine> Running<A, S> {
             return Ok(());
         }
         while let Some(Committed { id: entry, command }) = self.backlog.next() {
+            if self.applied.index.next() < entry.index {
+                self.expect_skipped_command(entry.index);
+            }
             if self.applied.term < entry.term {
                 self.take_snapshot_at_term_end(io);
             }
@@ -609,6 +628,23 @@ impl<A: Adapter, S: StateMachine> Running<A, S> {
         }
         self.serve_reads(io.context);
         Ok(())
+    }
+
+    /// Ends the run if the adapter has left out the entries before this one. If the Raft has skipped a command,
+    /// the run continues, and the checks show the consequence.
+    #[cold]
+    fn expect_skipped_command(&self, next: LogIndex) {
+        let applied = self.applied.index;
+        let has_command = |(_, log): (EntryId, LogSlice)| {
+            log.iter().any(|(id, entry)| id.index < next && entry.payload.command().is_some())
+        };
+        if !crate::adapter::log_behind(&self.raft, applied).is_some_and(has_command) {
+            let message = format!(
+                "returned index {next} in `outputs.committed` directly after index {applied}. Return every \
+                 committed entry there, with `command: None` for a no-op or a membership change"
+            );
+            Abort::broken(Broken::Adapter, message).raise();
+        }
     }
 
     fn note_reads(&mut self, reads: &mut Vec<(RequestId, ReadOutcome)>, context: &mut Context<'_>) {
@@ -676,29 +712,4 @@ fn election_timeout(boot: &Boot, context: &mut Context<'_>) -> u64 {
     let base = boot.options.election_timeout_ticks;
     let choice = context.choose(Label::ELECTION_TIMEOUT, base);
     base + (choice + (boot.id.number() - 1) % base) % base
-}
-
-/// Encodes a command for the log as the request id followed by the client's bytes.
-pub fn frame_command(id: RequestId, command: &[u8]) -> Bytes {
-    let mut framed = BytesMut::with_capacity(16 + command.len());
-    framed.put_u64_le(id.client.0);
-    framed.put_u64_le(id.sequence);
-    framed.put_slice(command);
-    framed.freeze()
-}
-
-/// Splits a command from the log into the request id and the client's bytes. Returns `None` if the
-/// bytes cannot have been proposed by a [`Replica`].
-pub fn unframe_command(framed: &[u8]) -> Option<(RequestId, &[u8])> {
-    let (client, rest) = framed.split_first_chunk()?;
-    let (sequence, command) = rest.split_first_chunk()?;
-    let client = ClientId(u64::from_le_bytes(*client));
-    Some((RequestId { client, sequence: u64::from_le_bytes(*sequence) }, command))
-}
-
-/// Like [`unframe_command`], for a log in which the Raft may have its own commands, or wrap those of
-/// clients. Their first bytes would be an id that no run reaches.
-pub fn request_in(command: &[u8]) -> Option<(RequestId, &[u8])> {
-    const MOST_REQUESTS: u64 = 1 << 24;
-    unframe_command(command).filter(|(id, _)| id.client.0.max(id.sequence) < MOST_REQUESTS)
 }

@@ -8,9 +8,18 @@ pub(super) fn page(name: &str) -> String {
     page_at(ADDRESS, name)
 }
 
+/// The address of the repository, once it is known.
+pub(super) fn address() -> Option<&'static str> {
+    (!is_placeholder(ADDRESS)).then_some(ADDRESS)
+}
+
+fn is_placeholder(address: &str) -> bool {
+    address.starts_with("https://example.org/")
+}
+
 fn page_at(address: &str, name: &str) -> String {
     // A link to the placeholder would lead nowhere.
-    if address.starts_with("https://example.org/") {
+    if is_placeholder(address) {
         return format!("docs/{name} in the wavetank repository");
     }
     format!("{address}/blob/v{}/docs/{name}", env!("CARGO_PKG_VERSION"))

@@ -21,6 +21,7 @@ use crate::files::io;
 #[derive(Debug, Args)]
 #[command(after_help = concat!(
     "Examples:\n",
+    "  wavetank new rust my-raft      Create a crate with a small Raft and its tests\n",
     "  wavetank new python my-raft    Create a 200-line Raft with elections and replication\n",
     "  wavetank new js my-raft        Also include snapshots, membership changes and reads\n",
     "  wavetank new service my-db     Create service.ron and a client for your server binary\n",
@@ -38,6 +39,8 @@ pub(super) struct Arguments {
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
 enum Kind {
+    #[value(alias = "rs")]
+    Rust,
     #[value(alias = "py")]
     Python,
     #[value(alias = "javascript")]
@@ -46,16 +49,16 @@ enum Kind {
 }
 
 /// The name and the content of a file.
-type Starter = (&'static str, &'static str);
+type Starter<'a> = (&'static str, &'a str);
 
-const SERVICE_FILES: [Starter; 3] = [
+const SERVICE_FILES: [Starter<'_>; 3] = [
     ("service.ron", include_str!("../../embedded/service/service.ron")),
     ("client.py", include_str!("../../embedded/service/client.py")),
     ("wavetank_client.py", include_str!("../../embedded/service/wavetank_client.py")),
 ];
 
 /// Writes all of these files or none, and returns the path of the first.
-fn write(folder: &Path, files: &[Starter]) -> Result<String, Mistake> {
+fn write(folder: &Path, files: &[Starter<'_>]) -> Result<String, Mistake> {
     // An interpreter must not take the path for a switch.
     let is_relative = !folder.starts_with(".") && !folder.is_absolute();
     let path_of = |name| if is_relative { Path::new(".").join(folder).join(name) } else { folder.join(name) };
@@ -70,18 +73,50 @@ fn write(folder: &Path, files: &[Starter]) -> Result<String, Mistake> {
     }
     for (name, text) in files {
         let path = path_of(name);
+        let parent = path.parent().unwrap_or(folder);
+        fs::create_dir_all(parent).map_err(|source| Mistake::unwritable(parent, &source))?;
         io::create(&path, text).map_err(|source| Mistake::unwritable(&path, &source))?;
     }
     Ok(path_of(&files[0].0).display().to_string())
 }
 
-fn new_raft(folder: &Path, interpreter: &str, file: Starter, output: &mut Output) -> Result<(), Mistake> {
+fn new_raft(folder: &Path, interpreter: &str, file: Starter<'_>, output: &mut Output) -> Result<(), Mistake> {
     let path = write(folder, &[file])?;
     let program = format!("{interpreter} {}", quoted(&path));
     output.line(format_args!("wrote {path}. Test it now and after each change:"));
     output.line(format_args!("  {} exam {}", invocation::command(), quoted(&program)));
     output
         .line(format_args!("For a description of its input and output, see {}", manual::page("protocol.md")));
+    Ok(())
+}
+
+/// Where Cargo finds this version of wavetank: in the sources of this executable, or else in the repository.
+fn dependency() -> String {
+    // A string of JSON is also one of TOML.
+    let string = |text: &str| serde_json::Value::from(text).to_string();
+    let sources = env!("CARGO_MANIFEST_DIR");
+    match Path::new(sources).join("Cargo.toml").is_file() {
+        true => format!("path = {}", string(sources)),
+        false => format!("git = {}", string(manual::address().unwrap_or("ADDRESS"))),
+    }
+}
+
+fn new_crate(folder: &Path, output: &mut Output) -> Result<(), Mistake> {
+    let dependency = dependency();
+    let manifest = include_str!("../../embedded/rust/manifest.toml").replace("SOURCE", &dependency);
+    let files = [
+        ("Cargo.toml", &*manifest),
+        ("src/lib.rs", include_str!("../../embedded/rust/lib.rs")),
+        ("tests/simulation/adapter.rs", include_str!("../../embedded/rust/adapter.rs")),
+        ("tests/simulation/main.rs", include_str!("../../embedded/rust/main.rs")),
+    ];
+    let path = write(folder, &files)?;
+    output.line(format_args!("wrote {path}, a Raft in src, and its adapter and tests in tests/simulation"));
+    output
+        .line(format_args!("It takes wavetank from `{dependency}`. Check that, and then run in its folder:"));
+    output.line(format_args!("  cargo test"));
+    output.line(format_args!("  cargo test --no-default-features    # finds a bug"));
+    output.line(format_args!("To connect your own Raft, see {}", manual::page("your-raft.md")));
     Ok(())
 }
 
@@ -103,6 +138,7 @@ fn new_service(folder: &Path, output: &mut Output) -> Result<(), Mistake> {
 /// When a file exists, or cannot be written.
 pub(super) fn new(Arguments { kind, folder }: &Arguments, output: &mut Output) -> Result<Exit, Mistake> {
     match kind {
+        Kind::Rust => new_crate(folder, output)?,
         Kind::Python => {
             new_raft(folder, "python3", ("raft.py", include_str!("../../embedded/raft.py")), output)?;
         }

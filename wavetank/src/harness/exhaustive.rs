@@ -61,7 +61,7 @@ impl Harness {
             pace.show(format_args!(": {states} states, up to {depth} steps deep"));
             memory.excess().map_or(ControlFlow::Continue(()), ControlFlow::Break)
         };
-        let searched = model_check::search(&scenario, || self.tested.subject(), show);
+        let searched = self.on_threads(|| model_check::search(&scenario, || self.tested.subject(), show));
         let searched = searched.map_err(unsearched)?;
         match searched.verdict() {
             Verdict::Fail(_) => Err(self.found(&scenario, searched, place)),

@@ -116,8 +116,10 @@ impl Harness {
     ) -> Result<Findings, Failure> {
         let shrinking =
             Shrinking { effort: directions::shrink_effort()?, has_warnings: true, ..Shrinking::default() };
-        let search = Search { tested, gate, questions, seeds, shrinking, interrupt: Cutoff::current() };
-        let mut found = search.run(None, &mut Notes { harness: self, tested, place, pace: Pace::of(self) });
+        let mut found = self.on_threads(|| {
+            let search = Search { tested, gate, questions, seeds, shrinking, interrupt: Cutoff::current() };
+            search.run(None, &mut Notes { harness: self, tested, place, pace: Pace::of(self) })
+        });
         found.doubts.retain(|doubt| !self.allows(doubt));
         found.accepts_inconclusive_runs =
             found.runs.iter().all(|runs| self.first_unjudged(&runs.summary).is_none());

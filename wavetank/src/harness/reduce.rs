@@ -131,7 +131,9 @@ impl Harness {
         let check = &whole.verdict.violation()?.check;
         let mut pace = Pace::of(self);
         let show = &mut |progress: Progress<'_>| pace.show_shrinking(check, progress);
-        minimize::of_report(&whole, options, &|| self.tested.subject(), seed, script, &limit, show)
+        self.on_threads(|| {
+            minimize::of_report(&whole, options, &|| self.tested.subject(), seed, script, &limit, show)
+        })
     }
 
     /// The failure of a scenario, which is stored at `path`.

@@ -21,10 +21,14 @@ use super::{
 };
 use crate::{
     files::scenario::{self, Scenario},
+    known::{self, Source},
     minimize::Account,
     play::Skipping,
     warning::Warning,
 };
+
+/// The subject of the note that a property test has met a known failure.
+const KNOWN_FAILURE: &str = "known failure";
 
 thread_local! {
     /// The rules for which this test has had its warning, and the variables that it has obeyed, each with the name of
@@ -173,8 +177,31 @@ impl Harness {
             self.warn_briefly(&report.tally.warnings);
             return Ok(report);
         }
+        if let Some(violation) = report.verdict.violation()
+            && self.is_known(violation, &place)?
+        {
+            return Ok(report);
+        }
         let traced = run::run(&options, self.tested.subject(), seed, Keep { trace: true, ..Keep::default() });
         Err(self.shrunk_failure(self.failed_run(options, seed, traced, Origin::Given, place), None))
+    }
+
+    /// Whether a violation in a case of a property test is a known failure, or has just been accepted as one.
+    fn is_known(&self, violation: &Violation, place: &Place) -> Result<bool, Failure> {
+        let gate = self.open_gate()?;
+        let test = place.test.as_deref().unwrap_or_default();
+        let is_known = gate.admits(violation, Source::Scenario(test));
+        if is_known && known::is_enabled(known::ACCEPT) {
+            gate.finish().map_err(|mistake| Failure::KnownFailures(Box::new(mistake)))?;
+        }
+        if is_known && self.is_first_time(KNOWN_FAILURE) {
+            self.announce(&format!(
+                "{}: a known failure of {} has ended a case",
+                self.tested.name(),
+                violation.check
+            ));
+        }
+        Ok(is_known)
     }
 
     /// Runs the scenario or the subcommand that the environment names. The report of a failure ends with such a command.
@@ -228,6 +255,11 @@ impl Harness {
             super::print_trace(&report.trace);
         }
         match report.verdict {
+            Verdict::Fail(violation)
+                if skipping == Skipping::Impossible && self.is_known(&violation, place)? =>
+            {
+                Ok(Run::of_scenario(&scenario, report.trace))
+            }
             Verdict::Fail(violation) => {
                 skipped::stop_counting(self.tested.name());
                 let account = Account::of(violation, report.trace, report.events);

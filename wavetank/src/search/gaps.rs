@@ -25,6 +25,9 @@ const SLOW_MESSAGE: &str = "slow_message";
 /// The name of the gap for a follower that never receives only a part of the entries that it lacks.
 pub(super) const PARTIAL_BATCH: &str = "partial_batch";
 
+/// The name of the gap for reads that all go through the log.
+const READ_INDEX: &str = "read_index";
+
 /// A fault or a check that has tested nothing.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct Gap {
@@ -149,16 +152,26 @@ pub(super) fn of(summary: &Summary, tested: &Tested, blind_spots: &BlindSpots) -
         };
         Gap { reason, ..gap }
     };
-    counted(summary).chain(unplanned).map(explained).chain(unsplit_batches(tested)).collect()
+    counted(summary)
+        .chain(unplanned)
+        .map(explained)
+        .chain(unsplit_batches(tested))
+        .chain(logged_reads(tested))
+        .collect()
 }
 
 /// Some bugs stay hidden if a leader always sends its whole log.
 pub(super) fn unsplit_batches(tested: &Tested) -> Option<Gap> {
-    let feature = Feature::SmallBatches;
+    of_lacking(Feature::SmallBatches, PARTIAL_BATCH, tested)
+}
+
+/// A `Raft` that refuses reads gets them as commands, and nothing else would show that.
+fn logged_reads(tested: &Tested) -> Option<Gap> {
+    let is_plain_raft = tested.program.declaration().is_plain_raft;
+    is_plain_raft.then(|| of_lacking(Feature::ReadsWithoutLog, READ_INDEX, tested))?
+}
+
+fn of_lacking(feature: Feature, name: &str, tested: &Tested) -> Option<Gap> {
     let is_lacking = Cutoff::current().apply(|| tested.lacks(feature))?;
-    is_lacking.then(|| Gap {
-        name: PARTIAL_BATCH.to_owned(),
-        is_check: false,
-        reason: Reason::Refused(feature),
-    })
+    is_lacking.then(|| Gap { name: name.to_owned(), is_check: false, reason: Reason::Refused(feature) })
 }

@@ -1,6 +1,7 @@
 //! The library as a user's test sees it: the harness and its reports, the steps of scenarios, and
 //! errors in files.
 
+mod adapter_errors;
 mod background;
 #[path = "../common/child.rs"]
 mod child;
@@ -13,6 +14,8 @@ mod late_refusals;
 #[cfg(feature = "slog")]
 mod logs;
 mod mistakes;
+#[cfg(feature = "proptest")]
+mod property_gate;
 mod steps;
 #[cfg(feature = "proptest")]
 mod strategies;

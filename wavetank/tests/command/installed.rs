@@ -24,6 +24,20 @@ fn new_writes_the_example_and_says_how_to_test_it() {
     sandbox.wavetank(&["exam", "a/b"]).exited(2).complains("such as 'python3 a/b/raft.py'");
 }
 
+/// `.ci/run examples` also runs the tests of this crate.
+#[test]
+fn new_writes_a_crate_with_the_profile_of_the_guide() {
+    let sandbox = Sandbox::new("new-rust");
+    sandbox.wavetank(&["new", "rust", "a"]).exited(0).says("cargo test").says("your-raft.md");
+    for file in ["src/lib.rs", "tests/simulation/adapter.rs"] {
+        assert_eq!(sandbox.read(&format!("a/{file}")), in_clone(&format!("examples/tiny-raft/{file}")));
+    }
+    let manifest = sandbox.read("a/Cargo.toml");
+    assert!(manifest.contains(&format!("path = {:?}", env!("CARGO_MANIFEST_DIR"))), "{manifest}");
+    let (_, profile) = manifest.split_once("[profile.dev]").unwrap();
+    assert!(in_clone("docs/your-raft.md").contains(&format!("[profile.dev]{profile}```")));
+}
+
 #[test]
 fn new_replaces_no_file() {
     let sandbox = Sandbox::new("new-again");

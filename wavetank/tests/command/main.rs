@@ -5,6 +5,7 @@ mod needs;
 #[path = "../common/examples.rs"]
 mod examples;
 
+mod adapter_errors;
 mod exam;
 mod findings;
 mod histories;

@@ -18,4 +18,5 @@ mod explain;
 mod formats;
 mod golden_hashes;
 mod passing;
+mod plain_raft;
 mod random;

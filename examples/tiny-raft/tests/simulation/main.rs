@@ -10,7 +10,7 @@ use adapter::TinyRaft;
 use wavetank::Harness;
 
 fn harness() -> Harness {
-    Harness::adapter::<TinyRaft>()
+    Harness::raft::<TinyRaft>()
 }
 
 /// With the bug, the test below would fail. The repository's own tests have to pass, so this one

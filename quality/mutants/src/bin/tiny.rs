@@ -17,5 +17,5 @@ pub use raft::*;
 use wavetank::harness::Harness;
 
 fn main() -> ExitCode {
-    Harness::adapter::<adapter::TinyRaft>().command()
+    Harness::raft::<adapter::TinyRaft>().command()
 }

@@ -293,6 +293,12 @@ impl Finding {
         self.of_kind(kind).about(|about| About { clause: Some(text.into()), ..about })
     }
 
+    /// Says what to change in the adapter, if that is the likely cause.
+    #[must_use]
+    fn with_remedy(self, remedy: Option<&str>) -> Self {
+        self.about(|about| About { remedy: remedy.map(Box::from), ..about })
+    }
+
     fn about(mut self, add: impl FnOnce(About) -> About) -> Self {
         if let Self::Violated(details) = &mut self {
             details.about = add(std::mem::take(&mut details.about));

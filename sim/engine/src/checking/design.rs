@@ -29,6 +29,8 @@ pub enum Feature {
     PromptElections,
     /// The leader sends a follower that is far behind its entries in several messages.
     SmallBatches,
+    /// The leader serves reads without appending them to its log (§6.4).
+    ReadsWithoutLog,
 }
 
 impl Feature {
@@ -56,6 +58,7 @@ impl fmt::Display for Feature {
             Self::LeaderStickiness => "leader stickiness",
             Self::PromptElections => "prompt elections",
             Self::SmallBatches => "a limit on the entries in one message",
+            Self::ReadsWithoutLog => "reads that bypass the log",
         })
     }
 }

@@ -34,6 +34,10 @@ const OTHERS: &[(&str, &str)] = &[
         "`observe` returns the Raft's in-memory state, and the disk is never ahead of that state. A \
          violation indicates a bug in `observe`.",
     ),
+    (
+        names::ADAPTER,
+        "an adapter shows all that its Raft does. A violation is a bug in the adapter, not in the Raft.",
+    ),
     (names::IMPOSSIBLE_MESSAGE, "no server sends a message that a correct server could not send."),
     (
         names::PANIC,
@@ -51,7 +55,9 @@ const OTHERS: &[(&str, &str)] = &[
 ];
 
 /// The checks whose invariant has several parts, each with the source of these.
-const SOURCES: [(&str, &str); 10] = [
+const SOURCES: [(&str, &str); 12] = [
+    (names::LOG_MATCHING, "paper, §5.3"),
+    (names::SNAPSHOT_DURABILITY, "paper, §7"),
     (names::MONOTONIC, "paper, Figure 2"),
     (names::PROMISES, "paper, Figure 2"),
     (names::COMMIT_DURABILITY, "paper, §5.3, §6"),

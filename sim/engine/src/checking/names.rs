@@ -32,6 +32,7 @@ pub const LINEARIZABILITY: &str = "Linearizability";
 pub const LIVENESS: &str = "Liveness";
 pub const PROGRESS: &str = "Progress";
 pub const OBSERVATION: &str = "Observation";
+pub const ADAPTER: &str = "Adapter";
 pub const IMPOSSIBLE_MESSAGE: &str = "ImpossibleMessage";
 pub const PANIC: &str = "Panic";
 pub const LIVELOCK: &str = "Livelock";

@@ -140,32 +140,38 @@ impl Cluster {
                 .note_input(InputKind::Message { kind: packet.known_kind(), is_old }, receiver);
         }
         match (id.to, packet.parcel) {
-            (Endpoint::Server(to), Parcel::Peer(bytes)) => {
+            (Endpoint::Server(to), parcel @ (Parcel::Peer(_) | Parcel::Typed(_))) => {
                 let Endpoint::Server(from) = from else { unreachable!("only servers send to servers") };
                 let (server, world) = (&mut *self.simulated[to], &mut self.world);
                 world.answers.arriving(to, from, id.event);
                 world.statistics.note_arrival(world.journal.events(), Arrival { kind, from, to });
                 if !server.status().hears()
-                    && let Some(answer) = server.answer_without_process(&bytes)
+                    && let Parcel::Peer(bytes) = &parcel
+                    && let Some(answer) = server.answer_without_process(bytes)
                 {
                     return server.send_without_process(world, from, answer);
                 }
                 if server.is_up() {
                     world.checker.progress.note_arrival(id);
                 }
+                let input = match parcel {
+                    Parcel::Peer(bytes) => Input::Message { from, bytes },
+                    Parcel::Typed(message) => Input::Typed { from, message },
+                    Parcel::Request { .. } | Parcel::Reply { .. } => unreachable!("it is from a server"),
+                };
                 // A paused or busy process handles the message later. The checks see the message
                 // only then.
                 if let Some(message) = packet.description.as_ref().filter(|_| server.is_ready()) {
-                    server.check_arrival(world, from, message, &bytes);
+                    server.check_arrival(world, from, message, &input);
                 }
-                server.handle(world, Input::Message { from, bytes });
+                server.handle(world, input);
             }
             (Endpoint::Server(to), Parcel::Request { id, bytes }) => {
                 self.simulated[to].handle(&mut self.world, Input::Request { id, bytes });
             }
             (Endpoint::Client(_), Parcel::Reply { id, outcome }) => self.client_receives(id, outcome),
             (Endpoint::Server(_), Parcel::Reply { .. })
-            | (Endpoint::Client(_), Parcel::Peer(_) | Parcel::Request { .. }) => {
+            | (Endpoint::Client(_), Parcel::Peer(_) | Parcel::Typed(_) | Parcel::Request { .. }) => {
                 unreachable!("parcels go to endpoints of their kind")
             }
         }

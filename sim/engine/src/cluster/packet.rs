@@ -1,8 +1,9 @@
 //! The data sent over the simulated network.
 
 use bytes::Bytes;
-use wavetank_process::{Description, MessageKind, Outcome, RequestId};
+use wavetank_process::{Description, MessageKind, Outcome, RequestId, TypedMessage, request_in};
 
+use super::implementation::Implementation;
 use crate::environment::client::Recorder;
 
 /// The payload of a network packet.
@@ -10,6 +11,8 @@ use crate::environment::client::Recorder;
 pub enum Parcel {
     /// A message between servers.
     Peer(Bytes),
+    /// A message between servers that has no encoding.
+    Typed(TypedMessage),
     /// A client's request.
     Request {
         /// The request ID, which is the same for all attempts.
@@ -41,7 +44,9 @@ impl Packet {
     /// client messages, or `?` if the sender's implementation does not provide one.
     pub fn kind(&self) -> &'static str {
         match &self.parcel {
-            Parcel::Peer(_) => self.description.as_ref().map_or("?", |description| description.kind),
+            Parcel::Peer(_) | Parcel::Typed(_) => {
+                self.description.as_ref().map_or("?", |description| description.kind)
+            }
             Parcel::Request { .. } => MessageKind::Request.name(),
             Parcel::Reply { .. } => MessageKind::Reply.name(),
         }
@@ -52,10 +57,18 @@ impl Packet {
         MessageKind::of(self.kind())
     }
 
-    /// The content in words. `peer` renders a message between servers.
-    pub(super) fn words(&self, recorder: &dyn Recorder, peer: impl FnOnce(&[u8]) -> String) -> String {
+    /// The content in words. `sender` is `None` for a client.
+    pub(super) fn words(&self, recorder: &dyn Recorder, sender: Option<&dyn Implementation>) -> String {
         let (id, words) = match &self.parcel {
-            Parcel::Peer(bytes) => return peer(bytes) + &super::digests::digest_of(bytes),
+            Parcel::Peer(bytes) => {
+                let words = sender.map(|sender| sender.render(bytes)).unwrap_or_default();
+                return self.with_kind(words) + &super::digests::digest_of(bytes);
+            }
+            Parcel::Typed(message) => {
+                let command =
+                    |bytes: &[u8]| Some(sender?.render_command(request_in(bytes).and(Some(bytes))?));
+                return self.with_kind(message.render(&command));
+            }
             Parcel::Request { id, bytes } => (id, recorder.request(bytes)),
             Parcel::Reply { id, outcome: Outcome::Done(bytes) } => (id, recorder.answer(bytes)),
             Parcel::Reply { id, outcome: Outcome::Refused { leader } } => {
@@ -63,5 +76,16 @@ impl Packet {
             }
         };
         format!("#{} {}", id.sequence, words.unwrap_or_else(|error| format!("({error})")))
+    }
+
+    /// Makes sure that a message in a trace begins with the name by which steps select it.
+    fn with_kind(&self, words: String) -> String {
+        // A service's packets are named after what they do to their connection.
+        if self.description.is_none() || self.known_kind() == MessageKind::Tcp {
+            return words;
+        }
+        let kind = self.kind();
+        let has_kind = words.strip_prefix(kind).is_some_and(|rest| !rest.starts_with(char::is_alphanumeric));
+        if has_kind { words } else { format!("{kind} ({words})") }
     }
 }

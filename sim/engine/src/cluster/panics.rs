@@ -9,7 +9,7 @@ use std::{
     sync::Once,
 };
 
-use wavetank_process::{Abort, CrashCause, CrashInfo, FailedCheck};
+use wavetank_process::{Abort, Broken, CrashCause, CrashInfo, FailedCheck};
 
 use crate::checking::{
     checks::{About, Panicked, Violation},
@@ -27,6 +27,63 @@ const STALE_SNAPSHOT: &str = "stale-snapshot-installed";
 
 /// The kind of a violation that the host machine has caused.
 const HOST: &str = "host";
+
+/// How an [`Abort::Broken`] is reported.
+struct Invariant {
+    broken: Broken,
+    check: &'static str,
+    kind: &'static str,
+    /// `None` if the check's own invariant says it.
+    clause: Option<&'static str>,
+}
+
+const INVARIANTS: [Invariant; 7] = [
+    Invariant {
+        broken: Broken::TermOrder,
+        check: names::LOG_MATCHING,
+        kind: "terms-decrease",
+        clause: Some(
+            "the terms in a log never decrease: a follower removes all entries after a conflicting one",
+        ),
+    },
+    Invariant {
+        broken: Broken::OverlappingChanges,
+        check: names::CONFIGURATION_SAFETY,
+        kind: "overlapping-changes",
+        clause: Some("a joint configuration ends before the next change of the voters begins"),
+    },
+    Invariant {
+        broken: Broken::SkippedJoint,
+        check: names::CONFIGURATION_SAFETY,
+        kind: "joint-skipped",
+        clause: Some(
+            "if old and new majorities can be disjoint, a joint configuration of both lies between them",
+        ),
+    },
+    Invariant {
+        broken: Broken::InvalidMembers,
+        check: names::CONFIGURATION_SAFETY,
+        kind: "invalid-members",
+        clause: Some("a configuration has voters, and none of them is also a learner"),
+    },
+    Invariant {
+        broken: Broken::SnapshotData,
+        check: names::SNAPSHOT_DURABILITY,
+        kind: "wrong-data",
+        clause: Some("a snapshot's data is the state at its index"),
+    },
+    Invariant {
+        broken: Broken::SnapshotNotStored,
+        check: names::SNAPSHOT_DURABILITY,
+        kind: "not-stored",
+        clause: Some("a server stores a snapshot that replaces its log"),
+    },
+    Invariant { broken: Broken::Adapter, check: names::ADAPTER, kind: "incomplete", clause: None },
+];
+
+fn invariant_of(broken: Broken) -> &'static Invariant {
+    INVARIANTS.iter().find(|invariant| invariant.broken == broken).expect("each invariant has a row")
+}
 
 thread_local! {
     /// The panic of the process that is being called on this thread, if it has panicked.
@@ -73,6 +130,7 @@ impl Panic {
         match abort {
             Abort::Crash(_) | Abort::ProtocolError(_) => names::PANIC,
             Abort::CommittedRemoved { .. } | Abort::StaleSnapshot { .. } => names::MONOTONIC,
+            Abort::Broken { invariant, .. } => invariant_of(*invariant).check,
             Abort::FailedCheck(failed) => &failed.check,
             Abort::Unsupported(_) | Abort::Host(_) => names::UNSUPPORTED,
         }
@@ -107,6 +165,8 @@ fn message_of_abort(abort: &Abort, who: impl Display) -> String {
         Abort::StaleSnapshot { last, applied } => {
             format!("{who} installed a snapshot up to {last}, but had already applied index {applied}")
         }
+        Abort::Broken { invariant: Broken::Adapter, message } => format!("the adapter of {who} {message}"),
+        Abort::Broken { message, .. } => format!("{who} {message}"),
         Abort::FailedCheck(failed) => format!("{who}: {}", failed.message),
         Abort::Unsupported(words) => format!("this is a wavetank limitation, not a bug: {who} {words}"),
         Abort::Host(words) => format!(
@@ -145,6 +205,10 @@ fn about_abort(abort: &Abort) -> About {
             indexes: [last.index, *applied].into(),
             ..About::default()
         },
+        Abort::Broken { invariant, .. } => {
+            let Invariant { kind, clause, .. } = *invariant_of(*invariant);
+            About { clause: clause.map(Box::from), kind: Some(kind.into()), ..About::default() }
+        }
         Abort::FailedCheck(FailedCheck { invariant, .. }) => {
             About { clause: invariant.as_deref().map(Box::from), is_self_reported: true, ..About::default() }
         }
@@ -208,6 +272,9 @@ impl Violation {
         [names::PANIC, names::UNSUPPORTED].contains(&&*self.check)
             || self.about.is_self_reported
             || matches!(self.about.kind.as_deref(), Some(COMMITTED_REMOVED | STALE_SNAPSHOT))
+            || INVARIANTS
+                .iter()
+                .any(|it| self.check == it.check && self.about.kind.as_deref() == Some(it.kind))
     }
 }
 

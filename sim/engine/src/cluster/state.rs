@@ -112,6 +112,7 @@ impl Cluster {
         (message.from, message.to, influences).hash(state);
         match &message.payload.parcel {
             Parcel::Peer(bytes) => bytes.hash(state),
+            Parcel::Typed(message) => message.hash(state),
             Parcel::Request { id, bytes } => (id, bytes).hash(state),
             Parcel::Reply { id, outcome: _ } => id.hash(state),
         }

@@ -63,6 +63,7 @@ impl Feature {
             Self::LeaderStickiness => trial.outlasts_candidate()?,
             Self::PromptElections => trial.campaigns_promptly()?,
             Self::SmallBatches => trial.splits_entries()?,
+            Self::ReadsWithoutLog => trial.reads_without_log()?,
         };
         trial.cluster.violation().is_none().then_some(is_there)
     }
@@ -323,6 +324,14 @@ impl Trial {
         }
         self.cut_off(self.leader);
         Some(self.is_answered(100, self.election_timeout() / 2))
+    }
+
+    /// Whether the leader's log stays as it is while it answers a read.
+    fn reads_without_log(&mut self) -> Option<bool> {
+        let before = self.cluster.shown(self.leader)?.last;
+        let is_answered =
+            has_reads(self.cluster.recorder()) && self.is_answered(100, self.election_timeout() * PATIENCE);
+        is_answered.then_some(self.cluster.shown(self.leader)?.last == before)
     }
 
     fn steps_down_alone(&mut self) -> bool {

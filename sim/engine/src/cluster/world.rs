@@ -210,10 +210,7 @@ impl World {
         packet: &Packet,
         sender: Option<&dyn Implementation>,
     ) -> Message {
-        let render = |bytes: &[u8]| {
-            sender.map_or_else(|| "(a client's message)".to_owned(), |sender| sender.render(bytes))
-        };
-        let words = panics::rendered(|| packet.words(&*self.recorder, render));
+        let words = panics::rendered(|| packet.words(&*self.recorder, sender));
         let term = packet.description.as_ref().map(|description| description.term);
         Message { from, to, message: packet.kind(), term, words }
     }

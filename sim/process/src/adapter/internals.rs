@@ -1,5 +1,5 @@
-//! What a replica can ask of wavetank's own adapters, the pipe and the reference Raft, beyond
-//! [`Adapter`](super::Adapter).
+//! What a replica can ask of wavetank's own adapters beyond [`Adapter`](super::Adapter). These are the
+//! pipe, the reference Raft and [`RaftAdapter`](crate::raft::RaftAdapter).
 //!
 //! # New versions of messages
 //!
@@ -16,14 +16,37 @@
 //! [announces](crate::Replica::announcing) its formats.
 
 use bytes::Bytes;
-use raft_types::{EntryId, LogIndex, LogSlice};
+use raft_types::{EntryId, LogIndex, LogSlice, NodeId, SnapshotMeta};
 
 use super::Refusal;
-use crate::threads::Threads;
+use crate::{abort::Abort, threads::Threads, typed::TypedMessage};
 
 /// The defaults describe an adapter that has none of this. A request returns `None` if the adapter
 /// has no special way to handle it.
 pub trait Internals {
+    /// Handles a message of a [`Raft`](crate::raft::Raft).
+    fn step_typed(&mut self, _from: NodeId, _message: &TypedMessage) {
+        Abort::Unsupported("implements `Adapter`, and cannot read the messages of a `Raft`".to_owned())
+            .raise();
+    }
+
+    /// Returns `true` if the implementation sends the data of its snapshots in its own messages.
+    fn sends_snapshots(&self) -> bool {
+        false
+    }
+
+    /// Offers such an implementation a snapshot that is about to be taken.
+    ///
+    /// # Errors
+    /// Returns the reason if the snapshot must not be taken.
+    fn offer_snapshot(
+        &mut self,
+        _meta: &SnapshotMeta,
+        _state: &dyn Fn() -> Bytes,
+    ) -> Result<(), &'static str> {
+        Ok(())
+    }
+
     /// Returns `true` if the most recently [refused](super::Adapter::step) message could have come
     /// from a correct peer. If so, the message is treated as lost. Otherwise the simulator reports
     /// a violation.

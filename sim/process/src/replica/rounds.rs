@@ -6,6 +6,7 @@
 
 use super::{Io, Phase, Replica, formats, refuse, unframe_command};
 use crate::{
+    abort::{Abort, Broken},
     adapter::Adapter,
     frame::{self, Frame},
     log_store::LogStore,
@@ -73,7 +74,11 @@ impl<A: Adapter, L: LogStore, S: StateMachine> Replica<A, L, S> {
                 if !running.raft.internals().may_install_snapshot() {
                     running.drop_unwanted_snapshot(io);
                 }
-                running.take_due_snapshot(io);
+                // A Raft that sends its snapshots itself has something to do for a new one.
+                may_want = running.take_due_snapshot(io) && running.raft.internals().sends_snapshots();
+                if may_want {
+                    continue;
+                }
                 break;
             }
             match self.carry_out(context) {
@@ -98,6 +103,9 @@ impl<A: Adapter, L: LogStore, S: StateMachine> Replica<A, L, S> {
     fn carry_out(&mut self, context: &mut Context<'_>) -> Result<bool, String> {
         let Phase::Running(running) = &mut self.phase else { return Ok(false) };
         for entries in self.outputs.writes.iter().filter_map(|write| write.entries.as_ref()) {
+            if let Err(error) = entries.check_order() {
+                Abort::broken(Broken::TermOrder, format!("wrote a log with an {error}")).raise();
+            }
             running.raise_format(formats::newest::<S>(entries), context);
         }
         // These messages do not depend on the writes below, so they leave first: a store that blocks
@@ -109,6 +117,10 @@ impl<A: Adapter, L: LogStore, S: StateMachine> Replica<A, L, S> {
         // Mostly there are only messages.
         if self.outputs.is_empty() && running.backlog.is_empty() {
             return Ok(true);
+        }
+        if let Some((last, bytes)) = self.outputs.received_snapshot.take() {
+            let io = &mut Io { store: &mut self.store, disk: &mut self.disk, context };
+            return running.save_received_snapshot(last, bytes, io).map(|()| false);
         }
         for (position, name, content) in self.outputs.values.drain(..) {
             self.store.set_value(running.writes + 1 + position, name, content);
@@ -130,6 +142,11 @@ impl<A: Adapter, L: LogStore, S: StateMachine> Replica<A, L, S> {
         if running.waits_for_write() {
             // A store that blocks has already written, and reports that in the next round.
             return Ok(false);
+        }
+        if !self.outputs.typed.is_empty() {
+            for (to, message) in self.outputs.typed.drain(..) {
+                context.emit(Output::SendTyped { to, message });
+            }
         }
         for send in self.outputs.snapshots.drain(..) {
             running.send_snapshot(send, context);

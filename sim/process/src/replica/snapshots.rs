@@ -258,11 +258,11 @@ impl<A: Adapter, L: LogStore, S: StateMachine> Replica<A, L, S> {
 }
 
 impl<A: Adapter, S: StateMachine> Running<A, S> {
-    /// Takes a snapshot if one is due, or if a follower needs one.
-    pub(super) fn take_due_snapshot<L: LogStore>(&mut self, io: &mut Io<'_, '_, L>) {
+    /// Takes a snapshot if one is due, or if a follower needs one. Returns whether it has begun one.
+    pub(super) fn take_due_snapshot<L: LogStore>(&mut self, io: &mut Io<'_, '_, L>) -> bool {
         self.make_snapshot(io.context.now(), io);
         if !L::keeps_snapshots() || self.snapshot_obstacle().is_some() {
-            return;
+            return false;
         }
         let entries = self.applied.index.0 - self.snapshots.covered().0;
         let Snapshots { options, latest, applied_bytes, log_per_snapshot, .. } = &self.snapshots;
@@ -273,9 +273,11 @@ impl<A: Adapter, S: StateMachine> Running<A, S> {
         // The implementation has installed a needless snapshot, and may have to send one in its place.
         let due = due || self.snapshots.covered() < self.snapshots.base;
         let wanted = due || self.raft.wants_snapshot();
-        if wanted && self.take_snapshot(io).is_ok() && !due {
+        let has_begun = wanted && self.take_snapshot(io).is_ok();
+        if has_begun && !due {
             io.context.emit(Output::Reached { branch: branches::TAKEN_FOR_A_NEWCOMER });
         }
+        has_begun
     }
 
     /// If the options ask for it, takes a snapshot in the middle of the committed entries.
@@ -325,6 +327,7 @@ impl<A: Adapter, S: StateMachine> Running<A, S> {
         let last = self.applied;
         // Committed entries never change, so the index of the last one identifies the state.
         let meta = SnapshotMeta { last, configuration, handle: SnapshotHandle(last.index.0) };
+        self.raft.internals_mut().offer_snapshot(&meta, &|| self.machine.snapshot())?;
         let (steps, next) = (self.machine.begin_snapshot(), LocalTime(0));
         let stage = Making::Begun { steps, bytes: Vec::new(), next };
         self.snapshots.taking = Some(Taking { meta, stage, checksum: 0, write: self.writes });
@@ -568,6 +571,35 @@ impl<A: Adapter, S: StateMachine> Running<A, S> {
                 });
             }
         }
+        Ok(())
+    }
+
+    /// Saves a snapshot that the implementation has received in its own messages, and has accepted already.
+    ///
+    /// # Errors
+    /// When the state machine cannot be restored from the bytes.
+    #[cold]
+    pub(super) fn save_received_snapshot<L: LogStore>(
+        &mut self,
+        last: EntryId,
+        bytes: Bytes,
+        io: &mut Io<'_, '_, L>,
+    ) -> Result<(), String> {
+        let mut machine = S::default();
+        machine.restore(&bytes).map_err(|error| error.to_string())?;
+        let checksum = crc32fast::hash(&bytes);
+        io.store.save_shared_snapshot(last, bytes.clone(), checksum, io.disk);
+        self.saving = Some(last);
+        self.snapshots.received = Some(ReceivedSnapshot {
+            from: self.id,
+            message: Bytes::new(),
+            last,
+            bytes,
+            checksum,
+            machine,
+            stage: Stage::Offered,
+            was_member: self.raft.configuration().is_none_or(|members| members.contains(self.id)),
+        });
         Ok(())
     }
 

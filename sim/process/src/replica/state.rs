@@ -31,6 +31,8 @@ impl<A: Adapter, S: StateMachine> Running<A, S> {
             writes,
             durable,
             saved_snapshots,
+            // Outputs wait for it, and then the state is not hashed.
+            saving: _,
             writes_first: _,
             settled_commit,
             promises,

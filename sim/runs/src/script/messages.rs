@@ -52,6 +52,13 @@ impl Scene<'_> {
             ));
         }
         let seen = self.cluster.network().interceptor.as_ref()?.peer_kinds();
+        let is_inferred = self.cluster.servers().iter().any(|server| server.has_inferred_messages);
+        if is_inferred && !seen.contains(&*kind.0) && !is_ever_inferred(MessageKind::of(&kind.0)) {
+            return Some(format!(
+                "no message has had the kind {:?}, which only `Raft::label` can give it",
+                kind.0
+            ));
+        }
         (!is_recognizable(&kind.0, &seen)).then(|| {
             format!(
                 "no message has had the kind {:?}, so it may have another name; the kinds so far are {:?}",
@@ -95,6 +102,14 @@ impl Scene<'_> {
             count => format!("{count} such messages were sent"),
         }))
     }
+}
+
+/// Whether a message of this kind gets its name without a label.
+fn is_ever_inferred(kind: MessageKind) -> bool {
+    use MessageKind::*;
+    let is_of_election =
+        matches!(kind, RequestPreVote | RequestPreVoteReply | RequestVote | RequestVoteReply);
+    is_of_election || matches!(kind, AppendEntries | AppendEntriesReply | Request | Reply)
 }
 
 /// Whether servers that have sent the kinds in `seen` can be expected to use this name.

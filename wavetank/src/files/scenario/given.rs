@@ -64,7 +64,7 @@ impl Given {
         if self.log.contains(&0) {
             return Err("expected entry terms of at least 1");
         }
-        let log = LogSlice::new(EntryId::ORIGIN, entries)
+        let log = LogSlice::checked(EntryId::ORIGIN, entries)
             .map_err(|_| "expected entry terms in non-decreasing order")?;
         Ok(Recovered {
             hard_state: HardState::recovered(Term(term), vote),

@@ -47,6 +47,9 @@ pub struct About {
     /// deliberately break.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rule: Option<String>,
+    /// What to change in the adapter, if that is the likely cause. Reports then do not offer to allow the rule.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub remedy: Option<Box<str>>,
     /// The violated part of the invariant, if the invariant has several parts and this one is not a
     /// rule.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -92,6 +92,7 @@ impl CommitDurability {
         .with(holders.iter().copied().chain([*by]))
         .at([*index])
         .breaks(rule)
+        .with_remedy(committer.and_then(ObservedServer::remedy_for_early_use))
     }
 
     /// Records what a server knows to be committed, and counts its copies if no server knew this before.

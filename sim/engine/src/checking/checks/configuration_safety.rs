@@ -140,6 +140,9 @@ fn check_members_in_force(server: &ObservedServer, now: &Observation) -> Finding
         message += "\nhint: if this Raft uses a new configuration as soon as it is appended to the log, \
                     declare that in `Semantics::configuration`";
     }
+    if server.has_default_of_paper() && server.members_at(now.applied).are(reported) {
+        message += super::observed::APPLIES_CHANGES_LATER;
+    }
     Finding::violated(message)
         .of_kind("members-in-force-wrong")
         .at(Some(*since).filter(|since| LogIndex(0) < *since))

@@ -24,6 +24,9 @@ pub struct ElectionQuorum {
     /// For each candidate, the latest term in which it has received votes, and the servers that
     /// voted for it.
     votes: LiteMap<NodeId, (Term, BTreeSet<NodeId>)>,
+    /// The pairs of a candidate and a voter whose inferred message of a later term has reached it, each with
+    /// the candidate's term. The voter may have made that message before it entered the later term.
+    late: LiteMap<(NodeId, NodeId), Term>,
     /// The last term in which each server was seen to lead.
     led: LiteMap<NodeId, Term>,
 }
@@ -44,6 +47,22 @@ impl ElectionQuorum {
         }
     }
 
+    fn note_late(
+        &mut self,
+        from: NodeId,
+        candidate: &ObservedServer,
+        message: &Description,
+        cluster: &[ObservedServer],
+    ) {
+        let is_inferred = || cluster.iter().any(|server| server.id == from && server.has_inferred_messages);
+        if let Some(shown) = candidate.observation.filter(|shown| shown.role == Role::Candidate)
+            && shown.term < message.term
+            && is_inferred()
+        {
+            self.late.insert((candidate.id, from), shown.term);
+        }
+    }
+
     /// Counts the votes of a leader by the configuration that it had when it won. That
     /// configuration may have changed by the end of the event, so a majority of any configuration
     /// that was in force during the event is enough.
@@ -60,7 +79,8 @@ impl ElectionQuorum {
         let own = (has_own_vote(before) || has_own_vote(now)).then_some(leader.id);
         let voted = |id: NodeId| Some(id) == own || heard.is_some_and(|(_, voters)| voters.contains(&id));
         let is_mute = |id: NodeId| cluster.iter().any(|server| server.id == id && server.is_mute);
-        let may_have_voted = |id: NodeId| voted(id) || is_mute(id);
+        let may_have_voted =
+            |id: NodeId| voted(id) || is_mute(id) || self.late.get(&(leader.id, id)) == Some(&now.term);
         let configurations = || leader.in_force(before, now);
         // A lone voter has no rival, so it need not record its own vote.
         let is_alone = configurations().any(|members| members.is_only_voter(leader.id));
@@ -83,6 +103,14 @@ impl ElectionQuorum {
         let with_own = |id: NodeId| voted(id) || id == leader.id;
         let lacks_only_own = configurations().any(|members| members.is_quorum(with_own));
         let cause = if lacks_only_own { "; it did not record a vote for itself" } else { "" };
+        // A voter that shows its vote in memory has probably sent it, in a message that is not marked.
+        let shows_vote = |server: &ObservedServer| {
+            server.observation.is_some_and(|shown| (shown.term, shown.vote) == (now.term, Some(leader.id)))
+        };
+        let is_unmarked = |id: NodeId| cluster.iter().any(|server| server.id == id && shows_vote(server));
+        let lacks_marks = configurations()
+            .any(|members| members.is_quorum(|id| voted(id) || is_unmarked(id)))
+            && cluster.iter().all(|server| !server.has_marked_vote);
         Finding::violated(format!(
             "{} became leader of {} with {votes}: that is {sum}{cause}{}",
             leader.id,
@@ -90,6 +118,19 @@ impl ElectionQuorum {
             leader.wrong_declaration(now, may_have_voted)
         ))
         .with(voters)
+        .with_remedy(lacks_marks.then(|| how_to_mark_votes(leader)))
+    }
+}
+
+fn how_to_mark_votes(server: &ObservedServer) -> &'static str {
+    if server.declared.is_plain_raft {
+        "a majority has voted, but no message is marked as a vote. Call `Label::vote` for a reply that grants one"
+    } else if server.declared.is_program {
+        "a majority has voted, but no message is marked as a vote. Add `votes_for` (in Go: `VotesFor`) to a reply \
+         that grants one"
+    } else {
+        "a majority has voted, but no message is marked as a vote. Describe a reply that grants one with \
+         `Promise::VOTE_FOR_RECEIVER`, or with `votes_for` in a `Tag`"
     }
 }
 
@@ -102,7 +143,10 @@ impl BuiltIn for ElectionQuorum {
     fn check(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) -> Finding {
         let id = cluster[position].id;
         match fact {
-            Fact::Received { from, message } => self.note_vote(*from, id, message),
+            Fact::Received { from, message } => {
+                self.note_vote(*from, id, message);
+                self.note_late(*from, &cluster[position], message, cluster);
+            }
             Fact::Observed { before, now }
                 if now.role == Role::Leader && self.led.insert(id, now.term) != Some(now.term) =>
             {

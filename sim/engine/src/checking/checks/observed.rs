@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, convert::Infallible, fmt, hash::Hash, ops::Range, sync::Arc};
 
 use wavetank_process::{
-    Declaration, InForce, LocalTime, Observation, Role, Semantics, StateHasher,
+    Declaration, InForce, Integration, LocalTime, Observation, Role, Semantics, StateHasher, Writes,
     disk::FileName,
     raft_core::{Configuration, EntryId, LogIndex, NodeId, Term},
 };
@@ -21,6 +21,10 @@ use crate::{
     },
     environment::{shared::Shared, time::Span},
 };
+
+/// The hint for a server that counts by the members that it has applied, although it has not declared that.
+pub(super) const APPLIES_CHANGES_LATER: &str = "\nhint: if this Raft only uses a new configuration once it is \
+    committed, set `semantics.configuration` to `InForce::WhenApplied` in `Raft::declare`";
 
 /// An auditor that copies of a cluster share until it reads more.
 pub type SharedAuditor = Shared<dyn Auditor>;
@@ -52,6 +56,11 @@ pub struct ObservedServer {
     /// Whether the server has sent messages that could not be described, so that their promises are
     /// unknown.
     pub is_mute: bool,
+    /// Whether the server has sent messages whose descriptions are guesses from its state. Their promises are true,
+    /// but a message may have another kind or an earlier term, and may promise more.
+    pub has_inferred_messages: bool,
+    /// Whether the server has sent a message that is marked as a vote for another server.
+    pub(crate) has_marked_vote: bool,
     /// Whether the server has sent a snapshot in the chunks of a `Replica`.
     pub(crate) sends_chunks: bool,
     /// Whether messages still reach the server's process, now or when the process resumes.
@@ -168,7 +177,10 @@ impl ObservedServer {
             has_leases: _,
             checks_quorum: _,
             is_mute,
-            // Each chunk sets this before the checks see it.
+            // Only the advice of a report depends on this.
+            has_marked_vote: _,
+            // Each such message sets these before the checks see it.
+            has_inferred_messages: _,
             sends_chunks: _,
             hears,
             // Only the difference between two inputs of the same event matters.
@@ -229,6 +241,8 @@ impl ObservedServer {
             has_leases: false,
             checks_quorum: false,
             is_mute: false,
+            has_marked_vote: false,
+            has_inferred_messages: false,
             sends_chunks: false,
             hears: false,
             inputs: 0,
@@ -318,15 +332,53 @@ impl ObservedServer {
         self.written().map(DurableState::last) != self.durable().map(DurableState::last)
     }
 
+    /// The remedy if a server has relied on a write that is still in progress. A Raft that waits for its writes
+    /// does that if its adapter does not say so.
+    pub(super) fn remedy_for_early_use(&self) -> Option<&'static str> {
+        let state = |log: &DurableState| (log.term, log.vote, log.last());
+        let in_memory = self.observation.map(|shown| (shown.term, shown.vote, shown.last));
+        let is_pending = self.written().map(state) != self.durable().map(state)
+            || in_memory.is_some_and(|in_memory| Some(in_memory) != self.durable().map(state));
+        self.remedy_for_early_message().filter(|_| is_pending)
+    }
+
+    /// The same for a message that has left before the state that it promises was durable.
+    pub(super) fn remedy_for_early_message(&self) -> Option<&'static str> {
+        match self.declared.integration {
+            _ if self.semantics.writes == Writes::BeforeNextInput => None,
+            Integration::Adapter => Some(
+                "if your Raft expects a write to be durable before it continues, set `writes: \
+                 Writes::BeforeNextInput` in the adapter's `semantics`. Otherwise, put votes and acknowledgements \
+                 in `outputs.promises`, and count a leader's own entries only after `persisted`",
+            ),
+            Integration::Program => Some(
+                "report the write in the same response as its message, and leave out `\"early\": true` for votes and \
+                 acknowledgements. A leader counts its own entries only after `durable`",
+            ),
+            _ => None,
+        }
+    }
+
     /// Whether the implementation has left open when a membership change takes effect.
     pub(super) fn has_default_design(&self) -> bool {
         !self.declared.has_chosen_configuration && self.semantics.configuration == InForce::default()
+    }
+
+    /// Whether the implementation is a [`Raft`](wavetank_process::raft::Raft) with that trait's default, by which a
+    /// change takes effect when it is appended.
+    pub(super) fn has_default_of_paper(&self) -> bool {
+        self.declared.is_plain_raft
+            && !self.declared.has_chosen_configuration
+            && self.semantics.configuration == InForce::WhenAppended
     }
 
     /// A hint for the message of a violation. If the latest configuration in the log would give a
     /// quorum, the adapter has perhaps forgotten to declare [`InForce::WhenAppended`]. A value
     /// that was chosen gets no hint, since to take it back would hide a bug.
     pub(super) fn wrong_declaration(&self, now: &Observation, agrees: impl Fn(NodeId) -> bool) -> String {
+        if self.has_default_of_paper() && self.members_at(now.applied).is_quorum(&agrees) {
+            return APPLIES_CHANGES_LATER.to_owned();
+        }
         if !self.has_default_design() {
             return String::new();
         }

@@ -77,8 +77,9 @@ struct PreVote {
 
 impl PreVote {
     #[cold]
-    fn asks(&mut self, to: NodeId, term: Term) {
-        if !self.released {
+    fn asks(&mut self, to: NodeId, term: Term, is_inferred: bool) {
+        // An inferred request may be any message of a pre-candidate.
+        if !self.released && !is_inferred {
             // Voters that did not answer may be asked again. The answers of the others still count.
             let begins = term != self.term;
             self.answers.retain(|from, _| self.present == Some(*from) || !(begins || *from == to));
@@ -134,7 +135,7 @@ impl PreVote {
 }
 
 impl PreVoteQuorum {
-    fn note(&mut self, fact: &Fact<'_>, position: usize) {
+    fn note(&mut self, fact: &Fact<'_>, position: usize, server: &ObservedServer) {
         if self.pre_votes.len() <= position {
             self.pre_votes.resize_with(position + 1, PreVote::default);
         }
@@ -149,7 +150,7 @@ impl PreVoteQuorum {
                 pre_vote.transfer = pre_vote.transfer.max(Some(message.term));
             }
             Fact::Sent { to, message } if message.is_named(MessageKind::RequestPreVote) => {
-                pre_vote.asks(*to, message.term);
+                pre_vote.asks(*to, message.term, server.has_inferred_messages);
             }
             Fact::Sent { message, .. } if message.is_named(MessageKind::RequestPreVoteReply) => {
                 pre_vote.named = pre_vote.named.max(message.term);
@@ -157,6 +158,26 @@ impl PreVoteQuorum {
             Fact::Persisted => pre_vote.released = true,
             Fact::Crashed => *pre_vote = PreVote::default(),
             _ => (),
+        }
+    }
+
+    /// A message with an inferred description may be an answer to a pre-vote, or a leader's order to campaign.
+    fn note_inferred(
+        &mut self,
+        position: usize,
+        from: NodeId,
+        message: &Description,
+        cluster: &[ObservedServer],
+    ) {
+        let asking = cluster[position].observation.filter(|shown| shown.role == Role::PreCandidate);
+        if let Some(shown) = asking
+            && cluster.iter().any(|server| server.id == from && server.has_inferred_messages)
+        {
+            let pre_vote = &mut self.pre_votes[position];
+            pre_vote.hears(from, Term(shown.term.0 + 1));
+            if message.known_kind().is_of_leader() {
+                pre_vote.transfer = pre_vote.transfer.max(Some(message.term));
+            }
         }
     }
 
@@ -206,8 +227,8 @@ impl BuiltIn for PreVoteQuorum {
     const WANTS_IDLE_SERVERS: bool = true;
 
     fn check(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) -> Finding {
-        self.note(fact, position);
         let server = &cluster[position];
+        self.note(fact, position, server);
         let (before, now) = match fact {
             Fact::Observed { before, now } => (before, now),
             // A process may already send requests while it starts.
@@ -222,6 +243,7 @@ impl BuiltIn for PreVoteQuorum {
                 return Finding::Unconcerned;
             }
             Fact::Received { from, message } => {
+                self.note_inferred(position, *from, message, cluster);
                 self.pre_votes[position].request.0 = VoteRequest::arriving(server, *from, message);
                 return Finding::Unconcerned;
             }
@@ -241,6 +263,10 @@ impl BuiltIn for PreVoteQuorum {
         // The event is over.
         (pre_vote.present, pre_vote.released, pre_vote.named) = (None, false, Term(0));
         pre_vote.has_asked = false;
+        if before.role == Role::PreCandidate && now.role != Role::PreCandidate && server.has_inferred_messages
+        {
+            pre_vote.answers.clear();
+        }
         pre_vote.transfer = pre_vote.transfer.filter(|term| now.term <= *term);
         finding
     }

@@ -80,7 +80,8 @@ impl BuiltIn for Promises {
                 None => format!("{sent} before persisting its state: {unkept}"),
             };
             let kind = if acknowledged.is_some() { "entries" } else { "term-or-vote" };
-            Finding::violated(finding).of_kind(kind).at(acknowledged).breaks("written-before-sent")
+            let finding = Finding::violated(finding).of_kind(kind).at(acknowledged);
+            finding.breaks("written-before-sent").with_remedy(server.remedy_for_early_message())
         })
     }
 }

@@ -365,7 +365,9 @@ impl Progress {
         if index <= *last_then || !office.members.is_quorum(|other| holders.contains(&other)) {
             return None;
         }
-        if step.server.declared.enforces.contains(COMMITTED) {
+        // An inferred acknowledgement does not prove that the leader knows of the entry.
+        let is_certain = !step.cluster.iter().any(|server| server.has_inferred_messages);
+        if step.server.declared.enforces.contains(COMMITTED) && is_certain {
             return Some(uncommitted(COMMITTED, step, index, &holders));
         }
         let broken = uncommitted("commit-prompt", step, index, &holders);
@@ -375,7 +377,7 @@ impl Progress {
             commit.duty = Duty::Commit(index, Some(Box::new(late.clone())));
             commit.is_waived = false;
         }
-        Some(broken)
+        is_certain.then_some(broken)
     }
 
     /// Describes a leader whose heartbeats have passed without a commit that was late already. By now it shows
@@ -383,7 +385,14 @@ impl Progress {
     pub(super) fn missing_commit(&self, step: &Step<'_>, index: LogIndex, late: &Late) -> Option<Broken> {
         let id = step.server.id;
         let office = self.servers[step.position].office.as_ref()?;
-        let is_undisturbed = |other: &NodeId| self.transit.has_delivered([id, *other], &late.messages);
+        let is_undisturbed = |other: &NodeId| {
+            // An inferred acknowledgement may be a reply that is followed by the real one.
+            let is_inferred =
+                step.cluster.iter().any(|server| server.id == *other && server.has_inferred_messages);
+            let (round, _) = office.round;
+            let end = if is_inferred { round.messages.max(late.messages.end) } else { late.messages.end };
+            self.transit.has_delivered([id, *other], &(late.messages.start..end))
+        };
         let holders = BTreeSet::from_iter(late.holders.iter().copied().filter(is_undisturbed));
         let is_owed = office.members.is_quorum(|other| holders.contains(&other));
         is_owed.then(|| uncommitted(COMMITTED, step, index, &holders))

@@ -35,7 +35,7 @@ impl ParkedInputs {
     /// keep their order.
     fn pop(&mut self, server: NodeId, choices: &mut Choices) -> Option<Input> {
         let source = |input: &Input| match input {
-            Input::Message { from, .. } => (1, from.number()),
+            Input::Message { from, .. } | Input::Typed { from, .. } => (1, from.number()),
             Input::Request { id, .. } => (2, id.client.0),
             Input::Disk { .. } => (3, 0),
             Input::Start | Input::Control(_) | Input::Timer => (4, 0),
@@ -61,10 +61,13 @@ impl SimulatedServer {
             && let Some(input) = self.running().parked.pop(id, &mut world.choices)
         {
             world.journal.count_event();
-            if let Input::Message { from, bytes } = &input
-                && let Some(message) = self.describe(world, [*from, id], bytes)
-            {
-                self.check_arrival(world, *from, &message, bytes);
+            let described = match &input {
+                Input::Message { from, bytes } => Some(*from).zip(self.describe(world, [*from, id], bytes)),
+                Input::Typed { from, message } => Some((*from, message.description().clone())),
+                _ => None,
+            };
+            if let Some((from, message)) = described {
+                self.check_arrival(world, from, &message, &input);
             }
             self.handle(world, input);
         }
@@ -77,13 +80,14 @@ impl SimulatedServer {
         world: &mut World,
         from: NodeId,
         message: &Description,
-        bytes: &[u8],
+        input: &Input,
     ) {
         let observed = &mut world.observed[self.id];
         observed.clock = self.clock.read(world.scheduler.now());
         observed.waits_for_disk = self.next_request().is_some();
         let is_reply = message.known_kind().is_reply_to_leader();
-        observed.discards_reply = is_reply && self.process().is_some_and(|process| process.discards(bytes));
+        observed.discards_reply = is_reply
+            && matches!(input, Input::Message { bytes, .. } if self.process().is_some_and(|it| it.discards(bytes)));
         let is_old = observed.observation.is_some_and(|shown| message.term < shown.term);
         observed.is_timer_due = is_old && self.until_timer(world.scheduler.now()) == Some(Span::ZERO);
         // The commit index of a deposed leader is still true, and openraft adopts it.

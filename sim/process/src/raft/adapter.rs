@@ -1,0 +1,466 @@
+//! Runs a [`Raft`] as an [`Adapter`], so that both share the replica, its log store and its state machine.
+
+use std::{collections::VecDeque, fmt, hash::Hash, mem};
+
+use bytes::Bytes;
+use raft_types::{
+    ConfChange, Configuration, EntryId, LogIndex, LogSlice, NodeId, SnapshotMeta, Term, Transition,
+};
+
+use super::{
+    input::{Context, Input, Start},
+    interface::Raft,
+    labels::{Shown, Turn},
+    members::{Change, Members, server},
+    snapshot,
+    state::{Content, View},
+    stored::{Difference, Progress, Stored},
+    timers::Timers,
+};
+use crate::{
+    abort::{Abort, Broken},
+    adapter::{Adapter, Boot, Committed, Internals, Outputs, Persist, ReadOutcome, Recovered},
+    declaration::Declaration,
+    observation::{Description, Observation, Role},
+    process::{ClientId, RequestId},
+    reasons::Refusal,
+    semantics::{InForce, RemovedServer, Semantics, Writes},
+    state_hasher::StateHasher,
+    typed::TypedMessage,
+};
+
+/// The [`Adapter`] for a [`Raft`]. Name it where a constructor asks for an adapter, as in
+/// `Harness::state_machine::<RaftAdapter<MyRaft>, MyStore>`.
+pub struct RaftAdapter<R: Raft> {
+    raft: R,
+    context: Context<R::Message>,
+    tracked: Tracked,
+}
+
+/// What the adapter keeps in addition to the Raft.
+#[derive(Clone, Debug)]
+struct Tracked {
+    id: NodeId,
+    heartbeat_ticks: u64,
+    /// `None` as long as the Raft accepts ticks.
+    timers: Option<Timers>,
+    /// The state after the last input.
+    shown: Shown,
+    next_timer: Option<u64>,
+    /// Whether there was an input since the last `drain`.
+    has_news: bool,
+    messages: Vec<(NodeId, TypedMessage)>,
+    stored: Stored,
+    /// The last index that was handed to the state machine, in an entry or in a snapshot.
+    handed_out: u64,
+    /// The last index of the latest snapshot that the Raft has accepted or installed.
+    compacted: u64,
+    /// The value of `handed_out` when the Raft last refused a snapshot.
+    refused_snapshot_at: Option<u64>,
+    applied_members: Configuration,
+    /// For each write that is not durable yet, the members of the snapshot that it installs.
+    pending_writes: VecDeque<Option<Configuration>>,
+}
+
+impl<R: Raft> fmt::Debug for RaftAdapter<R> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("RaftAdapter").field("tracked", &self.tracked).finish_non_exhaustive()
+    }
+}
+
+/// A read's id has its client in the upper half.
+const SEQUENCE_BITS: u32 = 32;
+
+fn read_id(request: RequestId) -> u64 {
+    request.client.0 << SEQUENCE_BITS | request.sequence
+}
+
+fn request_of(read: u64) -> RequestId {
+    RequestId { client: ClientId(read >> SEQUENCE_BITS), sequence: read & ((1 << SEQUENCE_BITS) - 1) }
+}
+
+impl Tracked {
+    fn look_at(&mut self, view: &View<'_>) {
+        let state = &view.state;
+        let observation = Observation {
+            role: view.role,
+            term: Term(state.term),
+            vote: state.vote.map(server),
+            leader: if view.role == Role::Leader { Some(self.id) } else { view.leader.map(server) },
+            last: state.id(state.last_index()),
+            commit: LogIndex(view.commit),
+            ..Observation::default()
+        };
+        self.shown = Shown { observation, snapshot: state.base().index };
+        self.next_timer = view.next_timer;
+        self.has_news = true;
+    }
+
+    fn is_leader(&self) -> bool {
+        self.shown.observation.role == Role::Leader
+    }
+
+    /// The result of a request that only a leader can grant.
+    fn outcome(&self, is_accepted: bool, of_leader: impl FnOnce() -> Refusal) -> Result<(), Refusal> {
+        match is_accepted {
+            true => Ok(()),
+            false if self.is_leader() => Err(of_leader()),
+            false => Err(Refusal::NotLeader { leader: self.shown.observation.leader }),
+        }
+    }
+
+    fn write(&mut self, Difference { write, snapshot }: Difference, outputs: &mut Outputs) {
+        if let Some((meta, state)) = write.snapshot.as_ref().zip(snapshot) {
+            (self.handed_out, self.compacted) = (meta.last.index.0, meta.last.index.0);
+            outputs.received_snapshot = Some((meta.last, state));
+        }
+        self.pending_writes.push_back(write.snapshot.as_ref().map(|meta| meta.configuration.clone()));
+        outputs.writes.push(write);
+    }
+
+    /// Hands out the newly committed entries. Returns whether one of them is a membership entry.
+    fn hand_out(&mut self, view: &View<'_>, outputs: &mut Outputs) -> bool {
+        let base = view.state.base();
+        if self.handed_out < base.index.0 {
+            let stored = self.stored.base();
+            let message =
+                format!("has installed a snapshot up to {base}, but its stored one ends at {stored}");
+            Abort::broken(Broken::SnapshotNotStored, message).raise();
+        }
+        let mut has_change = false;
+        // A commit index beyond the log is left to the checks.
+        while self.handed_out < view.commit
+            && let Some(entry) = view.state.entry(self.handed_out + 1)
+        {
+            self.handed_out += 1;
+            has_change |= matches!(entry.content, Content::Members(_) | Content::Change(_));
+            let id = EntryId::new(entry.term, self.handed_out);
+            outputs.committed.push(Committed { id, command: entry.command().map(Bytes::from) });
+        }
+        has_change
+    }
+}
+
+impl<R: Raft> RaftAdapter<R> {
+    /// Passes an input to the Raft, and returns whether it is accepted.
+    fn give(&mut self, input: Input<R::Message>) -> bool {
+        let is_accepted = self.raft.handle(input, &mut self.context);
+        self.observe_turn(None);
+        is_accepted
+    }
+
+    /// Notes the state after an input, and describes the messages that it has caused.
+    fn observe_turn(&mut self, cause: Option<(NodeId, &Description)>) {
+        let Self { raft, context, tracked } = self;
+        let before = tracked.shown;
+        tracked.look_at(&raft.view());
+        let is_leader = tracked.is_leader();
+        if let Some(timers) = &mut tracked.timers {
+            timers.update(is_leader, context);
+        }
+        let is_reply = |to: u64| cause.is_some_and(|(from, _)| from.number() == to);
+        let replies = context.messages.iter().filter(|(to, _)| is_reply(*to)).count();
+        let turn = Turn { id: tracked.id, before: &before, after: &tracked.shown, cause, replies };
+        let has_stored_vote = || {
+            let (stored, now) = (raft.stored(), &turn.after.observation);
+            (stored.term, stored.vote) == (now.term.0, now.vote.map(NodeId::number))
+        };
+        for (to, message) in context.messages.drain(..) {
+            let (to, label) = (server(to), R::label(&message));
+            let description = label.map_or_else(|| turn.infer(to, &has_stored_vote), |it| it.description());
+            let promise = description.promise.between(tracked.id, to);
+            let description = Description { promise, ..description };
+            tracked.messages.push((to, TypedMessage::new(message, description, label.is_none())));
+        }
+    }
+
+    /// Gives the Raft its ticks. Returns how many are left if it refuses them.
+    fn tick(&mut self, ticks: u64) -> Option<u64> {
+        for left in (1..=ticks).rev() {
+            if !self.raft.handle(Input::Tick, &mut self.context) {
+                return Some(left);
+            }
+            let has_sent = !self.context.messages.is_empty();
+            if has_sent || left == 1 {
+                self.observe_turn(None);
+            }
+            // After a pause, a server starts one election. A leader gets all ticks, for the sake of its lease.
+            if has_sent && !self.tracked.is_leader() {
+                break;
+            }
+        }
+        None
+    }
+
+    fn refusal(request: &str) -> Refusal {
+        Refusal::Other(format!("{} refuses {request}", R::NAME))
+    }
+}
+
+impl<R: Raft> Adapter for RaftAdapter<R> {
+    const NAME: &'static str = R::NAME;
+    const DRAWS: bool = true;
+    const DRAINS_AT_ONCE: bool = true;
+
+    fn semantics(_program: &str) -> Semantics {
+        Semantics {
+            writes: Writes::BeforeNextInput,
+            configuration: InForce::WhenAppended,
+            removed_server: RemovedServer::SwitchedOff,
+            ..Semantics::default()
+        }
+    }
+
+    fn declare(_program: &str, declaration: &mut Declaration) {
+        declaration.is_plain_raft = true;
+        R::declare(declaration);
+        // This is how the adapter works, and no property of the Raft.
+        declaration.semantics.writes = Writes::BeforeNextInput;
+    }
+
+    fn start(boot: &Boot, recovered: Recovered) -> Result<Self, String> {
+        let stored = Stored::recover(boot, &recovered)?;
+        let base = stored.base().index.0;
+        let members = stored.configurations().at(base).clone();
+        let options = &boot.options;
+        let raft = R::start(Start {
+            id: boot.id.number(),
+            members: Members::of(&members),
+            term: recovered.hard_state.term().0,
+            vote: recovered.hard_state.vote().map(NodeId::number),
+            snapshot: recovered.snapshot.map(|snapshot| snapshot::pack(&snapshot.meta, &snapshot.bytes)),
+            log: stored.shown_entries(),
+            commit: recovered.commit.0.clamp(base, stored.last_index()),
+            election_ticks: options.election_timeout_ticks,
+            heartbeat_ticks: options.heartbeat_ticks,
+            seed: boot.seed,
+            pre_vote: options.pre_vote,
+            check_quorum: options.check_quorum,
+            max_message_bytes: options.max_message_bytes,
+        });
+        let mut tracked = Tracked {
+            id: boot.id,
+            heartbeat_ticks: options.heartbeat_ticks,
+            timers: None,
+            shown: Shown::default(),
+            next_timer: None,
+            has_news: true,
+            messages: Vec::new(),
+            stored,
+            handed_out: base,
+            compacted: base,
+            refused_snapshot_at: None,
+            applied_members: members,
+            pending_writes: VecDeque::new(),
+        };
+        tracked.look_at(&raft.view());
+        Ok(Self { raft, context: Context::new(options.election_timeout_ticks), tracked })
+    }
+
+    fn advance(&mut self, ticks: u64) {
+        let Some(ticks) = (if self.tracked.timers.is_some() { Some(ticks) } else { self.tick(ticks) }) else {
+            return;
+        };
+        let Self { context, tracked, .. } = self;
+        let (heartbeat_ticks, is_leader) = (tracked.heartbeat_ticks, tracked.is_leader());
+        let timers = tracked.timers.get_or_insert_with(|| Timers::start(heartbeat_ticks, is_leader, context));
+        if let Some(timeout) = timers.advance(ticks, context) {
+            self.give(timeout);
+        }
+    }
+
+    fn ticks_until_timeout(&self) -> Option<u64> {
+        let ticks = self.tracked.timers.as_ref().map(Timers::ticks_left).or(self.tracked.next_timer);
+        Some(ticks.unwrap_or(1).max(1))
+    }
+
+    fn wants_election_timeout(&self) -> bool {
+        self.context.has_used_timeout
+    }
+
+    fn set_election_timeout(&mut self, ticks: u64) {
+        self.context.next_election_timeout = ticks;
+        self.context.has_used_timeout = false;
+    }
+
+    fn step(&mut self, _from: NodeId, _bytes: &[u8]) -> Result<(), String> {
+        Abort::Unsupported("implements `Raft`, and cannot read the messages of an `Adapter`".to_owned())
+            .raise()
+    }
+
+    fn propose(&mut self, command: Bytes) -> Result<(), Refusal> {
+        let is_accepted = self.give(Input::Propose(command.into()));
+        self.tracked.outcome(is_accepted, || Self::refusal("the command"))
+    }
+
+    fn read(&mut self, id: RequestId) -> Result<(), Refusal> {
+        if self.give(Input::Read(read_id(id))) { Ok(()) } else { Err(Refusal::ThroughLog) }
+    }
+
+    fn campaign(&mut self) -> Result<(), Refusal> {
+        if self.give(Input::ElectionTimeout) { Ok(()) } else { Err(Self::refusal("to campaign")) }
+    }
+
+    fn transfer(&mut self, to: NodeId) -> Result<(), Refusal> {
+        let is_accepted = self.give(Input::Transfer(to.number()));
+        self.tracked.outcome(is_accepted, || Self::refusal("the transfer"))
+    }
+
+    fn propose_change(&mut self, change: ConfChange) -> Result<(), Refusal> {
+        let configurations = self.tracked.stored.configurations();
+        let latest = configurations.latest();
+        let is_pending = latest.is_joint() || latest != configurations.at(self.tracked.handed_out);
+        let (steps, target) =
+            requested_members(latest, &change).map_err(|why| Refusal::Other(why.to_owned()))?;
+        let is_accepted = matches!(steps[..], [step] if self.give(Input::Change(step)))
+            || self.give(Input::ChangeTo(target));
+        let refusal = || if is_pending { Refusal::ChangePending } else { Self::refusal("the change") };
+        self.tracked.outcome(is_accepted, refusal)
+    }
+
+    fn apply_change(&mut self, id: EntryId) -> Result<bool, String> {
+        let members = self.tracked.stored.configurations().at(id.index.0);
+        let is_change = *members != self.tracked.applied_members;
+        self.tracked.applied_members.clone_from(members);
+        Ok(is_change)
+    }
+
+    fn drain(&mut self, outputs: &mut Outputs) {
+        let Self { raft, context, tracked } = self;
+        if !mem::take(&mut tracked.has_news) {
+            return;
+        }
+        let commit = tracked.shown.observation.commit.0;
+        let progress = Progress { commit, applied: tracked.handed_out, compacted: tracked.compacted };
+        if let Some(difference) = tracked.stored.update(&raft.stored(), progress) {
+            tracked.write(difference, outputs);
+        }
+        let is_behind = tracked.handed_out < commit.max(tracked.shown.snapshot.0);
+        // A Raft that changes its members on commit must find that index after a restart.
+        if is_behind && tracked.hand_out(&raft.view(), outputs) && outputs.writes.is_empty() {
+            let commit = LogIndex(commit.min(tracked.stored.last_index()));
+            let write = Persist { hard_state: None, commit, snapshot: None, entries: None };
+            tracked.write(Difference { write, snapshot: None }, outputs);
+        }
+        outputs.typed.append(&mut tracked.messages);
+        for (id, index) in context.reads.drain(..) {
+            let outcome = index.map_or(ReadOutcome::Lost, |index| ReadOutcome::At(LogIndex(index)));
+            outputs.reads.push((request_of(id), outcome));
+        }
+    }
+
+    fn persisted(&mut self) {
+        if let Some(members) = self.tracked.pending_writes.pop_front().flatten() {
+            self.tracked.applied_members = members;
+        }
+    }
+
+    fn configuration(&self) -> Option<Configuration> {
+        Some(self.tracked.applied_members.clone())
+    }
+
+    fn configuration_in_force(&self) -> Option<Configuration> {
+        // A server that waits to be added may not know any members.
+        let members = self.raft.view().members.filter(|members| !members.voters.is_empty())?;
+        Some(members.configuration())
+    }
+
+    fn observe(&self) -> Observation {
+        self.tracked.shown.observation
+    }
+
+    fn fork(&self) -> Option<Self> {
+        Some(Self { raft: self.raft.fork()?, context: self.context.clone(), tracked: self.tracked.clone() })
+    }
+
+    fn hash_state(&self, state: &mut StateHasher) -> bool {
+        // The other fields follow from the Raft's state, or are empty between two inputs.
+        let Tracked { timers, handed_out, compacted, .. } = &self.tracked;
+        (timers, handed_out, compacted, self.context.next_election_timeout).hash(state);
+        self.raft.hash_state(state)
+    }
+
+    fn log(&self) -> Option<LogSlice> {
+        self.log_behind(LogIndex(0)).map(|(_, log)| log)
+    }
+
+    fn describe(_bytes: &[u8]) -> Option<Description> {
+        None
+    }
+
+    fn internals(&self) -> &dyn Internals {
+        self
+    }
+
+    fn internals_mut(&mut self) -> &mut dyn Internals {
+        self
+    }
+}
+
+impl<R: Raft> Internals for RaftAdapter<R> {
+    fn step_typed(&mut self, from: NodeId, typed: &TypedMessage) {
+        let Some(message) = typed.value::<R::Message>().cloned() else {
+            let words =
+                "got a message of another type: both versions of an upgrade need the same `Raft::Message`";
+            Abort::Unsupported(words.to_owned()).raise();
+        };
+        self.raft.handle(Input::Message { from: from.number(), message }, &mut self.context);
+        self.observe_turn(Some((from, typed.description())));
+    }
+
+    fn sends_snapshots(&self) -> bool {
+        true
+    }
+
+    fn lacks_snapshots(&self) -> Option<&'static str> {
+        (self.tracked.refused_snapshot_at == Some(self.tracked.handed_out)).then_some(REFUSES_SNAPSHOT)
+    }
+
+    fn offer_snapshot(&mut self, meta: &SnapshotMeta, state: &dyn Fn() -> Bytes) -> Result<(), &'static str> {
+        let snapshot = snapshot::pack(meta, &state());
+        if !self.give(Input::Compact { snapshot, members: Members::of(&meta.configuration) }) {
+            self.tracked.refused_snapshot_at = Some(self.tracked.handed_out);
+            return Err(REFUSES_SNAPSHOT);
+        }
+        self.tracked.compacted = meta.last.index.0;
+        Ok(())
+    }
+
+    fn log_behind(&self, index: LogIndex) -> Option<(EntryId, LogSlice)> {
+        let state = self.raft.view().state;
+        Some((state.base(), self.tracked.stored.in_memory(&state, index.0)))
+    }
+}
+
+const REFUSES_SNAPSHOT: &str = "it refuses `Input::Compact`";
+
+/// The steps of a request, and the members to which they lead once every change in the log is complete.
+///
+/// # Errors
+/// When the request means nothing to a Raft with whole configurations.
+fn requested_members(
+    latest: &Configuration,
+    change: &ConfChange,
+) -> Result<(Vec<Change>, Members), &'static str> {
+    if change.changes.is_empty() || change.transition == Transition::JointExplicit {
+        return Err("its joint configurations end automatically");
+    }
+    let steps = Vec::from_iter(change.changes.iter().copied().filter_map(Change::of));
+    let present = Members { old_voters: Vec::new(), ..Members::of(latest) };
+    let mut target = steps.iter().fold(present.clone(), |members, step| members.after(*step));
+    target.voters.sort_unstable();
+    target.learners.sort_unstable();
+    if target.voters.is_empty() {
+        return Err("the change removes all voters");
+    }
+    let is_moved = |id: &&u64| present.voters.contains(id) != target.voters.contains(id);
+    let moved_voters = present.voters.iter().chain(&target.voters).filter(is_moved).count();
+    // A Raft could make such a change in one entry, but wavetank's log has no entry for that.
+    if 1 < steps.len() && moved_voters <= 1 {
+        return Err("it changes learners one at a time");
+    }
+    if steps.is_empty() {
+        return Err("its members have no details to update");
+    }
+    Ok((steps, target))
+}

@@ -1,0 +1,69 @@
+//! The trait that users implement.
+
+use std::fmt::Debug;
+
+use super::{
+    input::{Context, Input, Start},
+    labels::Label,
+    state::{State, View},
+};
+use crate::{declaration::Declaration, state_hasher::StateHasher};
+
+/// One server of a Raft that does no I/O, and that persists its state before it sends messages.
+///
+/// The same inputs must always give the same outputs. So read no clock, iterate over no `HashMap`, and take
+/// random numbers from [`Start::seed`] or [`Context::election_timeout`].
+///
+/// # Example
+///
+/// This Raft only works alone, so test it with `Harness::raft::<LoneVoter>().cluster(1)`.
+///
+/// ```
+#[doc = include_str!("../../doc/raft.rs")]
+/// ```
+pub trait Raft: Sized + 'static {
+    /// What servers send to each other. Traces show its `Debug` output.
+    type Message: Clone + Debug + 'static;
+
+    /// The implementation's name in reports.
+    const NAME: &'static str = "raft";
+
+    /// Creates a server from what it has stored before.
+    fn start(start: Start) -> Self;
+
+    /// Handles an input completely: passes it to the Raft, carries out the Raft's writes, and gives its
+    /// messages to `context`.
+    ///
+    /// Returns `false` if the Raft refuses a request, or lacks the feature. Pass each request on in every
+    /// role, so that the Raft's own guards are tested.
+    fn handle(&mut self, input: Input<Self::Message>, context: &mut Context<Self::Message>) -> bool;
+
+    /// Shows the state in memory.
+    fn view(&self) -> View<'_>;
+
+    /// Shows what the Raft has written to its storage. Only this survives a crash.
+    ///
+    /// If the Raft has no code for saving, return `self.view().state`.
+    fn stored(&self) -> State<'_>;
+
+    /// Describes a message exactly. For `None`, wavetank infers the description from the sender's state.
+    fn label(_message: &Self::Message) -> Option<Label> {
+        None
+    }
+
+    /// Declares how the design differs from the paper's. There, a membership change takes effect
+    /// [when it is appended](crate::InForce::WhenAppended), and a removed server is
+    /// [switched off](crate::RemovedServer::SwitchedOff).
+    fn declare(_declaration: &mut Declaration) {}
+
+    /// Returns a copy of the server. Model checking needs this, and it makes shrinking faster.
+    fn fork(&self) -> Option<Self> {
+        None
+    }
+
+    /// Adds the whole state to the hasher, and returns `true`. Only model checking needs this. If `Debug` shows
+    /// all fields, `state.add(&format!("{self:?}"))` is enough.
+    fn hash_state(&self, _state: &mut StateHasher) -> bool {
+        false
+    }
+}

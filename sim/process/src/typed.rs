@@ -1,0 +1,131 @@
+//! A message that travels as a Rust value, so that its type needs no encoding.
+//!
+//! The simulator only reads the message's [`Description`]. It formats the value for traces, and to
+//! tell the states of a model check apart.
+//!
+//! Invariant: a message stays on the thread of its run, so its type need not be `Send`.
+
+use std::{
+    any::Any,
+    fmt::{self, Debug},
+    hash::{Hash, Hasher},
+    rc::Rc,
+};
+
+use send_wrapper::SendWrapper;
+
+use crate::{
+    message::MIN_COMMAND_BYTES,
+    observation::{Description, Promise},
+};
+
+trait Value: Any + Debug {}
+
+impl<M: Any + Debug> Value for M {}
+
+struct Described<M: ?Sized> {
+    description: Description,
+    is_inferred: bool,
+    value: M,
+}
+
+/// A message of a [`Raft`](crate::raft::Raft), with its description. Clones share the value.
+// Inputs and outputs must be `Send` for the drivers of real servers, which never make such a message.
+#[derive(Clone)]
+pub struct TypedMessage(SendWrapper<Rc<Described<dyn Value>>>);
+
+impl TypedMessage {
+    pub(crate) fn new(value: impl Any + Debug, description: Description, is_inferred: bool) -> Self {
+        Self(SendWrapper::new(Rc::new(Described { description, is_inferred, value })))
+    }
+
+    /// Returns what the checks know about the message.
+    pub fn description(&self) -> &Description {
+        &self.0.description
+    }
+
+    /// Returns `true` if the description is a guess from the sender's state.
+    pub fn is_inferred(&self) -> bool {
+        self.0.is_inferred
+    }
+
+    /// Returns the value, or `None` if it has another type.
+    pub(crate) fn value<M: Any>(&self) -> Option<&M> {
+        (&self.0.value as &dyn Any).downcast_ref()
+    }
+
+    /// Returns a number for the hash of a run. It leaves out the value, which is slow to format.
+    pub fn fingerprint(&self) -> u64 {
+        let Description { kind, term, promise } = self.description();
+        let promised = match promise {
+            Promise::None => 0,
+            Promise::Vote { candidate } => candidate.number(),
+            Promise::Holds { index } => !index.0,
+        };
+        let numbers = term.0.rotate_left(32) ^ promised;
+        xxhash_rust::xxh3::xxh3_64_with_seed(kind.as_bytes(), numbers)
+    }
+
+    /// Renders the value as its `Debug` does, but shows commands in the words of `command`.
+    pub fn render(&self, command: &dyn Fn(&[u8]) -> Option<String>) -> String {
+        with_commands_in_words(&self.text(), command)
+    }
+
+    fn text(&self) -> String {
+        format!("{:?}", &self.0.value)
+    }
+}
+
+/// Replaces each list of bytes that is a command. `Debug` offers no other way to reach a field of an
+/// unknown type. Only traces show the result.
+fn with_commands_in_words(text: &str, command: &dyn Fn(&[u8]) -> Option<String>) -> String {
+    let in_words = |list: &str| {
+        let bytes = list.split(", ").map(|number| number.parse().ok()).collect::<Option<Vec<u8>>>()?;
+        command(&bytes).filter(|_| MIN_COMMAND_BYTES <= bytes.len())
+    };
+    let mut parts = text.split('[');
+    let mut shown = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        match part.split_once(']').and_then(|(list, rest)| Some((in_words(list)?, rest))) {
+            Some((words, rest)) => shown += &format!("\"{words}\"{rest}"),
+            None => shown += &format!("[{part}"),
+        }
+    }
+    shown
+}
+
+impl Debug for TypedMessage {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.value.fmt(f)
+    }
+}
+
+impl PartialEq for TypedMessage {
+    fn eq(&self, other: &Self) -> bool {
+        self.description() == other.description() && self.text() == other.text()
+    }
+}
+
+impl Eq for TypedMessage {}
+
+impl Hash for TypedMessage {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        (self.fingerprint(), self.text()).hash(state);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use raft_types::Term;
+
+    use super::*;
+
+    #[test]
+    fn only_commands_are_replaced_by_their_words() {
+        let description = Description { kind: "AppendEntries", term: Term(1), promise: Promise::None };
+        let value = (vec![Some(vec![7; 16]), None], vec![8; 16], vec![7, 7], "[7");
+        let command = |bytes: &[u8]| (bytes[0] == 7).then(|| "put x=1".to_owned());
+        let expected = format!(r#"([Some("put x=1"), None], {:?}, [7, 7], "[7")"#, [8; 16]);
+        assert_eq!(TypedMessage::new(value, description, true).render(&command), expected);
+    }
+}

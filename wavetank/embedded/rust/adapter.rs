@@ -1,0 +1,1 @@
+../../../examples/tiny-raft/tests/simulation/adapter.rs

@@ -1,0 +1,1 @@
+../../../examples/tiny-raft/src/lib.rs

@@ -1,0 +1,98 @@
+//! A Raft behind the trait `Raft`: no correct design is accused, with or without labels, and its bugs are found.
+
+use planted::whole::{self, Bug, Design, Variant};
+use wavetank::{Failure, Harness};
+use wavetank_sim::{
+    choices::{Choices, Random},
+    run::{self, Keep, Subject},
+    swarm::RunOptions,
+};
+
+const DESIGNS: [Design; 4] = [Design::Joint, Design::Labelled, Design::Late, Design::Paper];
+
+fn harness(design: Design, bug: Option<Bug>) -> Harness {
+    Harness::implementation(whole::program(Variant { design, bug })).quiet()
+}
+
+fn passes_seeds(count: u64) {
+    for design in DESIGNS {
+        let summary = harness(design, None).seeds(0..count).run();
+        assert!(summary.warnings.is_empty(), "{design:?}: {:?}", summary.warnings);
+        assert!(count / 2 < summary.changes, "{design:?}: the members changed {} times", summary.changes);
+    }
+}
+
+#[test]
+fn no_design_is_accused() {
+    passes_seeds(30);
+}
+
+#[test]
+#[ignore = "needs many runs"]
+fn no_design_is_accused_in_many_runs() {
+    passes_seeds(1_000);
+}
+
+#[test]
+#[ignore = "needs many runs"]
+fn each_design_that_replies_at_once_passes_the_exam() {
+    for design in [Design::Joint, Design::Labelled, Design::Paper] {
+        harness(design, None).exam();
+    }
+}
+
+/// The check and the message of each violation in the first seeds, without shrinking.
+fn violations(design: Design, bug: Bug) -> impl Iterator<Item = (String, String)> {
+    let programs = [whole::program(Variant { design, bug: Some(bug) })];
+    (0..200).filter_map(move |seed| {
+        let options = RunOptions::choose(&*programs[0], &mut Choices::new(Random::new(seed)));
+        let report = run::run(&options, Subject::new(&programs), seed, Keep::default());
+        report.verdict.violation().map(|violation| (violation.check.to_string(), violation.message.clone()))
+    })
+}
+
+#[test]
+fn bugs_in_saving_snapshots_and_changes_are_found_without_labels() {
+    for (design, bug, check, words) in [
+        (Design::Joint, Bug::VoteNotSaved, "Promises", "is not on disk"),
+        (Design::Joint, Bug::ReplacedEntryNotSaved, "Promises", "has a different entry"),
+        (Design::Joint, Bug::KeepsEntriesAfterConflict, "LogMatching", "invalid term"),
+        (Design::Joint, Bug::SnapshotNotSaved, "SnapshotDurability", "its stored one ends at"),
+        (Design::Joint, Bug::SnapshotKeepsOldData, "SnapshotDurability", "its data is that of"),
+        (Design::Joint, Bug::SnapshotLosesJoint, "ConfigurationSafety", "results in (old voters"),
+        (Design::Joint, Bug::InstallsStaleSnapshot, "Monotonic", "had already applied"),
+        (Design::Joint, Bug::OverlappingChanges, "ConfigurationSafety", "directly after (old voters"),
+        (Design::Joint, Bug::SkipsJoint, "ConfigurationSafety", "directly after (n"),
+        (Design::Paper, Bug::OverlappingChanges, "ConfigurationSafety", "may still be in effect"),
+        (Design::Paper, Bug::ReadsUnconfirmed, "FreshAnswers", "responded to"),
+    ] {
+        let is_found = violations(design, bug).any(|found| found.0 == check && found.1.contains(words));
+        assert!(is_found, "{bug:?} in {design:?}");
+    }
+}
+
+#[test]
+fn a_failure_shrinks_to_steps_that_show_it_again() {
+    let harness = harness(Design::Joint, Some(Bug::VoteNotSaved));
+    let Err(Failure::Run(failed)) = harness.try_replay(1) else { panic!("the bug is not found") };
+    let scenario = failed.short.and_then(|short| short.found.scenario).expect("a shrunk scenario");
+    assert!(scenario.source().lines().count() < 30, "{}", scenario.source());
+    let again = harness.try_play(scenario).expect_err("the steps show the bug").to_string();
+    assert!(again.contains("Promises"), "{again}");
+}
+
+#[test]
+fn a_trace_shows_commands_in_words_and_names_that_steps_accept() {
+    let harness = harness(Design::Joint, None);
+    let trace = harness.play(r#"elect(server: n1), settle, put(key: "x", value: "1"), settle"#).messages();
+    assert!(trace.contains("n1 → n2  AppendEntries (Message {"), "{trace}");
+    assert!(trace.contains(r#"Command("c1 #1 put x=1")"#), "{trace}");
+}
+
+#[test]
+fn the_absence_of_a_kind_that_is_never_inferred_proves_nothing() {
+    let steps = "elect(server: n1), settle, expect(sent(kind: TimeoutNow, at_most: 0))";
+    harness(Design::Labelled, None).play(steps);
+    let failure = harness(Design::Joint, None).try_play(steps).expect_err("it cannot be judged").to_string();
+    assert!(failure.contains("Raft::label"), "{failure}");
+}
