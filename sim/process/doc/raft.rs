@@ -1,3 +1,5 @@
+//! A trivial Raft: a single voter, which never needs to send messages.
+
 use wavetank_process::raft::{Content, Context, Entry, Input, Log, Raft, Role, Start, State, View};
 
 struct LoneVoter {
