@@ -3,67 +3,42 @@
 //! It is `wavetank explore` without options, so that a first build leaves out the rest of the command.
 //! The variables of a test, such as `WAVETANK_SEED`, take precedence over its arguments.
 
-use std::{env, path::Path, process::ExitCode};
+use std::{env, process::ExitCode};
 
-use wavetank::{Failure, Harness, internal};
+use wavetank::{
+    Harness,
+    internal::{self, Exit},
+};
 
 const DEFAULT_SEEDS: u64 = 200;
 
-// The same exit codes as those of the command.
-const FAILED: u8 = 1;
-const INVALID_INPUT: u8 = 2;
-const INCONCLUSIVE: u8 = 3;
-
 fn main() -> ExitCode {
     let arguments = Vec::from_iter(env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned()));
-    let Some(seeds) = seeds_in(&arguments) else {
-        eprintln!(
-            "error: plain `cargo run` takes only `explore --seeds N`, and tests the reference Raft.\n\
-             For the whole command, put `-p wavetank` after `cargo run`"
-        );
-        return ExitCode::from(INVALID_INPUT);
+    let exit = match seeds_in(&arguments) {
+        Ok(seeds) => internal::explore(Harness::named("raft-core").seeds(0..seeds), "cargo run"),
+        Err(error) => {
+            eprintln!(
+                "error: {error}\n\
+                 Plain `cargo run` takes only `explore --seeds N`, and tests the reference Raft.\n\
+                 For the whole command, put `-p wavetank` after `cargo run`."
+            );
+            Exit::BadInput
+        }
     };
-    // A test writes to this folder too.
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR"))
-        .ancestors()
-        .nth(2)
-        .expect("the workspace")
-        .join("target/wavetank");
-    let harness = Harness::named("raft-core").seeds(0..seeds).directory(folder);
-    match internal::explore(harness, "cargo run") {
-        Ok(summary) => {
-            // Seeds print their own verdict.
-            if summary.runs() == 0 {
-                println!("passed");
-            }
-            ExitCode::SUCCESS
-        }
-        Err(failure) => {
-            eprintln!("{failure}");
-            ExitCode::from(exit_code(&failure))
-        }
-    }
+    exit.into()
 }
 
-fn exit_code(failure: &Failure) -> u8 {
-    match failure {
-        Failure::Run(run) if run.report.verdict.violation().is_none() => INCONCLUSIVE,
-        Failure::Run(_)
-        | Failure::Scenario(_)
-        | Failure::NotRepeatable { .. }
-        | Failure::Objection { .. } => FAILED,
-        Failure::Unjudged { .. }
-        | Failure::Idle { .. }
-        | Failure::NothingJudged { .. }
-        | Failure::NothingTested { .. } => INCONCLUSIVE,
-        _ => INVALID_INPUT,
-    }
-}
-
-fn seeds_in(arguments: &[String]) -> Option<u64> {
+/// Returns the number of seeds, or an error that names the first wrong argument.
+fn seeds_in(arguments: &[String]) -> Result<u64, String> {
     match Vec::from_iter(arguments.iter().map(String::as_str))[..] {
-        [] => Some(DEFAULT_SEEDS),
-        ["explore", "--seeds", seeds] => seeds.parse().ok().filter(|seeds| 0 < *seeds),
-        _ => None,
+        [] | ["explore"] => Ok(DEFAULT_SEEDS),
+        ["explore", "--seeds"] => Err("`--seeds` needs a number".to_owned()),
+        ["explore", "--seeds", word] => {
+            let seeds = word.parse().ok().filter(|seeds| 0 < *seeds);
+            seeds.ok_or_else(|| format!("`--seeds` is `{word}`; expected a positive number"))
+        }
+        ["explore", "--seeds", _, word, ..] | ["explore", word, ..] | [word, ..] => {
+            Err(format!("unexpected argument `{word}`"))
+        }
     }
 }

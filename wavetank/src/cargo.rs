@@ -18,6 +18,9 @@ use serde::Deserialize;
 /// The length of the hash that Cargo appends to the name of a test program.
 const HASH_DIGITS: usize = 16;
 
+/// The file that Cargo locks in the folder of a profile, and leaves there.
+const PROFILE_LOCK: &str = ".cargo-lock";
+
 /// What Cargo has recorded about a build. The lists are JSON within a string.
 #[derive(Deserialize)]
 struct Fingerprint {
@@ -39,12 +42,17 @@ fn unit_folder(executable: &Path) -> Option<&Path> {
     (is_in_build && unit.file_name()?.len() == HASH_DIGITS).then_some(unit)
 }
 
-/// The folder of the profile with which Cargo has built a test or an example.
+/// The folder of the profile with which Cargo has built a test, an example or a binary.
 pub(super) fn profile_folder(executable: &Path) -> Option<&Path> {
     if let Some(unit) = unit_folder(executable) {
         return unit.ancestors().nth(3);
     }
-    executable.parent().filter(|folder| folder.ends_with("deps") || folder.ends_with("examples"))?.parent()
+    let folder = executable.parent()?;
+    if folder.ends_with("deps") || folder.ends_with("examples") {
+        return folder.parent();
+    }
+    // A binary is directly in that folder, which can have any name.
+    folder.join(PROFILE_LOCK).exists().then_some(folder)
 }
 
 /// Returns the `cargo test` or `cargo run` command for an executable whose path has Cargo's hash.

@@ -11,12 +11,11 @@
 //! - `output.rs` writes to the terminal and escapes control characters. Results go to stdout and
 //!   everything else goes to stderr.
 //! - `interrupt.rs` handles signals.
-//! - `exit.rs` defines the exit codes. The most severe outcome wins.
+//! - `wavetank/src/exit.rs` defines the exit codes. The most severe outcome wins.
 //!
 //! The table in `wavetank/tests/command/surroundings.rs` lists how each subcommand handles unusable
 //! files, closed output streams and signals.
 
-mod exit;
 mod invocation;
 mod style;
 mod format;
@@ -69,8 +68,10 @@ use std::{ffi::OsString, process::ExitCode};
 
 use clap::{Parser, Subcommand, value_parser};
 
-use crate::shell;
-use exit::Exit;
+use crate::{
+    exit::{self, Exit},
+    shell,
+};
 pub(crate) use implementations::Implementations;
 use mistake::Mistake;
 use output::Output;
@@ -225,7 +226,7 @@ fn answer(Arguments { subcommand, threads, without, rules }: &Arguments, json: b
         }
         output.mistake(&mistake)
     });
-    u8::from(output.finish(exit)).into()
+    output.finish(exit).into()
 }
 
 /// Sets the number of threads, if it was given.

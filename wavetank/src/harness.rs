@@ -573,7 +573,9 @@ impl Harness {
                 Err(Failure::NoScenario { path, folder: env::current_dir().unwrap_or_default() })
             }
             Directions::Scenario(path) => {
-                self.play_as_written(&path, &place, &Gate::default(), true).map(|()| Summary::default())
+                self.play_as_written(&path, &place, &Gate::default(), true)?;
+                println!("scenario {} on {}: passed", path.display(), self.tested.name());
+                Ok(Summary::default())
             }
             Directions::Seed(seed) => self.run_seed(seed, place, kept, true).map(|(_, summary)| summary),
             Directions::Seeds(count) => self.play_and_explore(Some(count), place, kept),
@@ -615,7 +617,7 @@ impl Harness {
         gate: &Gate,
         shows_trace: bool,
     ) -> Result<(), Failure> {
-        let scenario = scenario::load(path).map_err(Failure::of_saved_scenario)?;
+        let scenario = scenario::load(path).map_err(Failure::of_script)?;
         single::play_cases(scenario, |case| self.play_case_as_written(&case, path, place, gate, shows_trace))
     }
 

@@ -3,6 +3,7 @@
 #[cfg(feature = "cli")]
 pub use crate::command::main;
 pub use crate::{
+    exit::Exit,
     files::{
         page::{Drawing, page},
         saved::SavedRun,

@@ -67,6 +67,7 @@ mod warning;
 mod determinism;
 mod hangs;
 mod exam;
+mod exit;
 mod search;
 #[cfg(feature = "cli")]
 mod export;

@@ -17,6 +17,7 @@ use super::{Failure, Harness, Origin, Place, directions, notes::Pace};
 use crate::{
     determinism::Divergence,
     exam::{SearchOutcome, catalogue::Question},
+    exit::Exit,
     figures,
     files::mistake,
     known::Gate,
@@ -208,7 +209,8 @@ impl Harness {
     fn print_overview(&self, summary: &Summary, gaps: &[Gap], wall: Duration) {
         let advice = overview::more_seeds(summary.runs());
         let untested = overview::by_importance(gaps).into_iter().flatten();
-        let untested = Vec::from_iter(untested.map(|alike| alike.text(&advice)));
+        // There is no `--verbose` that could name the faults.
+        let untested = Vec::from_iter(untested.map(|alike| alike.text_with_names(&advice)));
         let mut lines = Vec::from_iter((!untested.is_empty()).then(|| Line::plain("not tested:")));
         lines.extend(overview::untested(&Vec::from_iter(untested.iter().map(String::as_str))));
 
@@ -311,13 +313,17 @@ impl Harness {
     }
 }
 
-/// Runs the seeds of a harness, and prints the summary of `wavetank explore`. This needs no feature.
-/// A report names `command` as the way to run the program again.
-///
-/// # Errors
-/// Returns the same errors as [`Harness::try_run`].
+/// Runs the seeds of a harness, and prints the summary of `wavetank explore` or the failure. This needs
+/// no feature. A report names `command` as the way to run the program again.
 #[track_caller]
-pub fn explore(harness: Harness, command: &'static str) -> Result<Summary, Failure> {
-    let place = Place { command: Some(command), ..Place::here() };
-    Harness { prints_overview: true, ..harness }.test(place, None)
+pub fn explore(harness: Harness, command: &'static str) -> Exit {
+    let place = Place { given_command: Some(command), ..Place::here() };
+    let harness = Harness { prints_overview: true, ..harness };
+    match harness.test(place, None) {
+        Ok(_) => Exit::Passed,
+        Err(failure) => {
+            eprintln!("{failure}");
+            failure.exit()
+        }
+    }
 }

@@ -24,6 +24,7 @@ use super::{
 };
 use crate::{
     determinism::{self, Divergence},
+    exit::Exit,
     files::{
         generated,
         mistake::Mistake,
@@ -46,7 +47,7 @@ pub enum Failure {
     /// One of the test's saved scenarios violates an invariant.
     #[error("{0}")]
     Scenario(Box<BrokenScenario>),
-    /// One of the test's saved scenarios could not be read, or can no longer be run.
+    /// One of the test's saved scenarios can no longer be run.
     #[error(
         "{}\nThe code may have changed since this scenario was saved. If the scenario is no longer useful, \
          delete the file.",
@@ -58,7 +59,8 @@ pub enum Failure {
         /// The case of the scenario that has the error.
         case: Case,
     },
-    /// A script passed to the test could not be read, or one of its steps could not be executed.
+    /// A script or a scenario could not be read, or a script passed to the test has a step that could not be
+    /// executed.
     #[error("{}", case.added_to(mistake))]
     Script {
         /// The error, and its place in the script.
@@ -194,12 +196,12 @@ pub enum Failure {
 }
 
 impl Failure {
-    /// The error in a script that the test has passed.
+    /// An error that does not come from a change of the implementation.
     pub(super) fn of_script(mistake: Mistake) -> Self {
         Self::Script { mistake: Box::new(mistake), case: Case::default() }
     }
 
-    /// The error in one of the test's saved scenarios.
+    /// The error of a saved scenario that is valid, but does not fit the implementation.
     pub(super) fn of_saved_scenario(mistake: Mistake) -> Self {
         Self::Mistake { mistake: Box::new(mistake), case: Case::default() }
     }
@@ -213,6 +215,31 @@ impl Failure {
     ) -> Self {
         let Divergence { difference, violation } = divergence;
         Self::NotRepeatable { seed, first, second, difference, violation: violation.map(Box::new) }
+    }
+
+    /// The outcome that the command would have.
+    pub(super) fn exit(&self) -> Exit {
+        match self {
+            Self::Run(run) => Exit::of(&run.report.verdict),
+            Self::Scenario(_) | Self::NotRepeatable { .. } | Self::Objection { .. } => Exit::Violation,
+            // The subcommand may have found a violation, which must not be hidden.
+            Self::Command { .. } => Exit::Violation,
+            Self::Unjudged { .. }
+            | Self::Idle { .. }
+            | Self::NothingJudged { .. }
+            | Self::NothingTested { .. } => Exit::Inconclusive,
+            Self::Mistake { .. }
+            | Self::Script { .. }
+            | Self::Unsearched { .. }
+            | Self::Folder { .. }
+            | Self::NoScenario { .. }
+            | Self::NoCommand { .. }
+            | Self::NoSeeds { .. }
+            | Self::Unrunnable(_)
+            | Self::Directions(_)
+            | Self::Break(_)
+            | Self::KnownFailures(_) => Exit::BadInput,
+        }
     }
 
     /// Says in which case a scenario has this failure. Other failures do not depend on the case.

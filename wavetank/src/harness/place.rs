@@ -22,8 +22,9 @@ pub struct Place {
     pub test: Option<String>,
     /// The package name, taken from Cargo's environment variables.
     pub package: Option<String>,
-    /// The command that runs a program which is no test. That of a test is found in the build directory.
-    pub(super) command: Option<&'static str>,
+    /// The command that reports name to run this executable again, such as `cargo run`. This is `None`
+    /// in a test, whose command is derived from Cargo's records of the build.
+    pub(super) given_command: Option<&'static str>,
 }
 
 impl Place {
@@ -34,7 +35,7 @@ impl Place {
             line: Location::caller(),
             test: thread.name().filter(|name| *name != "main").map(str::to_owned),
             package: env::var("CARGO_PKG_NAME").ok(),
-            command: None,
+            given_command: None,
         }
     }
 
@@ -55,7 +56,7 @@ impl Place {
 
     /// The command that reruns this test. A runner that finds no test succeeds, so nothing here is guessed.
     fn command(&self) -> String {
-        if let Some(command) = self.command {
+        if let Some(command) = self.given_command {
             return command.to_owned();
         }
         let executable = env::current_exe().unwrap_or_default();
@@ -186,5 +187,12 @@ mod tests {
         assert_eq!(target_of(Path::new("a/b/c/d/out/x")), None);
         assert_eq!(target_of(Path::new("somewhere/else/x")), None);
         assert_eq!(usual_directory().file_name().unwrap(), "wavetank");
+    }
+
+    #[test]
+    fn files_of_a_plain_binary_go_beside_its_build() {
+        let test = env::current_exe().unwrap();
+        let profile = cargo::profile_folder(&test).unwrap();
+        assert_eq!(target_of(&profile.join("my-binary")), profile.parent());
     }
 }

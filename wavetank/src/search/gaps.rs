@@ -86,6 +86,13 @@ impl AlikeGaps<'_> {
         matches!(self.first.reason, Reason::TurnedOff | Reason::NotDrawn | Reason::NotOffered)
     }
 
+    /// Like [`text`](Self::text), but also names the faults that it only counts.
+    pub(crate) fn text_with_names(&self, advice: &str) -> String {
+        let text = self.text(advice);
+        let is_only_counted = self.is_unplanned() && !self.first.is_check;
+        if is_only_counted { format!("{text}: {}", self.names.join(", ")) } else { text }
+    }
+
     /// Describes the gaps in a line. `advice` follows those that are only idle.
     pub(crate) fn text(&self, advice: &str) -> String {
         let names = self.names.join(", ");

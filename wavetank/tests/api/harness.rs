@@ -242,6 +242,19 @@ fn the_scenario_of_a_failure_fails_until_the_bug_is_gone() {
     let (passed, told) =
         this_test_again("a_program_with_nothing_wrong_plays_scenarios", "WAVETANK_SCENARIO", path);
     assert!(passed, "{told}");
+    assert_says(&told, &[&format!("scenario {path} on faulty: passed")]);
+}
+
+#[test]
+fn a_syntax_error_in_a_scenario_is_not_blamed_on_the_code() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("broken.ron");
+    fs::write(&path, "(steps: [settle").unwrap();
+    let test = "a_program_with_nothing_wrong_plays_scenarios";
+    let (passed, told) = this_test_again(test, "WAVETANK_SCENARIO", path.to_str().unwrap());
+    assert!(!passed, "{told}");
+    assert_says(&told, &["broken.ron"]);
+    assert!(!told.contains("The code may have changed"), "{told}");
 }
 
 #[test]

@@ -1,4 +1,6 @@
-//! Command outcomes and their exit codes.
+//! The outcomes of the command and of the README's first command, and their exit codes.
+
+use std::process::ExitCode;
 
 use wavetank_sim::random::run::Verdict;
 
@@ -6,7 +8,7 @@ use crate::exam::SearchOutcome;
 
 /// An outcome. If there are several, the greatest counts, so a violation is never hidden.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Exit {
+pub enum Exit {
     /// No violation was found.
     Passed,
     /// There was no verdict, for example because a limit ended the work.
@@ -19,7 +21,7 @@ pub(super) enum Exit {
 
 impl Exit {
     /// The outcome for a verdict.
-    pub(super) fn of(verdict: &Verdict) -> Self {
+    pub(crate) fn of(verdict: &Verdict) -> Self {
         match verdict {
             Verdict::Pass => Self::Passed,
             Verdict::Fail(_) => Self::Violation,
@@ -49,8 +51,15 @@ impl From<Exit> for u8 {
     }
 }
 
+impl From<Exit> for ExitCode {
+    fn from(exit: Exit) -> Self {
+        u8::from(exit).into()
+    }
+}
+
 /// The exit codes, as every `--help` lists them. This is a macro because [`concat!`] takes only
 /// literals.
+#[cfg(feature = "cli")]
 macro_rules! exit_codes {
     () => {
         "Exit codes:
@@ -62,4 +71,5 @@ macro_rules! exit_codes {
 If several codes apply, the lowest nonzero one is returned."
     };
 }
-pub(super) use exit_codes;
+#[cfg(feature = "cli")]
+pub(crate) use exit_codes;
