@@ -6,6 +6,7 @@ part_start() {
     step "the README's first command" cargo run --locked -- explore --seeds 200
     WAVETANK_SEED=1 step "the command that its reports name" cargo run --locked > /dev/null
     WAVETANK_SEED=one step "it refuses invalid input" exits_with 2 cargo run --locked
+    step "it refuses other options" exits_with 2 cargo run --locked -- explore --verbose
     step "its tests share that build" shares_the_engine
 }
 
@@ -85,10 +86,10 @@ part_ignored() {
     step "vet of the adapter for etcd's raft" "$GO" -C examples/etcd-raft vet .
     step "vet of the benchmark of etcd's raft" "$GO" -C benches/etcd-loop vet .
     step "what cargo test ignores" cargo test --locked --no-fail-fast --tests -- --ignored --skip without_their_data
-    # The parts `libraries` and `designs` run the first two that are skipped. The others are ignored only if their data is missing.
+    # The parts `libraries` and `designs` run the skipped tests.
     step "what the other packages ignore" cargo_shared test --no-fail-fast \
         --test={api,command,linux,programs,scenarios,seeds,servers,services,tidy,wal} -- --ignored \
-        --skip libraries:: --skip designs::nightly --skip its_known_verdict --skip histories_of_knossos
+        --skip libraries:: --skip designs::nightly
 }
 
 # With UPDATE_GOLDEN=1, this records the hashes.

@@ -11,6 +11,8 @@ mod scenarios;
 mod documents;
 mod reference;
 mod revisions;
+mod profile;
+mod ignored;
 
 use tree::File;
 
@@ -105,4 +107,14 @@ fn documents_point_to_headings_that_exist() {
 #[test]
 fn revisions_follow_the_golden_hashes() {
     assert_tidy(revisions::outdated);
+}
+
+#[test]
+fn the_examples_have_the_profile_of_the_guide() {
+    assert_tidy(profile::outdated_copy);
+}
+
+#[test]
+fn ci_runs_the_ignored_tests_of_every_test_binary() {
+    assert_tidy(ignored::unlisted);
 }
