@@ -1,6 +1,8 @@
 //! Parses a sequence of JSON values, which follow each other or are wrapped in an array.
+//!
+//! A correct text is parsed once. If it has an error or is cut off, a second pass finds out what is wrong.
 
-use std::fmt;
+use std::{fmt, iter};
 
 use serde::{
     Deserializer as _,
@@ -21,7 +23,7 @@ struct Parts<'a>(Vec<&'a str>);
 impl<'a> Parts<'a> {
     fn add_all(&mut self, text: &'a str) -> serde_json::Result<()> {
         let mut parser = Deserializer::from_str(text);
-        if text.trim_start().starts_with('[') {
+        if is_array(text) {
             parser.deserialize_seq(self)?;
             return parser.end();
         }
@@ -47,6 +49,15 @@ impl<'a> Visitor<'a> for &mut Parts<'a> {
     }
 }
 
+fn is_array(text: &str) -> bool {
+    text.trim_start().starts_with('[')
+}
+
+/// Skips what JSON counts as white space.
+fn after_blanks(text: &str) -> &str {
+    text.trim_start_matches([' ', '\t', '\n', '\r'])
+}
+
 /// Returns the text from its first value on.
 fn from_first_value(text: &str) -> &str {
     let text = text.trim_start();
@@ -65,9 +76,21 @@ pub(super) fn first_object(text: &str) -> Option<Object> {
 
 /// Returns the values before the first error.
 pub(super) fn values<T: DeserializeOwned>(text: &str) -> impl Iterator<Item = T> {
-    let mut parts = Parts::default();
-    _ = parts.add_all(text);
-    parts.0.into_iter().map_while(|part| serde_json::from_str(part).ok())
+    values_with_text(text).map(|(_, value)| value)
+}
+
+/// Returns the values before the first error, each with its own part of the text.
+fn values_with_text<T: DeserializeOwned>(text: &str) -> impl Iterator<Item = (&str, T)> {
+    let (mut before_next, separator) = if is_array(text) { ("[", ",") } else { ("", "") };
+    let mut unread = text;
+    iter::from_fn(move || {
+        let start = after_blanks(after_blanks(unread).strip_prefix(before_next)?);
+        let mut values = Deserializer::from_str(start).into_iter();
+        let value = values.next()?.ok()?;
+        let (part, rest) = start.split_at(values.byte_offset());
+        (unread, before_next) = (rest, separator);
+        Some((part, value))
+    })
 }
 
 /// A position in a text.
@@ -96,16 +119,29 @@ pub(super) fn read<T: DeserializeOwned>(
     contents: &mut Contents,
     mut record: impl FnMut(&mut Contents, u64, T) -> Result<(), ReadProblem>,
 ) -> Result<(), ReadError> {
-    let mut parts = Parts::default();
-    let ending = parts.add_all(text);
     let mut position = Position::START;
     let mut unread = from_first_value(text);
-    for part in parts.0 {
+    let mut count = 0;
+    for (part, value) in values_with_text(text) {
         position.advance_to(part, text);
-        let value = serde_json::from_str(part).map_err(|error| placed(&error, position, text))?;
         record(contents, position.line, value)
             .map_err(|problem| ReadError::at(text, position.line, problem))?;
         unread = &text[position.offset + part.len()..];
+        count += 1;
+    }
+    let closing = if is_array(text) { "]" } else { "" };
+    if after_blanks(unread).strip_prefix(closing).is_some_and(|rest| after_blanks(rest).is_empty()) {
+        return Ok(());
+    }
+
+    let mut parts = Parts::default();
+    let ending = parts.add_all(text);
+    // The next value may be valid JSON, but of the wrong type.
+    if let Some(part) = parts.0.get(count)
+        && let Err(error) = serde_json::from_str::<T>(part)
+    {
+        position.advance_to(part, text);
+        return Err(placed(&error, position, text));
     }
     let Err(error) = ending else { return Ok(()) };
     if !(error.is_eof() && is_cut_off(text)) {
