@@ -70,9 +70,11 @@ impl Cluster {
 impl World {
     fn copy(&self, copied: Copied) -> Result<Self, Uncopied> {
         let is_whole = copied == Copied::All;
-        let server = |server: &ObservedServer| match is_whole {
-            true => server.fork().ok_or(Uncopied::Auditor(server.id)),
-            false => Ok(server.clone()),
+        let fork = |server: &ObservedServer| server.fork().ok_or(Uncopied::Auditor(server.id));
+        let observed = match is_whole {
+            true => self.observed.iter().map(fork).collect::<Result<PerServer<_>, _>>()?,
+            // These are large, and `collect` would move each of them several times.
+            false => self.observed.clone(),
         };
         // Each entry of a recording brings its own choices.
         let mut choices = Choices::quiet();
@@ -89,7 +91,7 @@ impl World {
             network: self.network.clone(),
             preemption: self.preemption.clone(),
             recorder: recorder.ok_or(Uncopied::Recorder)?,
-            observed: self.observed.iter().map(server).collect::<Result<PerServer<_>, _>>()?,
+            observed,
             service: self.service.clone(),
             answers: self.answers.clone(),
             checker: self.checker.fork().map_err(Uncopied::Check)?,

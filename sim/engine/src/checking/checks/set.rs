@@ -1,6 +1,6 @@
 //! The set of checks used in a run.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
 use wavetank_process::StateHasher;
 
@@ -24,11 +24,17 @@ pub(crate) struct Found {
 /// The checks of one run and their counters.
 pub struct CheckSet {
     checks: Vec<(Box<dyn Check>, CheckCounters)>,
-    /// For each kind of fact, the positions of the checks that want it.
-    wanted_by: [Vec<usize>; FactKind::ALL.len()],
-    /// The positions of the checks that want the states of idle servers.
-    wanted_when_idle: Vec<usize>,
+    /// Copies share this, since model checking makes one at every step.
+    wanted: Arc<Wanted>,
     tolerated: Tolerated,
+}
+
+/// Which checks want which facts.
+struct Wanted {
+    /// For each kind of fact, the positions of the checks that want it.
+    by_kind: [Vec<usize>; FactKind::ALL.len()],
+    /// The positions of the checks that want the states of idle servers.
+    when_idle: Vec<usize>,
 }
 
 /// The broken rules that have not failed the run.
@@ -52,6 +58,7 @@ impl Tolerated {
 
     /// Counts a violation on a server. Returns it if it fails the run, or is a new warning.
     #[cold]
+    #[inline(never)]
     fn count(
         &mut self,
         check: &dyn Check,
@@ -73,12 +80,11 @@ impl CheckSet {
         let positions = |wants: &dyn Fn(&dyn Check) -> bool| {
             (0..checks.len()).filter(|&position| wants(&*checks[position])).collect()
         };
-        let wanted_by = FactKind::ALL.map(|kind| positions(&|check| check.wants(kind)));
-        let wanted_when_idle =
-            positions(&|check| check.wants(FactKind::Unchanged) && check.wants_idle_servers());
+        let by_kind = FactKind::ALL.map(|kind| positions(&|check| check.wants(kind)));
+        let when_idle = positions(&|check| check.wants(FactKind::Unchanged) && check.wants_idle_servers());
         let checks = checks.into_iter().map(|check| (check, CheckCounters::default())).collect();
         let tolerated = Tolerated { allowed: BTreeMap::new(), warnings: Warnings::default(), design };
-        Self { checks, wanted_by, wanted_when_idle, tolerated }
+        Self { checks, wanted: Arc::new(Wanted { by_kind, when_idle }), tolerated }
     }
 
     /// A copy, or the name of a check that cannot be copied.
@@ -87,12 +93,7 @@ impl CheckSet {
             check.fork().map(|copy| (copy, *counters)).ok_or(check.name())
         };
         let checks = self.checks.iter().map(copy).collect::<Result<_, _>>()?;
-        Ok(Self {
-            checks,
-            wanted_by: self.wanted_by.clone(),
-            wanted_when_idle: self.wanted_when_idle.clone(),
-            tolerated: self.tolerated.clone(),
-        })
+        Ok(Self { checks, wanted: Arc::clone(&self.wanted), tolerated: self.tolerated.clone() })
     }
 
     /// Adds everything that the checks remember, or returns the name of a check that cannot do this.
@@ -122,8 +123,8 @@ impl CheckSet {
     ) -> Option<Found> {
         let mut first = None;
         let wanted_by = match fact.kind() {
-            FactKind::Unchanged if !cluster[server].log_changed => &self.wanted_when_idle,
-            kind => &self.wanted_by[kind as usize],
+            FactKind::Unchanged if !cluster[server].log_changed => &self.wanted.when_idle,
+            kind => &self.wanted.by_kind[kind as usize],
         };
         // The vector would be read again after each call.
         let checks = self.checks.as_mut_slice();
@@ -135,11 +136,9 @@ impl CheckSet {
             }
             if let Some(details) = counters.count_unless_violated(finding)
                 && !excuses(check.name())
-                && let Some(mut found) = self.tolerated.count(&**check, details, counters, &cluster[server])
+                && let Some(found) = self.tolerated.count(&**check, details, counters, &cluster[server])
             {
-                found.details.about = found.details.about.servers(fact.peer()).terms(fact.terms());
-                found.details.about.client = fact.client().or(found.details.about.client);
-                keep_first(&mut first, found);
+                keep_first(&mut first, found, fact);
             }
         }
         first
@@ -167,9 +166,12 @@ impl CheckSet {
     }
 }
 
-/// Keeps the first violation, or else the first warning.
+/// Keeps the first violation, or else the first warning, and adds what its fact is about.
 #[cold]
-fn keep_first(first: &mut Option<Found>, found: Found) {
+#[inline(never)]
+fn keep_first(first: &mut Option<Found>, mut found: Found, fact: &Fact<'_>) {
+    found.details.about = found.details.about.servers(fact.peer()).terms(fact.terms());
+    found.details.about.client = fact.client().or(found.details.about.client);
     if first.as_ref().is_none_or(|first| first.is_warning && !found.is_warning) {
         *first = Some(found);
     }
