@@ -189,7 +189,11 @@ pub fn overwrite(image: &mut Vec<u8>, offset: u64, bytes: &[u8]) {
         image.reserve(USUAL_FILE_BYTES);
     }
     let start = offset as usize;
-    image.resize(image.len().max(start), 0);
+    if image.len() <= start {
+        // Most writes append.
+        image.resize(start, 0);
+        return image.extend_from_slice(bytes);
+    }
     let (replacing, appended) = bytes.split_at(bytes.len().min(image.len() - start));
     image[start..][..replacing.len()].copy_from_slice(replacing);
     image.extend_from_slice(appended);

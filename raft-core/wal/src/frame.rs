@@ -5,6 +5,7 @@
 //! frame.
 
 use bytes::Bytes;
+use postcard::ser_flavors::Flavor;
 use raft_types::{HardState, LogIndex, LogSlice};
 
 use crate::{disk::SECTOR, snapshot_file::NamedSnapshot, values::ValueChange};
@@ -119,7 +120,8 @@ pub(crate) fn encode(
     // Most frames take one sector.
     let mut header = Vec::with_capacity(SECTOR as usize);
     header.resize(HEADER_LEN, 0);
-    let mut frame = postcard::to_extend(record, header).expect("a record in memory has an encoding");
+    let mut frame =
+        postcard::serialize_with_flavor(record, Growing(header)).expect("a record in memory has an encoding");
     if !changes.is_empty() {
         frame = postcard::to_extend(&Some(changes), frame).expect("names and bytes have an encoding");
     }
@@ -132,8 +134,37 @@ pub(crate) fn encode(
     let checksum = crc32fast::hash(&frame[COVERED_FROM..]);
     frame[..4].copy_from_slice(&MAGIC);
     frame[4..8].copy_from_slice(&checksum.to_le_bytes());
-    frame.resize(frame.len().next_multiple_of(SECTOR as usize), 0);
+    let padding = frame.len().next_multiple_of(SECTOR as usize) - frame.len();
+    // In a test build, `resize` would write one byte at a time.
+    frame.extend_from_slice(&[0; SECTOR as usize][..padding]);
     Ok(Encoded { bytes: frame.into(), checksum })
+}
+
+/// A frame while it is encoded.
+struct Growing(Vec<u8>);
+
+impl Flavor for Growing {
+    type Output = Vec<u8>;
+
+    #[inline]
+    fn try_push(&mut self, byte: u8) -> postcard::Result<()> {
+        self.0.push(byte);
+        Ok(())
+    }
+
+    #[inline]
+    fn try_extend(&mut self, bytes: &[u8]) -> postcard::Result<()> {
+        match bytes {
+            // Most numbers take one byte, for which a call of `memcpy` is slow.
+            [byte] => self.0.push(*byte),
+            _ => self.0.extend_from_slice(bytes),
+        }
+        Ok(())
+    }
+
+    fn finalize(self) -> postcard::Result<Vec<u8>> {
+        Ok(self.0)
+    }
 }
 
 #[cfg(test)]

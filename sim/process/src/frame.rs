@@ -101,7 +101,8 @@ impl Frame<'_> {
                 let mut frame = Vec::with_capacity(1 + message.len());
                 frame.push(MESSAGE);
                 frame.extend_from_slice(message);
-                frame.into()
+                // The conversion of a vector would also consider spare capacity.
+                frame.into_boxed_slice().into()
             }
             Frame::Chunk(chunk) => checked(CHUNK, chunk),
             Frame::Reply(reply) => checked(REPLY, reply),

@@ -385,10 +385,25 @@ impl Summary {
 
     /// Adds a single run to the summary.
     pub fn add(&mut self, seed: u64, report: Report) {
-        self.append(Self::of(seed, report));
+        let run = Self::of(seed, report);
+        self.note_first_seeds(seed, &run);
+        self.append(run);
     }
 
-    /// The summary of a single run.
+    /// Notes the seed for everything that its run has reached, unless a lower seed has reached it too.
+    fn note_first_seeds(&mut self, seed: u64, run: &Self) {
+        let faults = run.faults.iter().map(|(name, counters)| (name, &counters.effective));
+        let checks = run.checks.iter().map(|(name, counters)| (name, &counters.non_trivial));
+        let counts = faults.chain(checks).chain(&run.branches.points).chain(&run.inputs);
+        for (name, _) in counts.filter(|(_, count)| 0 < **count) {
+            totals::keep_first_seed(&mut self.first_seeds, name, seed);
+        }
+        for counter in run.branches.counters.keys() {
+            totals::keep_first_seed(&mut self.first_seeds, &counter.to_string(), seed);
+        }
+    }
+
+    /// The summary of a single run, without its first seeds.
     fn of(seed: u64, report: Report) -> Self {
         let Report { verdict, hash, events, tally, .. } = report;
         let count = |name| report.branches.get(name).copied().unwrap_or(0);
@@ -437,15 +452,6 @@ impl Summary {
                 Counter::Input(input) => totals::set(&mut summary.inputs, &input, count),
                 counter => _ = summary.branches.counters.insert(counter, count),
             }
-        }
-        let faults = summary.faults.iter().map(|(name, counters)| (name, &counters.effective));
-        let checks = summary.checks.iter().map(|(name, counters)| (name, &counters.non_trivial));
-        let counts = faults.chain(checks).chain(&summary.branches.points).chain(&summary.inputs);
-        for (name, _) in counts.filter(|(_, count)| 0 < **count) {
-            totals::set(&mut summary.first_seeds, name, seed);
-        }
-        for counter in summary.branches.counters.keys() {
-            summary.first_seeds.insert(counter.to_string(), seed);
         }
         // Every report of a service has this counter.
         if verdict == Verdict::Pass && summary.branches.points.contains_key(service_branches::PUT_SUCCEEDED) {

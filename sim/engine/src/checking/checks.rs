@@ -119,13 +119,19 @@ struct Transition<'a> {
     cluster: &'a [ObservedServer],
 }
 
-/// The leader of the latest term that has one.
+/// The leader of the latest term that has one. If that term has two, it is the one with the higher id.
 pub(crate) fn leader(cluster: &[ObservedServer]) -> Option<&ObservedServer> {
-    let leading = cluster.iter().filter_map(|server| {
-        let now = server.observation.filter(|now| now.role == Role::Leader)?;
-        Some(((now.term, server.id), server))
-    });
-    leading.max_by_key(|(latest, _)| *latest).map(|(_, server)| server)
+    let mut leader = None;
+    let mut latest = Term(0);
+    for server in cluster {
+        if let Some(now) = &server.observation
+            && now.role == Role::Leader
+            && latest <= now.term
+        {
+            (leader, latest) = (Some(server), now.term);
+        }
+    }
+    leader
 }
 
 /// The server that has led this term, if one is known.

@@ -57,14 +57,14 @@ impl Cluster {
         let is_recorded = self.world.scheduler.is_manual() && self.journal().messages().is_none();
         let (to, is_needed) = (id.to, self.world.journal.keeps_trace() || is_recorded);
         let kept = if is_needed { self.world.network.message(id).cloned() } else { None };
-        let before = self.world.network.counters();
+        let before = self.world.counters_if_down(to);
         let delivery = match &kept {
-            Some(message) if is_recorded => Delivery::Delivered(message.clone()),
+            Some(message) if is_recorded => Delivery::Delivered(message.from, message.payload.clone()),
             _ => self.world.network.deliver(id, self.world.now()),
         };
-        self.world.count_unnoticed(to, before);
-        let InFlight { from, payload: packet, .. } = match delivery {
-            Delivery::Delivered(message) => message,
+        self.world.count_unnoticed(&before);
+        let (from, packet) = match delivery {
+            Delivery::Delivered(from, packet) => (from, packet),
             Delivery::Held => return Err(Impossible::Held),
             Delivery::Gone => return Err(Impossible::Gone),
             Delivery::Cut => {

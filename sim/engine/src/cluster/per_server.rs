@@ -12,7 +12,9 @@ pub(super) struct PerServer<T>(Vec<T>);
 
 /// Returns the position that corresponds to a server ID. The server does not have to exist.
 pub fn position(server: NodeId) -> usize {
-    usize::try_from(server.number() - 1).unwrap_or(usize::MAX)
+    // A test build would share an unoptimised `unwrap_or` with another package, and call it many times per event.
+    let Ok(position) = usize::try_from(server.number() - 1) else { return usize::MAX };
+    position
 }
 
 impl<T> PerServer<T> {

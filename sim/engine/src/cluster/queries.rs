@@ -216,6 +216,11 @@ impl Cluster {
         self.simulated.at(position).disk.counters()
     }
 
+    /// Returns the number of requests that all disks have got.
+    pub fn disk_requests(&self) -> u64 {
+        self.simulated.iter().map(|server| server.disk.counters().requests).sum()
+    }
+
     /// Returns the files whose first sectors may only partially survive a power loss, because the
     /// server wrote those sectors together and has not synced them.
     pub fn files_with_unsynced_start(&self, position: usize) -> impl Iterator<Item = &FileName> {

@@ -3,7 +3,7 @@
 //! `server/observe.rs` reads that state after each event, and `demand.rs` decides from it whether the cluster
 //! has recovered.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, ptr};
 
 use wavetank_process::{
     Input,
@@ -36,7 +36,9 @@ pub(super) struct RaftView {
 impl View for RaftView {
     /// Until the members have changed, an operator also lists the spares.
     fn contacts(&self, world: &World) -> Vec<NodeId> {
-        if *world.latest_members() != *world.founding {
+        let (latest, founding) = (world.latest_members(), &*world.founding);
+        // Clients ask this for each request, and the addresses are faster to compare than the sets.
+        if !ptr::eq(latest, founding) && latest != founding {
             return self.members(world);
         }
         world.observed.iter().map(|server| server.id).collect()

@@ -134,9 +134,9 @@ impl World {
         let packet = Packet { parcel, description };
         let kind = packet.kind();
         let lost = self.journal.keeps_trace().then(|| packet.clone());
-        let before = self.network.counters();
+        let before = self.counters_if_down(to);
         let sent = self.network.send((event, now), ends, packet, &mut self.choices);
-        self.count_unnoticed(to, before);
+        self.count_unnoticed(&before);
         if let (Some(from), Some(to)) = (from.server(), to.server()) {
             self.checker.progress.note_departure([from, to], sent.in_flight().next().map(|(id, _)| id));
         }
@@ -190,11 +190,15 @@ impl World {
         }
     }
 
-    /// Counts what the network has done to a message to this endpoint, if the receiver is down.
-    /// `before` are the network's counters before that.
-    pub(super) fn count_unnoticed(&mut self, to: Endpoint, before: NetworkCounters) {
-        if !self.hears(to) {
-            self.statistics.add_unnoticed(self.network.counters().since(before));
+    /// The network's counters, if this receiver is down and so cannot notice a fault of its message.
+    pub(super) fn counters_if_down(&self, to: Endpoint) -> Option<NetworkCounters> {
+        (!self.hears(to)).then(|| self.network.counters())
+    }
+
+    /// Counts what the network has done since [`counters_if_down`](Self::counters_if_down) returned `before`.
+    pub(super) fn count_unnoticed(&mut self, before: &Option<NetworkCounters>) {
+        if let Some(before) = before {
+            self.statistics.add_unnoticed(self.network.counters().since(*before));
         }
     }
 

@@ -344,12 +344,17 @@ impl SectorDisk {
         if let FileOperation::Edit(edit @ Edit::Write(..)) = &operation {
             self.faults.heal(&name, edit.range());
         }
-        self.files.entry(name).or_default().submit(id, operation, completes, self.options.reorder)
+        let file = match file::find_mut(&mut self.files, &name) {
+            Some(file) => file,
+            // `or_default` allocates a file even if the name has one, so it is not called first.
+            None => self.files.entry(name).or_default(),
+        };
+        file.submit(id, operation, completes, self.options.reorder)
     }
 
     /// Returns `true` if the request is allowed to complete now.
     pub fn may_complete(&self, id: RequestId) -> bool {
-        let file = self.open.get(&id).and_then(|file| self.files.get(file));
+        let file = self.open.get(&id).and_then(|name| file::find(&self.files, name));
         self.naming.as_ref().is_some_and(|(open, _)| *open == id)
             || file.is_some_and(|file| file.place_of(id).is_some())
             || self.syncs.iter().any(|sync| sync.id == id)
@@ -371,7 +376,7 @@ impl SectorDisk {
         let name_guarantees = self.guarantees_for_own_name();
         let strict = self.options.strict;
         let FileSystem { failed_syncs, copies_on_write, .. } = self.options.file_system;
-        let file = self.files.get_mut(&name).expect("a request makes its file");
+        let file = file::find_mut(&mut self.files, &name).expect("a request makes its file");
         self.counters.overtaking += u64::from(file.open.front().is_some_and(|first| first.id != id));
         let request = file.take(id);
         let operation = &request.operation;
@@ -538,13 +543,13 @@ impl SectorDisk {
 
     /// Returns the durable contents of a file, or an empty slice if it does not exist.
     pub fn durable(&self, file: &FileName) -> &[u8] {
-        self.files.get(file).map_or(&[], |file| file.content.on_disk.bytes())
+        file::find(&self.files, file).map_or(&[], |file| file.content.on_disk.bytes())
     }
 
     /// Returns the contents that a read of the file would see, or an empty slice if it does not
     /// exist.
     pub fn cached(&self, file: &FileName) -> &[u8] {
-        self.files.get(file).map_or(&[], |file| file.content.now.bytes())
+        file::find(&self.files, file).map_or(&[], |file| file.content.now.bytes())
     }
 
     /// Returns the cached contents of every file.

@@ -264,8 +264,8 @@ pub enum DropReason {
 /// The result of an attempt to deliver a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Delivery<P> {
-    /// The message arrived.
-    Delivered(InFlight<P>),
+    /// The message arrived: its sender and its content.
+    Delivered(Endpoint, P),
     /// The link is cut, and the message is lost.
     Cut,
     /// The message is not in flight.
@@ -487,7 +487,8 @@ impl<P: Clone> Network<P> {
             return Delivery::Cut;
         }
         self.count_delivery(&slot, repeated);
-        Delivery::Delivered(Arc::unwrap_or_clone(slot).message)
+        let InFlight { from, payload, .. } = Arc::unwrap_or_clone(slot).message;
+        Delivery::Delivered(from, payload)
     }
 
     /// Counts a delivery, and whether it repeats a message or comes after a later message.

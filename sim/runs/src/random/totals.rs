@@ -36,7 +36,15 @@ pub fn add_faults(totals: &mut Totals<FaultCounters>, later: Totals<FaultCounter
 /// Keeps the lower seed for each name.
 pub fn keep_first_seeds(seeds: &mut Totals<u64>, later: Totals<u64>) {
     for (name, seed) in later {
-        seeds.entry(name).and_modify(|first| *first = seed.min(*first)).or_insert(seed);
+        keep_first_seed(seeds, &name, seed);
+    }
+}
+
+/// Keeps the lower seed for one name. Most names are known already, and are not copied.
+pub fn keep_first_seed(seeds: &mut Totals<u64>, name: &str, seed: u64) {
+    match seeds.get_mut(name) {
+        Some(first) => *first = seed.min(*first),
+        None => set(seeds, name, seed),
     }
 }
 

@@ -110,8 +110,12 @@ impl LogAudit {
     /// Creates an auditor that has not read anything yet. The two log files are named by appending
     /// `.0` and `.1` to `name`.
     pub fn new(name: FileName) -> Self {
+        Self::of_files([0, 1].map(|number| FileName::from(format!("{name}.{number}").as_str())))
+    }
+
+    fn of_files(files: [FileName; 2]) -> Self {
         Self {
-            files: [0, 1].map(|number| FileName::from(format!("{name}.{number}").as_str())),
+            files,
             place: 0,
             offset: 0,
             chain: 0,
@@ -287,8 +291,7 @@ impl Auditor for LogAudit {
     }
 
     fn fresh(&self) -> Box<dyn Auditor> {
-        let files = self.files.clone();
-        Box::new(Self { files, ..Self::new(FileName::from("")) })
+        Box::new(Self::of_files(self.files.clone()))
     }
 
     fn fork(&self) -> Option<Box<dyn Auditor>> {
@@ -342,7 +345,7 @@ impl<'a> Frame<'a> {
 
 /// The `LEN` bytes of a header that begin at `at`. They must be within the header.
 fn word<const LEN: usize>(header: &[u8; HEADER_LEN], at: usize) -> [u8; LEN] {
-    std::array::from_fn(|place| header[at + place])
+    *header[at..].first_chunk().expect("the word is within the header")
 }
 
 /// The body of a frame.
@@ -351,7 +354,8 @@ struct Record<'a> {
     term: u64,
     vote: Option<NonZeroU64>,
     commit: u64,
-    snapshot: Option<NamedSnapshot>,
+    /// It is large, and few records have one.
+    snapshot: Option<Box<NamedSnapshot>>,
     #[serde(borrow)]
     entries: Option<Entries<'a>>,
 }

@@ -3,8 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::Bytes;
+use litemap::LiteMap;
 use wavetank_process::{
-    disk::RequestId,
+    disk::{FileName, RequestId},
     fs::disk::{self, Edit, FailedSyncs, FileOperation, Guarantees, Image as _, Pages, Unwritten},
 };
 
@@ -28,6 +29,28 @@ pub(super) struct File {
     pub(super) owes_error: bool,
     /// The open requests, in the order of submission.
     pub(super) open: VecDeque<OpenRequest>,
+}
+
+/// Up to this number of files, a linear search is faster than a binary search. A Raft's disk seldom has more.
+const FEW_FILES: usize = 8;
+
+/// Looks up a file, which each request does several times.
+pub(super) fn find<'f>(files: &'f LiteMap<FileName, Box<File>>, name: &FileName) -> Option<&'f File> {
+    if FEW_FILES < files.len() {
+        return files.get(name).map(|file| &**file);
+    }
+    files.iter().find(|(other, _)| *other == name).map(|(_, file)| &**file)
+}
+
+/// Like [`find`], to change the file.
+pub(super) fn find_mut<'f>(
+    files: &'f mut LiteMap<FileName, Box<File>>,
+    name: &FileName,
+) -> Option<&'f mut File> {
+    if FEW_FILES < files.len() {
+        return files.get_mut(name).map(|file| &mut **file);
+    }
+    files.iter_mut().find(|(other, _)| *other == name).map(|(_, file)| &mut **file)
 }
 
 /// Sectors, each with the number of the last write to it.

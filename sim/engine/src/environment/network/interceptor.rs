@@ -55,7 +55,7 @@ struct Rule {
     has_matched: bool,
 }
 
-/// See the documentation of its module.
+/// The state of a script's rules for messages, and the counts that its conditions read.
 #[derive(Clone, Debug, Default)]
 pub struct Interceptor {
     /// The number of messages by link and kind, including those that were lost.

@@ -28,7 +28,7 @@ fn send(network: &mut Network<u64>, from: u64, to: u64, payload: u64) -> Message
 
 fn deliver(network: &mut Network<u64>, id: MessageId) -> u64 {
     match network.deliver(id, Time(1)) {
-        Delivery::Delivered(message) => message.payload,
+        Delivery::Delivered(_, payload) => payload,
         delivery => panic!("{delivery:?}"),
     }
 }
@@ -42,7 +42,7 @@ fn without_faults_it_delivers_everything_once_after_a_millisecond() {
     assert_eq!(sent.in_flight().collect::<Vec<_>>(), [(id, Time(1_000_005))]);
     let message = network.message(id).unwrap().clone();
     assert_eq!((message.from, message.to, message.payload), (client, server(1), "put"));
-    assert_eq!(network.deliver(id, message.due), Delivery::Delivered(message));
+    assert_eq!(network.deliver(id, message.due), Delivery::Delivered(client, "put"));
     assert_eq!(network.deliver(id, Time(1_000_005)), Delivery::Gone);
     assert!(network.slots.is_empty());
     let expected = NetworkCounters { sent: 1, delivered: 1, ..NetworkCounters::default() };
@@ -229,7 +229,7 @@ fn every_kind_of_fault_takes_effect_about_as_often_as_asked() {
     }
     due.sort_by_key(|(id, due)| (*due, *id));
     for (id, due) in due {
-        assert!(matches!(network.deliver(id, due), Delivery::Delivered(_)));
+        assert!(matches!(network.deliver(id, due), Delivery::Delivered(..)));
     }
     let NetworkCounters { sent, delivered, lost, duplicated, reordered, .. } = network.counters();
     assert_eq!((sent, delivered), (10_000, sent - lost + duplicated));

@@ -173,7 +173,7 @@ impl Schedule {
     /// A server that has begun to write a file. After the first time, only the same server and the
     /// same file count.
     fn server_with_unsynced_start(&mut self, cluster: &Cluster) -> Option<NodeId> {
-        let requests = (0..cluster.servers().len()).map(|place| cluster.disk_counters(place).requests).sum();
+        let requests = cluster.disk_requests();
         if mem::replace(&mut self.disk_requests, requests) == requests {
             return None;
         }
