@@ -45,9 +45,16 @@ fn failure_to_serve(report: &Report) -> Option<&Violation> {
 }
 
 impl Diagnosis {
+    /// Only a service gets a diagnosis.
+    pub(super) fn is_possible(tested: &Tested) -> bool {
+        tested.program.declaration().service.is_some()
+    }
+
     /// Returns `None` unless the run of this seed has failed, and a run without faults fails the same check.
     pub(super) fn of(tested: &Tested, seed: u64, report: &Report) -> Option<Self> {
-        tested.program.declaration().service?;
+        if !Self::is_possible(tested) {
+            return None;
+        }
         let original = failure_to_serve(report)?;
 
         let mut options = tested.without(&all_faults()).options(seed);

@@ -160,9 +160,8 @@ impl Watch<'_> {
             search.interrupt.or(&Cutoff::when(move || stops && found_diagnosis.get().is_some()));
         // A single server works even with wrong addresses of peers, so each size needs its own diagnosis.
         let mut sizes = BTreeSet::new();
-        // Only a service gets a diagnosis, and to draw the options of a seed takes as long as ten events.
-        let is_service = || search.tested.program.declaration().service.is_some();
-        let seeds = search.seeds.iter().filter(|_| is_service());
+        // To draw the options of a seed takes as long as ten events.
+        let seeds = search.seeds.iter().filter(|_| Diagnosis::is_possible(search.tested));
         let early = seeds.flat_map(|seeds| seeds.range.clone().take(EARLY_SEEDS));
         let mut terminal = Terminal {
             diagnosed_seeds: early
