@@ -200,7 +200,7 @@ use std::{
 };
 
 use wavetank_process::{
-    Adapter, Database, Server, StateMachine, Storage, WalStore,
+    Adapter, Database, Integration, Server, StateMachine, Storage, WalStore,
     raft::{Raft, RaftAdapter},
 };
 use wavetank_sim::{
@@ -704,7 +704,24 @@ impl Harness {
 
     /// Whether the implementation has no membership changes.
     fn has_fixed_members(&self) -> bool {
-        *self.has_fixed_members.get_or_init(|| self.tested.lacks(Feature::MembershipChanges))
+        *self.has_fixed_members.get_or_init(|| {
+            let declared = self.tested.program.declaration();
+            // Other integrations say whether they have changes.
+            let is_undeclared = matches!(declared.integration, Integration::Adapter | Integration::Server);
+            let has_changes = if declared.members_change {
+                self.tested.has(Feature::MembershipChanges)
+            } else {
+                Some(false)
+            };
+            // Spare servers would add false accusations to the bug that has stopped the trial.
+            if has_changes.is_none() && is_undeclared {
+                let name = self.tested.name();
+                self.announce(&format!(
+                    "not tested in {name}: membership changes, since a trial without faults has failed"
+                ));
+            }
+            !has_changes.unwrap_or(!is_undeclared)
+        })
     }
 
     /// The implementation with the faults of its random runs. These have no membership changes if it refuses them,

@@ -246,12 +246,13 @@ pub(crate) fn message_lines(message: &str, longest: usize) -> Vec<Line> {
 /// Raft's safety properties are no rules, so they never get this advice.
 fn rule(violation: &Violation, trace: &[Event]) -> Vec<Line> {
     if let Some(remedy) = &violation.about.remedy {
-        return paragraph(&format!("check the adapter first: {remedy}"));
+        let named = violation.about.rule.iter().flat_map(|rule| paragraph(&named_rule(rule)));
+        return named.chain(paragraph(&format!("check the adapter: {remedy}"))).collect();
     }
     // The signature of a wrong refusal has no rule, so that is its detail.
     let name = violation.about.rule.as_deref().or(violation.about.detail.as_deref());
     let Some(rule) = name.and_then(|rule| invariants::find(rule).ok()) else { return Vec::new() };
-    let named = format!("the broken invariant is named `{}`", rule.name);
+    let named = named_rule(rule.name);
     let can_declare = |backdrop: &&Backdrop| backdrop.vocabulary.declarations != DeclarationSyntax::None;
     let Some(backdrop) = Event::backdrop(trace).filter(can_declare) else { return paragraph(&named) };
     let declaration = service_report::to_allow(rule.name, trace)
@@ -259,6 +260,10 @@ fn rule(violation: &Violation, trace: &[Event]) -> Vec<Line> {
     let advice =
         format!("{named}. If your design breaks it on purpose, declare that. {}", rule.cost_of_allowing());
     [paragraph(&advice), vec![Line::plain(format!("to allow it: {declaration}"))]].concat()
+}
+
+fn named_rule(rule: &str) -> String {
+    format!("the broken invariant is named `{rule}`")
 }
 
 /// The line of code that declares a deviation from a rule.

@@ -40,9 +40,9 @@ pub fn store<T: stores::Twist + Default>() -> Arc<dyn Implementation> {
 /// A replica whose settings are changed before each start.
 pub(crate) fn with_boot(
     replica: Arc<dyn Implementation>,
+    declaration: Declaration,
     plant: impl Fn(&mut Boot) + Send + Sync + 'static,
 ) -> Arc<dyn Implementation> {
-    let declaration = replica.declaration().clone();
     Arc::new(Planted { replica, plant: Box::new(plant), describes: true, declaration })
 }
 

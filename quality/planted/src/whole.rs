@@ -1,7 +1,7 @@
 //! A Raft behind the trait `Raft`, with all its optional inputs, in several designs and with planted bugs.
 //!
-//! It persists before it sends, and a membership change takes effect when it is appended. It pipelines
-//! entries, confirms reads by rounds of heartbeats, and sends a snapshot in one message.
+//! It persists before it sends. It pipelines entries,
+//! confirms reads by rounds of heartbeats, and sends a snapshot in one message.
 
 mod variant;
 mod message;
@@ -13,7 +13,7 @@ mod inputs;
 
 use std::sync::Arc;
 
-use wavetank_process::raft::RaftAdapter;
+use wavetank_process::{Boot, InForce, raft::RaftAdapter};
 use wavetank_sim::implementation::{self, Implementation};
 
 pub use variant::{Bug, Design, Variant};
@@ -21,5 +21,10 @@ pub use variant::{Bug, Design, Variant};
 /// Returns this variant for the simulator.
 pub fn program(variant: Variant) -> Arc<dyn Implementation> {
     let replica = implementation::replica::<RaftAdapter<server::Server>>();
-    crate::implementation::with_boot(replica, move |boot| variant.plant(&mut boot.options.max_message_bytes))
+    let mut declaration = replica.declaration().clone();
+    if variant.design == Design::OnCommit {
+        declaration.semantics.configuration = InForce::WhenApplied;
+    }
+    let plant = move |boot: &mut Boot| variant.plant(&mut boot.options.max_message_bytes);
+    crate::implementation::with_boot(replica, declaration, plant)
 }

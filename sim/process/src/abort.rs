@@ -51,7 +51,7 @@ pub enum Abort {
 pub enum Broken {
     /// The terms of a log decrease.
     TermOrder,
-    /// A change of the voters begins or ends within a joint configuration.
+    /// A change of the voters begins before the previous one is complete.
     OverlappingChanges,
     /// A change of the voters leaves out the joint configuration that it needs.
     SkippedJoint,

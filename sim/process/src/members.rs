@@ -76,9 +76,18 @@ impl Configurations {
     /// Ends the run with a violation of `ConfigurationSafety` if the entry changes the voters in an unsafe way.
     /// Any other entry that wavetank's log cannot hold is reported as unsupported.
     pub fn payload(&self, index: u64) -> Payload {
+        self.payload_with_commit(index, u64::MAX)
+    }
+
+    /// Like [`payload`](Self::payload), for a caller that knows the writer's commit index. A Raft that computes
+    /// two changes from the same members makes one step of both, which is then its bug.
+    pub(crate) fn payload_with_commit(&self, index: u64, commit: u64) -> Payload {
         let (before, after) = (self.at(index.saturating_sub(1)), self.at(index));
         exact_payload(before, after).unwrap_or_else(|words| {
-            let Some(invariant) = unsafe_step(before, after) else { Abort::Unsupported(words).raise() };
+            let is_pending = self.at(commit.min(index.saturating_sub(1))).voters() != before.voters();
+            let overlaps = is_pending && before.voters() != after.voters() && !before.is_joint();
+            let invariant = overlaps.then_some(Broken::OverlappingChanges).or(unsafe_step(before, after));
+            let Some(invariant) = invariant else { Abort::Unsupported(words).raise() };
             let (before, after) = (voters_in_words(before), voters_in_words(after));
             let message =
                 format!("wrote the configuration ({after}) at index {index}, directly after ({before})");

@@ -7,8 +7,8 @@
 //! - The kind of a message, and what it promises, follow from the sender's state and from the input
 //!   that caused it. [`Raft::label`] replaces this guess.
 //!
-//! All writes of an input are durable before its messages leave, and before the next input. For a Raft
-//! that continues while its disk is busy, implement [`Adapter`](crate::Adapter) instead.
+//! All writes of an input are durable before its messages leave, and before the next message or request
+//! arrives. For a Raft that continues while its disk is busy, implement [`Adapter`](crate::Adapter) instead.
 
 mod members;
 mod state;
@@ -28,4 +28,9 @@ pub use members::{Change, Members};
 pub use state::{Content, Entry, Log, Snapshot, State, View};
 
 #[doc(no_inline)]
-pub use crate::{declaration::Declaration, observation::Role, semantics::InForce, state_hasher::StateHasher};
+pub use crate::{
+    declaration::Declaration,
+    observation::Role,
+    semantics::{InForce, RemovedServer},
+    state_hasher::StateHasher,
+};

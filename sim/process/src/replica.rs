@@ -42,7 +42,6 @@ use raft_wal::{
 use snapshots::Snapshots;
 
 use crate::{
-    abort::{Abort, Broken},
     adapter::{Adapter, Boot, Committed, Outputs, ReadOutcome, Recovered},
     frame::{self, Chunk, ChunkReply, Frame, Received},
     log_store::{DiskQueue, LogStore, StoreEvent},
@@ -285,6 +284,7 @@ impl<A: Adapter, L: LogStore, S: StateMachine> Replica<A, L, S> {
         if let Phase::Running(running) = &mut self.phase
             && !running.waits_for_write()
         {
+            running.snapshots.has_had_input = true;
             running.pass_time(context.now(), self.tick);
             running.repeat_chunks(context);
             if self.announces {
@@ -592,7 +592,7 @@ impl<A: Adapter, S: StateMachine> Running<A, S> {
         }
         while let Some(Committed { id: entry, command }) = self.backlog.next() {
             if self.applied.index.next() < entry.index {
-                self.expect_skipped_command(entry.index);
+                backlog::report_gap(&self.raft, self.applied.index, entry.index);
             }
             if self.applied.term < entry.term {
                 self.take_snapshot_at_term_end(io);
@@ -628,23 +628,6 @@ impl<A: Adapter, S: StateMachine> Running<A, S> {
         }
         self.serve_reads(io.context);
         Ok(())
-    }
-
-    /// Ends the run if the adapter has left out the entries before this one. If the Raft has skipped a command,
-    /// the run continues, and the checks show the consequence.
-    #[cold]
-    fn expect_skipped_command(&self, next: LogIndex) {
-        let applied = self.applied.index;
-        let has_command = |(_, log): (EntryId, LogSlice)| {
-            log.iter().any(|(id, entry)| id.index < next && entry.payload.command().is_some())
-        };
-        if !crate::adapter::log_behind(&self.raft, applied).is_some_and(has_command) {
-            let message = format!(
-                "returned index {next} in `outputs.committed` directly after index {applied}. Return every \
-                 committed entry there, with `command: None` for a no-op or a membership change"
-            );
-            Abort::broken(Broken::Adapter, message).raise();
-        }
     }
 
     fn note_reads(&mut self, reads: &mut Vec<(RequestId, ReadOutcome)>, context: &mut Context<'_>) {

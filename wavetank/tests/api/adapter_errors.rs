@@ -33,7 +33,7 @@ fn a_gap_in_the_committed_entries_is_blamed_on_the_adapter() {
 fn votes_without_a_mark_get_the_name_of_the_method_that_marks_them() {
     let variant = Variant { design: Design::Labelled, bug: Some(Bug::UnmarkedVotes) };
     let report = report(Harness::implementation(whole::program(variant)));
-    assert_says(&report, &["ElectionQuorum", "check the adapter first", "`Label::vote`"]);
+    assert_says(&report, &["ElectionQuorum", "check the adapter:", "`Label::vote`"]);
 }
 
 /// Sends its votes at once, and renders each message under a name of its own.

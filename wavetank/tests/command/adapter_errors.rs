@@ -15,7 +15,7 @@ fn report(name: &str, edit: (&str, &str)) -> String {
 #[ignore = "needs python3"]
 fn votes_without_a_mark_get_the_name_of_the_field() {
     let report = report("unmarked-votes", (", votes_for=candidate", ""));
-    assert!(report.contains("check the adapter first") && report.contains("Add `votes_for`"), "{report}");
+    assert!(report.contains("check the adapter:") && report.contains("Add `votes_for`"), "{report}");
 }
 
 #[test]

@@ -8,7 +8,7 @@ use wavetank_sim::{
     swarm::RunOptions,
 };
 
-const DESIGNS: [Design; 4] = [Design::Joint, Design::Labelled, Design::Late, Design::Paper];
+const DESIGNS: [Design; 5] = [Design::Joint, Design::Labelled, Design::Late, Design::Paper, Design::OnCommit];
 
 fn harness(design: Design, bug: Option<Bug>) -> Harness {
     Harness::implementation(whole::program(Variant { design, bug })).quiet()
@@ -36,7 +36,7 @@ fn no_design_is_accused_in_many_runs() {
 #[test]
 #[ignore = "needs many runs"]
 fn each_design_that_replies_at_once_passes_the_exam() {
-    for design in [Design::Joint, Design::Labelled, Design::Paper] {
+    for design in [Design::Joint, Design::Labelled, Design::Paper, Design::OnCommit] {
         harness(design, None).exam();
     }
 }
@@ -64,6 +64,7 @@ fn bugs_in_saving_snapshots_and_changes_are_found_without_labels() {
         (Design::Joint, Bug::OverlappingChanges, "ConfigurationSafety", "directly after (old voters"),
         (Design::Joint, Bug::SkipsJoint, "ConfigurationSafety", "directly after (n"),
         (Design::Paper, Bug::OverlappingChanges, "ConfigurationSafety", "may still be in effect"),
+        (Design::OnCommit, Bug::OverlappingChanges, "ConfigurationSafety", "directly after (n"),
         (Design::Paper, Bug::ReadsUnconfirmed, "FreshAnswers", "responded to"),
     ] {
         let is_found = violations(design, bug).any(|found| found.0 == check && found.1.contains(words));
@@ -79,6 +80,20 @@ fn a_failure_shrinks_to_steps_that_show_it_again() {
     assert!(scenario.source().lines().count() < 30, "{}", scenario.source());
     let again = harness.try_play(scenario).expect_err("the steps show the bug").to_string();
     assert!(again.contains("Promises"), "{again}");
+}
+
+/// No trial can tell whether this Raft has membership changes. One without them would count a spare as a voter.
+#[test]
+fn a_raft_that_never_commits_fails_in_clusters_of_voters_only() {
+    let harness = harness(Design::Joint, Some(Bug::NeverCommits));
+    let programs = [whole::program(Variant { design: Design::Joint, bug: None })];
+    let has_spares = |seed: &u64| {
+        0 < RunOptions::choose(&*programs[0], &mut Choices::new(Random::new(*seed))).cluster.spares
+    };
+    let Err(Failure::Run(failed)) = harness.try_replay((0..).find(has_spares).unwrap()) else {
+        panic!("the bug is not found")
+    };
+    assert_eq!((failed.options.cluster.spares, failed.options.cluster.learners), (0, 0));
 }
 
 #[test]

@@ -77,7 +77,7 @@ impl Raft for Server {
     fn start(start: Start) -> Self {
         let (variant, max_message_bytes) = Variant::planted_in(start.max_message_bytes);
         let snapshot = start.snapshot.unwrap_or(Snapshot::new(0, 0, &[]));
-        let commit = snapshot.index;
+        let commit = if variant.design == Design::Paper { snapshot.index } else { start.commit };
         let image = Rc::new(Image { snapshot, members: start.members });
         let state = Persistent { term: start.term, vote: start.vote, image, log: start.log };
         let counts_ticks = variant.design != Design::Paper;

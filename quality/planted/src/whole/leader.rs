@@ -17,6 +17,18 @@ fn everyone(members: &Members) -> impl Iterator<Item = u64> {
     members.voters.iter().chain(&members.old_voters).chain(&members.learners).copied()
 }
 
+/// The change between two configurations, if they differ in one server.
+fn only_change(before: &Members, after: &Members) -> Option<Change> {
+    let place = |members: &Members, id| match (members.voters.contains(&id), members.learners.contains(&id)) {
+        (true, _) => Change::AddVoter(id),
+        (_, true) => Change::AddLearner(id),
+        _ => Change::Remove(id),
+    };
+    let ids = BTreeSet::from_iter(everyone(before).chain(everyone(after)));
+    let mut moved = ids.into_iter().filter(|id| place(before, *id) != place(after, *id));
+    moved.next().filter(|_| moved.next().is_none()).map(|id| place(after, id))
+}
+
 impl Server {
     pub(super) fn lead(&mut self, outputs: &mut Outputs) {
         (self.role, self.leader) = (Role::Leader, Some(self.id));
@@ -131,10 +143,11 @@ impl Server {
 
     fn advance(&mut self, outputs: &mut Outputs) {
         let index = self.agreed_by_peers(self.state.last_index(), |peer| peer.matched);
-        if self.commit < index && self.office.first_own_index <= index {
-            let was_changing = self.former_members().is_some();
+        if self.commit < index && self.office.first_own_index <= index && !self.has(Bug::NeverCommits) {
+            let is_now_committed = |(at, _): &(u64, Members)| self.commit < *at && *at <= index;
+            let has_changed = self.configurations.iter().any(is_now_committed);
             self.commit = index;
-            if was_changing && self.former_members().is_none() {
+            if has_changed {
                 self.meet_peers();
             }
         }
@@ -219,7 +232,13 @@ impl Server {
         if self.variant.design == Design::Paper || !self.takes_changes() {
             return false;
         }
-        if members.voters != self.members().voters && !self.has(Bug::SkipsJoint) {
+        if self.variant.design == Design::OnCommit {
+            let Some(change) = only_change(&self.configurations[self.configurations.len() - 1].1, &members)
+            else {
+                return false;
+            };
+            members = self.members().after(change);
+        } else if members.voters != self.members().voters && !self.has(Bug::SkipsJoint) {
             members.old_voters.clone_from(&self.members().voters);
         }
         self.append(Content::Members(members), outputs);

@@ -75,7 +75,9 @@ impl Server {
     }
 
     pub(super) fn members(&self) -> &Members {
-        &self.configurations[self.configurations.len() - 1].1
+        let is_in_force = |index: u64| self.variant.design != Design::OnCommit || index <= self.commit;
+        let latest = self.configurations.iter().rfind(|(index, _)| is_in_force(*index));
+        &latest.unwrap_or(&self.configurations[0]).1
     }
 
     /// The configuration before the latest, as long as the latest is not committed.

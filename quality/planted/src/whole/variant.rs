@@ -12,6 +12,8 @@ pub enum Design {
     Late,
     /// It counts no ticks, holds no pre-votes, and changes one member at a time.
     Paper,
+    /// It changes one member at a time, in entries with whole configurations. A change takes effect on commit.
+    OnCommit,
 }
 
 /// A planted bug.
@@ -39,6 +41,8 @@ pub enum Bug {
     ReadsUnconfirmed,
     /// The label of a granted vote does not say so.
     UnmarkedVotes,
+    /// A leader never commits.
+    NeverCommits,
 }
 
 /// A design, with or without a bug.
@@ -50,9 +54,9 @@ pub struct Variant {
     pub bug: Option<Bug>,
 }
 
-const DESIGNS: [Design; 4] = [Design::Joint, Design::Labelled, Design::Late, Design::Paper];
+const DESIGNS: [Design; 5] = [Design::Joint, Design::Labelled, Design::Late, Design::Paper, Design::OnCommit];
 
-const BUGS: [Bug; 11] = [
+const BUGS: [Bug; 12] = [
     Bug::VoteNotSaved,
     Bug::ReplacedEntryNotSaved,
     Bug::KeepsEntriesAfterConflict,
@@ -64,6 +68,7 @@ const BUGS: [Bug; 11] = [
     Bug::SkipsJoint,
     Bug::ReadsUnconfirmed,
     Bug::UnmarkedVotes,
+    Bug::NeverCommits,
 ];
 
 impl Variant {

@@ -36,7 +36,7 @@ const OTHERS: &[(&str, &str)] = &[
     ),
     (
         names::ADAPTER,
-        "an adapter shows all that its Raft does. A violation is a bug in the adapter, not in the Raft.",
+        "an adapter shows all that its Raft does. A violation usually indicates a bug in the adapter.",
     ),
     (names::IMPOSSIBLE_MESSAGE, "no server sends a message that a correct server could not send."),
     (

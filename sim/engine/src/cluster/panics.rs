@@ -50,7 +50,7 @@ const INVARIANTS: [Invariant; 7] = [
         broken: Broken::OverlappingChanges,
         check: names::CONFIGURATION_SAFETY,
         kind: "overlapping-changes",
-        clause: Some("a joint configuration ends before the next change of the voters begins"),
+        clause: Some("a change of the voters is complete before the next one begins"),
     },
     Invariant {
         broken: Broken::SkippedJoint,

@@ -128,13 +128,15 @@ impl Tracked {
             Abort::broken(Broken::SnapshotNotStored, message).raise();
         }
         let mut has_change = false;
-        // A commit index beyond the log is left to the checks.
+        // An entry waits until it is stored, since a snapshot must not cover more than the stored log. A commit
+        // index beyond the log is left to the checks.
         while self.handed_out < view.commit
             && let Some(entry) = view.state.entry(self.handed_out + 1)
+            && let id = EntryId::new(entry.term, self.handed_out + 1)
+            && self.stored.holds(id)
         {
             self.handed_out += 1;
             has_change |= matches!(entry.content, Content::Members(_) | Content::Change(_));
-            let id = EntryId::new(entry.term, self.handed_out);
             outputs.committed.push(Committed { id, command: entry.command().map(Bytes::from) });
         }
         has_change
@@ -180,12 +182,13 @@ impl<R: Raft> RaftAdapter<R> {
             if !self.raft.handle(Input::Tick, &mut self.context) {
                 return Some(left);
             }
-            let has_sent = !self.context.messages.is_empty();
-            if has_sent || left == 1 {
-                self.observe_turn(None);
+            if self.context.messages.is_empty() && 1 < left {
+                continue;
             }
-            // After a pause, a server starts one election. A leader gets all ticks, for the sake of its lease.
-            if has_sent && !self.tracked.is_leader() {
+            self.observe_turn(None);
+            // After a pause, a server starts one election. Otherwise it gets all ticks, since a lease depends on
+            // them. So a leader may send many heartbeats at once.
+            if matches!(self.tracked.shown.observation.role, Role::PreCandidate | Role::Candidate) {
                 break;
             }
         }
@@ -213,7 +216,13 @@ impl<R: Raft> Adapter for RaftAdapter<R> {
 
     fn declare(_program: &str, declaration: &mut Declaration) {
         declaration.is_plain_raft = true;
+        // A value that the Raft sets replaces either default.
+        let mut other = declaration.clone();
+        other.semantics.configuration = InForce::WhenApplied;
+        R::declare(&mut other);
         R::declare(declaration);
+        declaration.has_chosen_configuration =
+            other.semantics.configuration == declaration.semantics.configuration;
         // This is how the adapter works, and no property of the Raft.
         declaration.semantics.writes = Writes::BeforeNextInput;
     }
@@ -234,6 +243,7 @@ impl<R: Raft> Adapter for RaftAdapter<R> {
             election_ticks: options.election_timeout_ticks,
             heartbeat_ticks: options.heartbeat_ticks,
             seed: boot.seed,
+            incarnation: boot.incarnation,
             pre_vote: options.pre_vote,
             check_quorum: options.check_quorum,
             max_message_bytes: options.max_message_bytes,
@@ -375,8 +385,8 @@ impl<R: Raft> Adapter for RaftAdapter<R> {
 
     fn hash_state(&self, state: &mut StateHasher) -> bool {
         // The other fields follow from the Raft's state, or are empty between two inputs.
-        let Tracked { timers, handed_out, compacted, .. } = &self.tracked;
-        (timers, handed_out, compacted, self.context.next_election_timeout).hash(state);
+        let Tracked { timers, handed_out, compacted, refused_snapshot_at, .. } = &self.tracked;
+        (timers, handed_out, compacted, refused_snapshot_at, self.context.next_election_timeout).hash(state);
         self.raft.hash_state(state)
     }
 
@@ -417,8 +427,13 @@ impl<R: Raft> Internals for RaftAdapter<R> {
     }
 
     fn offer_snapshot(&mut self, meta: &SnapshotMeta, state: &dyn Fn() -> Bytes) -> Result<(), &'static str> {
-        let snapshot = snapshot::pack(meta, &state());
-        if !self.give(Input::Compact { snapshot, members: Members::of(&meta.configuration) }) {
+        let input = || Input::Compact {
+            snapshot: snapshot::pack(meta, &state()),
+            members: Members::of(&meta.configuration),
+        };
+        // The Raft may have used a leader's snapshot to compact its log that far.
+        let is_covered = meta.last.index <= self.tracked.shown.snapshot;
+        if !is_covered && !self.give(input()) {
             self.tracked.refused_snapshot_at = Some(self.tracked.handed_out);
             return Err(REFUSES_SNAPSHOT);
         }
@@ -443,7 +458,7 @@ fn requested_members(
     change: &ConfChange,
 ) -> Result<(Vec<Change>, Members), &'static str> {
     if change.changes.is_empty() || change.transition == Transition::JointExplicit {
-        return Err("its joint configurations end automatically");
+        return Err("the trait `Raft` has no joint configurations that end on request");
     }
     let steps = Vec::from_iter(change.changes.iter().copied().filter_map(Change::of));
     let present = Members { old_voters: Vec::new(), ..Members::of(latest) };
@@ -457,10 +472,10 @@ fn requested_members(
     let moved_voters = present.voters.iter().chain(&target.voters).filter(is_moved).count();
     // A Raft could make such a change in one entry, but wavetank's log has no entry for that.
     if 1 < steps.len() && moved_voters <= 1 {
-        return Err("it changes learners one at a time");
+        return Err("the trait `Raft` changes learners one at a time");
     }
     if steps.is_empty() {
-        return Err("its members have no details to update");
+        return Err("the trait `Raft` has no details of members to update");
     }
     Ok((steps, target))
 }

@@ -18,7 +18,8 @@ pub struct Start {
     pub term: u64,
     /// The stored vote.
     pub vote: Option<u64>,
-    /// The latest stored snapshot. Only a Raft that accepts [`Input::Compact`] gets one.
+    /// The latest durable snapshot. One from [`Input::Compact`] becomes durable a moment after it is accepted,
+    /// so a crash may bring back the one before, with a longer log.
     pub snapshot: Option<Snapshot<'static>>,
     /// The stored entries after the snapshot, or from index 1.
     pub log: Vec<Entry<'static>>,
@@ -30,6 +31,8 @@ pub struct Start {
     pub heartbeat_ticks: u64,
     /// The seed for the Raft's own random numbers.
     pub seed: u64,
+    /// How many times this server has started before.
+    pub incarnation: u64,
     /// Whether to hold pre-votes, for a Raft that has this option.
     pub pre_vote: bool,
     /// Whether a leader without a quorum steps down, for a Raft that has this option.

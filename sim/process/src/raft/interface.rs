@@ -22,7 +22,8 @@ use crate::{declaration::Declaration, state_hasher::StateHasher};
 #[doc = include_str!("../../doc/raft.rs")]
 /// ```
 pub trait Raft: Sized + 'static {
-    /// What servers send to each other. Traces show its `Debug` output.
+    /// What servers send to each other. Traces show its `Debug` output. Model checking tells messages apart
+    /// by that output, so it needs all fields there.
     type Message: Clone + Debug + 'static;
 
     /// The implementation's name in reports.
@@ -41,7 +42,7 @@ pub trait Raft: Sized + 'static {
     /// Shows the state in memory.
     fn view(&self) -> View<'_>;
 
-    /// Shows what the Raft has written to its storage. Only this survives a crash.
+    /// Shows what the Raft has written to its storage. A crash loses whatever is not shown here.
     ///
     /// If the Raft has no code for saving, return `self.view().state`.
     fn stored(&self) -> State<'_>;

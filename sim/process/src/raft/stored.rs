@@ -1,7 +1,7 @@
 //! A copy of what a Raft has stored, which turns each change of it into a write.
 //!
 //! The cost of a comparison does not depend on the length of the log. It starts at the commit index, and
-//! only reads earlier entries if they may have changed: after a difference there, or in a new term.
+//! reads one earlier entry in turn. It reads all of them after a difference, and in a new term.
 
 use bytes::Bytes;
 use raft_types::{Configuration, EntryId, HardState, LogIndex, LogSlice, Payload, Term};
@@ -27,6 +27,8 @@ pub(super) struct Stored {
     base: EntryId,
     entries: Vec<raft_types::Entry>,
     configurations: Configurations,
+    /// How many comparisons there have been, which selects the earlier entry for the next.
+    turns: u64,
 }
 
 /// What a server knows when its storage is compared.
@@ -56,6 +58,7 @@ impl Stored {
             base,
             entries: uncovered.map(|(_, entry)| entry.clone()).collect(),
             configurations: Configurations::recover(boot, recovered)?,
+            turns: 0,
         })
     }
 
@@ -96,13 +99,14 @@ impl Stored {
         self.hard_state = hard_state.unwrap_or(self.hard_state);
 
         let installed = (now.base() != self.base).then(|| self.follow_snapshot(now, progress)).flatten();
+        self.turns += 1;
         let kept = self.last_unchanged(now, if is_new_term { 0 } else { progress.commit });
         let has_new_log = kept < self.last_index().max(now.last_index());
         if has_new_log && kept < progress.compacted {
             Abort::CommittedRemoved { index: LogIndex(kept + 1), committed: LogIndex(progress.applied) }
                 .raise();
         }
-        let entries = has_new_log.then(|| self.replace_after(kept, now));
+        let entries = has_new_log.then(|| self.replace_after(kept, now, progress.commit));
         if hard_state.is_none() && installed.is_none() && entries.is_none() {
             return None;
         }
@@ -137,8 +141,15 @@ impl Stored {
         let (base, end) = (self.base.index.0, self.last_index().min(now.last_index()));
         let is_unchanged = |index: u64| now.entry(index).is_some_and(|entry| self.has(index, &entry));
         let trusted = trusted.clamp(base, end);
-        let start = if trusted == base || is_unchanged(trusted) { trusted } else { base };
+        let is_sound = || is_unchanged(trusted) && is_unchanged(base + 1 + self.turns % (trusted - base));
+        let start = if base < trusted && is_sound() { trusted } else { base };
         (start + 1..=end).find(|index| !is_unchanged(*index)).map_or(end, |changed| changed - 1)
+    }
+
+    /// Whether the storage has an entry of this term at this index.
+    pub(super) fn holds(&self, id: EntryId) -> bool {
+        let Some(position) = id.index.0.checked_sub(self.base.index.0 + 1) else { return false };
+        self.entries.get(position as usize).is_some_and(|entry| entry.term == id.term)
     }
 
     fn has(&self, index: u64, shown: &Entry<'_>) -> bool {
@@ -155,8 +166,8 @@ impl Stored {
         has_content && entry.term.0 == shown.term
     }
 
-    fn replace_after(&mut self, kept: u64, now: &State<'_>) -> LogSlice {
-        let slice = convert(now, kept, &mut self.configurations);
+    fn replace_after(&mut self, kept: u64, now: &State<'_>, commit: u64) -> LogSlice {
+        let slice = convert(now, kept, commit, &mut self.configurations);
         self.entries.truncate((kept - self.base.index.0) as usize);
         self.entries.extend_from_slice(slice.entries());
         slice
@@ -164,11 +175,8 @@ impl Stored {
 
     /// Converts the entries of a log in memory that follow `index`.
     pub(super) fn in_memory(&self, state: &State<'_>, index: u64) -> LogSlice {
-        convert(
-            state,
-            index.clamp(state.base().index.0, state.last_index()),
-            &mut self.configurations.clone(),
-        )
+        let prev = index.clamp(state.base().index.0, state.last_index());
+        convert(state, prev, u64::MAX, &mut self.configurations.clone())
     }
 }
 
@@ -182,7 +190,7 @@ fn configuration_after(before: &Configuration, content: &Content<'_>) -> Option<
 }
 
 /// Converts the entries after `prev`, and notes their configurations.
-fn convert(state: &State<'_>, prev: u64, configurations: &mut Configurations) -> LogSlice {
+fn convert(state: &State<'_>, prev: u64, commit: u64, configurations: &mut Configurations) -> LogSlice {
     configurations.write(prev, []);
     let mut entries = Vec::with_capacity((state.last_index() - prev) as usize);
     while let index = prev + 1 + entries.len() as u64
@@ -193,7 +201,7 @@ fn convert(state: &State<'_>, prev: u64, configurations: &mut Configurations) ->
             (None, _) => Payload::Noop,
             (Some(configuration), content) => {
                 configurations.write(index - 1, [(index, configuration)]);
-                let mut payload = configurations.payload(index);
+                let mut payload = configurations.payload_with_commit(index, commit);
                 if let (Payload::ConfChange(change), Content::Change(_)) = (&mut payload, content) {
                     change.context = Bytes::from_static(SHOWN_AS_CHANGE);
                 }

@@ -7,9 +7,12 @@
 
 use std::collections::VecDeque;
 
+use raft_types::{Entry, EntryId, LogIndex};
+
 use super::branches;
 use crate::{
-    adapter::{Adapter, Boot, Committed},
+    abort::{Abort, Broken},
+    adapter::{Adapter, Boot, Committed, log_behind},
     process::{Context, Label, LocalTime, Output},
 };
 
@@ -29,6 +32,25 @@ pub(super) struct Backlog {
 /// Whether this implementation lets the replica delay applying its entries.
 pub(super) fn applies_later<A: Adapter>(raft: &A) -> bool {
     A::APPLIES_LATER || raft.internals().applies_later()
+}
+
+/// Ends the run because the entries between these two indexes were never returned. If the log shows that the Raft
+/// has skipped a command, the run continues, and the checks show the consequence.
+#[cold]
+pub(super) fn report_gap(raft: &impl Adapter, applied: LogIndex, next: LogIndex) {
+    let log = log_behind(raft, applied).map(|(_, log)| log).filter(|log| log.prev().index == applied);
+    let is_skipped_command =
+        |(id, entry): (EntryId, &Entry)| id.index < next && entry.payload.command().is_some();
+    let doubt = match log {
+        Some(log) if log.iter().any(is_skipped_command) => return,
+        Some(_) => "",
+        None => ". If the adapter does that, the Raft has skipped an entry",
+    };
+    let message = format!(
+        "returned index {next} in `outputs.committed` directly after index {applied}. Return every committed entry \
+         there, with `command: None` for a no-op or a membership change{doubt}"
+    );
+    Abort::broken(Broken::Adapter, message).raise();
 }
 
 impl Backlog {

@@ -54,6 +54,8 @@ pub(super) struct Snapshots<S> {
     taking: Option<Taking>,
     /// The log in memory begins after this index.
     base: LogIndex,
+    /// Whether the process has handled an input since its recovery.
+    pub(super) has_had_input: bool,
     /// How many bytes of the log were applied since a snapshot was last taken.
     pub(super) applied_bytes: u64,
     outgoing: Outgoing,
@@ -145,6 +147,7 @@ impl<S> Snapshots<S> {
             latest_checksum: recovered.snapshot.as_ref().map_or(0, |latest| crc32fast::hash(&latest.bytes)),
             taking: None,
             base: recovered.log.prev().index,
+            has_had_input: false,
             applied_bytes: 0,
             outgoing: Outgoing::default(),
             incoming: None,
@@ -273,7 +276,9 @@ impl<A: Adapter, S: StateMachine> Running<A, S> {
         // The implementation has installed a needless snapshot, and may have to send one in its place.
         let due = due || self.snapshots.covered() < self.snapshots.base;
         let wanted = due || self.raft.wants_snapshot();
-        let has_begun = wanted && self.take_snapshot(io).is_ok();
+        // Such a Raft would compact its log at once, before the checks have seen what it has recovered.
+        let is_too_early = || !self.snapshots.has_had_input && self.raft.internals().sends_snapshots();
+        let has_begun = wanted && !is_too_early() && self.take_snapshot(io).is_ok();
         if has_begun && !due {
             io.context.emit(Output::Reached { branch: branches::TAKEN_FOR_A_NEWCOMER });
         }

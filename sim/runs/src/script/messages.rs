@@ -53,9 +53,9 @@ impl Scene<'_> {
         }
         let seen = self.cluster.network().interceptor.as_ref()?.peer_kinds();
         let is_inferred = self.cluster.servers().iter().any(|server| server.has_inferred_messages);
-        if is_inferred && !seen.contains(&*kind.0) && !is_ever_inferred(MessageKind::of(&kind.0)) {
+        if is_inferred && !seen.contains(&*kind.0) && !is_reliably_inferred(MessageKind::of(&kind.0)) {
             return Some(format!(
-                "no message has had the kind {:?}, which only `Raft::label` can give it",
+                "no message has had the kind {:?}, but without `Raft::label` it may have another name",
                 kind.0
             ));
         }
@@ -104,8 +104,8 @@ impl Scene<'_> {
     }
 }
 
-/// Whether a message of this kind gets its name without a label.
-fn is_ever_inferred(kind: MessageKind) -> bool {
+/// Whether the usual messages of this kind get its name without a label.
+fn is_reliably_inferred(kind: MessageKind) -> bool {
     use MessageKind::*;
     let is_of_election =
         matches!(kind, RequestPreVote | RequestPreVoteReply | RequestVote | RequestVoteReply);

@@ -347,13 +347,14 @@ impl ObservedServer {
         match self.declared.integration {
             _ if self.semantics.writes == Writes::BeforeNextInput => None,
             Integration::Adapter => Some(
-                "if your Raft expects a write to be durable before it continues, set `writes: \
-                 Writes::BeforeNextInput` in the adapter's `semantics`. Otherwise, put votes and acknowledgements \
-                 in `outputs.promises`, and count a leader's own entries only after `persisted`",
+                "if the Raft has issued the missing write, the adapter did not wait for it. Set `writes: \
+                 Writes::BeforeNextInput` in `semantics`. Or put votes and acknowledgements in `outputs.promises`, \
+                 and count a leader's own entries only after `persisted`",
             ),
             Integration::Program => Some(
-                "report the write in the same response as its message, and leave out `\"early\": true` for votes and \
-                 acknowledgements. A leader counts its own entries only after `durable`",
+                "if the Raft has issued the missing write, report it in the same response as its message, and leave \
+                 out `\"early\": true` for votes and acknowledgements. A leader counts its own entries only after \
+                 `durable`",
             ),
             _ => None,
         }
