@@ -175,6 +175,7 @@
 mod directions;
 mod place;
 mod notes;
+mod supported;
 mod details;
 mod failure;
 mod reduce;
@@ -200,7 +201,7 @@ use std::{
 };
 
 use wavetank_process::{
-    Adapter, Database, Integration, Server, StateMachine, Storage, WalStore,
+    Adapter, Database, Server, StateMachine, Storage, WalStore,
     raft::{Raft, RaftAdapter},
 };
 use wavetank_sim::{
@@ -215,7 +216,6 @@ use wavetank_sim::{
     random::{
         run::{Report, Verdict},
         swarm::{Amount, FaultModel},
-        trial::Feature,
     },
 };
 
@@ -700,37 +700,5 @@ impl Harness {
         let warnings = warning::explain(&summary, tested, directions::shrink_effort()?, &Cutoff::NEVER);
         warnings.iter().for_each(|warning| self.announce_lines(&warning.lines()));
         Ok((report, summary))
-    }
-
-    /// Whether the implementation has no membership changes.
-    fn has_fixed_members(&self) -> bool {
-        *self.has_fixed_members.get_or_init(|| {
-            let declared = self.tested.program.declaration();
-            // Other integrations say whether they have changes.
-            let is_undeclared = matches!(declared.integration, Integration::Adapter | Integration::Server);
-            let has_changes = if declared.members_change {
-                self.tested.has(Feature::MembershipChanges)
-            } else {
-                Some(false)
-            };
-            // Spare servers would add false accusations to the bug that has stopped the trial.
-            if has_changes.is_none() && is_undeclared {
-                let name = self.tested.name();
-                self.announce(&format!(
-                    "not tested in {name}: membership changes, since a trial without faults has failed"
-                ));
-            }
-            !has_changes.unwrap_or(!is_undeclared)
-        })
-    }
-
-    /// The implementation with the faults of its random runs. These have no membership changes if it refuses them,
-    /// since it would take a spare server for a voter.
-    pub(crate) fn supported(&self) -> Tested {
-        let mut tested = self.tested.clone();
-        if tested.model.changes != Amount::NONE && self.has_fixed_members() {
-            tested.model.changes = Amount::NONE;
-        }
-        tested
     }
 }

@@ -238,6 +238,10 @@ impl Server {
                 return false;
             };
             members = self.members().after(change);
+            // It would step down before the others know of the commit, and they could not win without it.
+            if !members.voters.contains(&self.id) {
+                return false;
+            }
         } else if members.voters != self.members().voters && !self.has(Bug::SkipsJoint) {
             members.old_voters.clone_from(&self.members().voters);
         }
