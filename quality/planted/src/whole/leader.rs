@@ -149,6 +149,8 @@ impl Server {
             self.commit = index;
             if has_changed {
                 self.meet_peers();
+                // The new members may hold more.
+                return self.advance(outputs);
             }
         }
         self.serve_reads(outputs);
