@@ -64,6 +64,8 @@ pub(crate) struct Log {
     /// The last line that matches an expected exit, and the number of messages since.
     announcement: Option<Line>,
     later_messages: usize,
+    /// The first line of the server's last message.
+    last_message: String,
     /// The report of a panic that has not ended the process so far, and what has followed it.
     panic: Vec<Line>,
     problems: BTreeSet<String>,
@@ -142,6 +144,10 @@ impl Log {
         let is_of_server = source == Source::Server;
         let is_continuation = message.starts_with(char::is_whitespace);
         self.later_messages += usize::from(is_of_server && !is_continuation && !is_delayed);
+        if is_of_server && !is_continuation {
+            self.last_message.clear();
+            self.last_message.push_str(message.lines().next().unwrap_or_default());
+        }
 
         for text in message.lines().filter(|line| !line.trim().is_empty()) {
             let line = Line {
@@ -187,6 +193,11 @@ impl Log {
             .as_ref()
             .filter(|_| self.later_messages < LAST_MESSAGES)
             .map(|line| line.text.trim())
+    }
+
+    /// Returns the beginning of the server's last message, unless it has logged none.
+    pub(crate) fn last_message(&self) -> Option<String> {
+        (!self.last_message.is_empty()).then(|| example(&self.last_message))
     }
 
     pub(crate) fn ends_with_announcement(&self) -> bool {

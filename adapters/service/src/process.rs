@@ -461,8 +461,12 @@ impl Supervisor {
                     &format!("\n  this line matches {field}, but came too long before the exit: {line}");
                 report += &format!("\n  such an exit may take at most {:?}", time_to_exit(exit));
             }
-            report +=
-                &format!("\n  if the service exits on purpose here, add a part of its last line to {field}");
+            report += "\n  if the service exits on purpose here, ";
+            // The report may end with a stack, so it has to quote the line that counts.
+            report += &match self.log.last_message() {
+                Some(message) => format!("add a part of its last log message to {field}: {message}"),
+                None => format!("let it log a message first, and add a part of that to {field}"),
+            };
         }
         Abort::from(CrashInfo { report, has_exited: exit.is_some(), ..crash }).raise()
     }

@@ -520,16 +520,13 @@ impl Recorder for Clients {
         } else {
             "write a key and read it back"
         };
-        let unserved = |server: NodeId| {
-            let words = format!("a client that connects to {server} cannot {task}");
-            Some(Unsettled { kind: Unsettled::MEMBER_DOES_NOT_SERVE, servers: vec![server], words })
-        };
         if probers.iter().all(|(client, _)| !self.is_served(*client)) {
             let words = format!("no server lets a client {task}");
             return Some(Unsettled { kind: Unsettled::CLIENT_NOT_SERVED, servers: Vec::new(), words });
         }
         if let Some((_, server)) = probers.iter().find(|(client, _)| !self.is_served(*client)) {
-            return unserved(*server);
+            let words = format!("a client that connects to {server} cannot {task}");
+            return Some(Unsettled { kind: Unsettled::MEMBER_DOES_NOT_SERVE, servers: vec![*server], words });
         }
         if let Some((_, server)) = probers.iter().find(|(client, _)| self.lacks_final(*client)) {
             let words = self.declared.spell(&format!("`Final` keeps failing on {server}"));
@@ -561,7 +558,10 @@ impl Recorder for Clients {
                 let words = format!("{found}, but {theirs} returns {}", read_by(other));
                 Some(Unsettled { kind: "members-disagree", servers: vec![server, *theirs], words })
             }
-            Reread::Unread => unserved(server),
+            Reread::Unread => {
+                let words = format!("a client that connects to {server} cannot read {key}");
+                Some(Unsettled { kind: Unsettled::MEMBER_DOES_NOT_SERVE, servers: vec![server], words })
+            }
         }
     }
 }

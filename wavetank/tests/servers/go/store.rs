@@ -54,7 +54,7 @@ fn states_are_compared_across_restarts() {
 fn an_exit_fails_unless_it_is_declared() {
     store("exits")
         .play(&[LONG_WAIT])
-        .violates("Panic", &["exit status: 1", "shutting down", "to ExpectedExits"]);
+        .violates("Panic", &["exit status: 1", "last log message to ExpectedExits: ", "shutting down"]);
     store("fails-at-length").start().violates("Panic", &["field the reason\n  crashed at"]);
     let is_warned = |report: &Report| report.has_warning("last log line does not match");
     store("exits ExpectedExits")

@@ -138,7 +138,8 @@ pub(super) fn check(cluster: &mut Cluster, demand: Demand, has_status: bool) {
             .spell("\n  if the service is not meant to survive the loss of a server, declare `NoFailover`");
         servers = vec![lost];
     }
-    let message = format!("{words}, although all faults were healed long ago{details}");
+    // The run may have had no fault at all.
+    let message = format!("{words}, even after a long time without faults{details}");
     let about = About { message_without_faults: Some(format!("{words}{details}").into()), ..about };
     cluster.world.violate(names::LIVENESS, message, about.servers(servers));
 }
