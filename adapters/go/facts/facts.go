@@ -54,6 +54,13 @@ type Promise struct {
 	Holds uint64
 }
 
+// Members is a configuration. The IDs may be in any order.
+type Members struct {
+	Voters, Learners []string
+	// Outgoing has the old voters of a joint configuration.
+	Outgoing []string
+}
+
 // Started must be the first fact about a group in each process.
 func (g Group) Started(s Start) {
 	if Enabled {
@@ -94,6 +101,22 @@ func (g Group) Committed(index uint64) {
 func (g Group) Snapshot(index, term uint64) {
 	if Enabled {
 		g.begin("snapshot").number("index", index).number("term", term).send()
+	}
+}
+
+// SnapshotBegun reports that the member is about to write a snapshot, for which it calls [Group.Snapshot] only
+// if that write succeeds.
+func (g Group) SnapshotBegun(index, term uint64) {
+	if Enabled {
+		g.begin("snapshot_begun").number("index", index).number("term", term).send()
+	}
+}
+
+// Members reports the configuration that results from the entries that the member has applied. Call it after
+// [Group.Started], and whenever that configuration changes.
+func (g Group) Members(m Members) {
+	if Enabled {
+		g.begin("members").texts("voters", m.Voters).texts("outgoing", m.Outgoing).texts("learners", m.Learners).send()
 	}
 }
 

@@ -60,10 +60,20 @@ func (l line) key(name string) line {
 
 func (l line) number(name string, value uint64) line { return appendNumber(l.key(name), value) }
 
-// text writes each byte that is not valid UTF-8 as a character of its own, so that different names stay different.
-func (l line) text(name, value string) line {
+func (l line) text(name, value string) line { return l.key(name).quoted(value) }
+
+func (l line) texts(name string, values []string) line {
+	l = append(l.key(name), '[')
+	for _, value := range values {
+		l = l.separated().quoted(value)
+	}
+	return append(l, ']')
+}
+
+// quoted writes each byte that is not valid UTF-8 as a character of its own, so that different names stay different.
+func (l line) quoted(value string) line {
 	const digits, invalid = "0123456789abcdef", '\uFFFD'
-	l = append(l.key(name), '"')
+	l = append(l, '"')
 	for position, letter := range value {
 		if b := value[position]; b < ' ' || b == '"' || b == '\\' || letter == invalid {
 			l = append(l, '\\', 'u', '0', '0', digits[b>>4], digits[b&15])

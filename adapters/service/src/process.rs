@@ -253,8 +253,8 @@ impl Supervisor {
                     let invalid = |problem| {
                         Notice::InvalidFact(format!("{problem}\n  {}", quoted(line).unwrap_or_default()))
                     };
-                    let notice =
-                        GroupFact::parse(line).map_or_else(invalid, |fact| Notice::Raft(fact.into()));
+                    let valid = |fact| Notice::Raft { fact: Box::new(fact), uptime: self.log.uptime };
+                    let notice = GroupFact::parse(line).map_or_else(invalid, valid);
                     self.notices.push(context.pending(notice));
                 }
             }

@@ -467,6 +467,11 @@ impl Tree {
         self.changes
     }
 
+    /// Returns `true` if the change with this number has been made, and survives a power loss.
+    pub fn is_change_durable(&self, number: u64) -> bool {
+        number <= self.changes && self.unsynced.binary_search_by_key(&number, |change| change.number).is_err()
+    }
+
     /// Like [`sync`](Self::sync), for a sync that began after the first `covered` changes.
     pub fn sync_up_to(
         &mut self,

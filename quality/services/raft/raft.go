@@ -91,9 +91,22 @@ func start(name string, reporter reporter, transmit func(message)) *raft {
 		started.Entries = append(started.Entries, r.log[index].fact())
 	}
 	r.facts.Started(started)
+	r.facts.Members(configuration())
 	r.restore()
 	r.delayElection()
 	return r
+}
+
+// configuration never changes. Each member lists itself first.
+func configuration() facts.Members {
+	voters := []string{facts.ID(id)}
+	for _, peer := range peers {
+		voters = append(voters, facts.ID(peer))
+	}
+	if id == 1 && has("lists-a-stranger") {
+		voters = append(voters, "stranger")
+	}
+	return facts.Members{Voters: voters}
 }
 
 func majority() int { return int(size/2 + 1) }

@@ -65,14 +65,20 @@ func openStorage(name string) storage {
 	}
 	must(s.file.Truncate(int64(intact)))
 	// The previous process may have been killed before its last sync.
-	must(s.file.Sync())
-	folder := get(os.Open("."))
-	must(folder.Sync())
-	must(folder.Close())
+	if !has("reopens-unsynced") {
+		must(s.file.Sync())
+	}
+	syncFolder()
 	if has("forgets-vote") {
 		s.Vote = 0
 	}
 	return s
+}
+
+func syncFolder() {
+	folder := get(os.Open("."))
+	must(folder.Sync())
+	must(folder.Close())
 }
 
 func encode(r record) []byte {
@@ -95,13 +101,18 @@ func (s *storage) write(r record) {
 		return
 	}
 	get(s.file.Write(encode(r)))
+	if has("keeps-text-log") {
+		must(os.WriteFile("changes.txt", encode(r), 0o600))
+	}
 	if r.State != nil && !has("unsynced-votes") || r.State == nil && !has("unsynced-entries") {
 		s.needsSync = true
 	}
 }
 
 func (s *storage) sync() {
-	if s.needsSync {
+	if s.needsSync && has("syncs-only-folder") {
+		syncFolder()
+	} else if s.needsSync {
 		must(s.file.Sync())
 	}
 	s.needsSync = false

@@ -79,6 +79,7 @@ type reporter interface {
 	Removed(from uint64)
 	Committed(index uint64)
 	Snapshot(index, term uint64)
+	Members(facts.Members)
 	Promised(facts.Promise)
 	Arrived(from string, p facts.Promise)
 	Deleted()
@@ -99,6 +100,7 @@ func (silent) Appended(facts.Entry)             {}
 func (silent) Removed(uint64)                   {}
 func (silent) Committed(uint64)                 {}
 func (silent) Snapshot(uint64, uint64)          {}
+func (silent) Members(facts.Members)            {}
 func (silent) Promised(facts.Promise)           {}
 func (silent) Arrived(string, facts.Promise)    {}
 func (silent) Deleted()                         {}

@@ -6,7 +6,7 @@ mod facts;
 mod threads;
 mod process;
 
-use std::{net::SocketAddrV4, sync::Arc};
+use std::{net::SocketAddrV4, sync::Arc, time::Duration};
 
 use raft_types::{LogIndex, MemberChange, NodeId};
 
@@ -92,7 +92,11 @@ pub enum Notice {
     /// The hash of the call stack that causes the next file operations.
     Stack(u64),
     Clue(Clue),
-    Raft(Box<GroupFact>),
+    Raft {
+        fact: Box<GroupFact>,
+        /// How long the process has run, without the time for which syncs, pauses and held threads have delayed it.
+        uptime: Duration,
+    },
     /// What is wrong with a line that should be a fact.
     InvalidFact(String),
 }

@@ -8,6 +8,7 @@
 //! |---|---|---|
 //! | without a `context` (versions 1 and 2) | the words of one line | the line that those versions quoted has these words |
 //! | with a `context` (version 3) | the templates of several lines | each has occurred, and today's signature has no other |
+//! | for a service's promise, without a `kind` | the rule | its release could find that kind of violation |
 //!
 //! Words are compared in both directions, so `log not found` does not match `log file not found`.
 //! `quality/logs/entries.jsonl` records what such entries must match.
@@ -34,6 +35,9 @@ const ASSERTION_WORDS: [&[&str]; 3] = [&["assert", "fail"], &["check failed"], &
 pub(super) fn matches(entry: &StableSignature, violation: &Violation, seen: StableSignature) -> bool {
     if (&entry.check, &entry.rule) != (&seen.check, &seen.rule) {
         return false;
+    }
+    if entry.predates_kind_of(&seen) {
+        return entry.covers(&StableSignature { kind: None, symptom: None, error: None, ..seen });
     }
     let no_output = LastOutput::default();
     let output = violation.about.last_output.as_deref().unwrap_or(&no_output);

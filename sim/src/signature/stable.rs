@@ -21,6 +21,24 @@ const MESSAGE_WORDS: usize = 12;
 /// The same for the error of a library. That of a program counts in full, since it may end with its cause.
 const ERROR_WORDS: usize = 24;
 
+/// The kinds of broken promises that earlier releases found in a service's facts, and reported without a kind.
+const ONCE_UNNAMED_KINDS: [&str; 14] = [
+    "term-not-synced",
+    "vote-not-synced",
+    "entries-not-synced",
+    "snapshot-not-synced",
+    "term-not-reported",
+    "vote-not-reported",
+    "entries-not-reported",
+    "snapshot-not-reported",
+    "term-lost",
+    "vote-lost",
+    "entries-lost",
+    "snapshot-lost",
+    "vote-withdrawn",
+    "vote-changed",
+];
+
 /// A signature that survives an update of wavetank, and edits that move lines of the implementation.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -131,7 +149,13 @@ impl StableSignature {
     pub fn is_outdated(&self, seen: &Self) -> bool {
         let has_texts =
             self.at.is_some() || self.message.is_some() || self.error.is_some() || self.context.is_some();
-        self.version.is_none() && seen.version.is_some() && has_texts
+        self.version.is_none() && seen.version.is_some() && has_texts || self.predates_kind_of(seen)
+    }
+
+    /// Whether this entry is for the same rule, and from a release in which such a violation had no kind.
+    pub(super) fn predates_kind_of(&self, seen: &Self) -> bool {
+        let was_unnamed = seen.kind.as_deref().is_some_and(|kind| ONCE_UNNAMED_KINDS.contains(&kind));
+        was_unnamed && self.kind.is_none() && (&self.check, &self.rule) == (&seen.check, &seen.rule)
     }
 
     /// Returns the entry that replaces this outdated one for a failure. Each `"*"` is deliberate, and stays.

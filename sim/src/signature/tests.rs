@@ -236,3 +236,31 @@ fn a_crash_without_a_location_is_identified_by_its_last_output() {
     let halted = |reason| signature(names::HALT, "n1 halted", json!({"reason": reason}));
     assert_ne!(halted("entry 4 is missing"), halted("entry 4 is corrupt"));
 }
+
+#[test]
+fn an_entry_without_a_kind_matches_only_the_broken_promises_that_its_release_could_find() {
+    let broken = |rule, kind| violation(names::PROMISES, "", json!({"rule": rule, "kind": kind}));
+    let earlier = entry(json!({"check": "Promises", "rule": "written-before-sent"}));
+    assert!(earlier.matches(&broken("written-before-sent", "vote-not-synced")));
+    assert!(!earlier.matches(&broken("written-before-sent", "vote-other-file-synced")));
+    assert!(!earlier.matches(&broken("written-before-sent", "entries-recovered-not-synced")));
+    // This is the kind of a Raft library.
+    assert!(!earlier.matches(&broken("written-before-sent", "entries")));
+    assert!(!earlier.matches(&broken("promise-kept", "vote-lost")));
+}
+
+#[test]
+fn an_entry_without_a_kind_is_updated_to_the_promise_that_was_lost() {
+    let lost = |kind| {
+        violation(
+            names::PROMISES,
+            "",
+            json!({"rule": "promise-kept", "kind": kind, "symptom": "after-restart"}),
+        )
+    };
+    let earlier = entry(json!({"check": "Promises", "rule": "promise-kept"}));
+    let seen = StableSignature::of(&lost("entries-lost"));
+    assert!(earlier.matches(&lost("entries-lost")) && earlier.is_outdated(&seen));
+    let updated = earlier.updated_to(&seen);
+    assert!(updated.matches(&lost("entries-lost")) && !updated.matches(&lost("vote-lost")));
+}

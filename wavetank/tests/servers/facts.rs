@@ -14,11 +14,11 @@ pub(crate) type Raft = fn(&str) -> Subject;
 pub(crate) const CLUSTER: &str = "voters: 3";
 
 /// A heartbeat follows 200 ms after a leader's last entry, so a fault after one of these steps comes first.
-const N1_CAMPAIGNS: &str = r#"ask(to: n1, command: "call campaign"), run_for("100ms")"#;
+pub(crate) const N1_CAMPAIGNS: &str = r#"ask(to: n1, command: "call campaign"), run_for("100ms")"#;
 const N2_CAMPAIGNS: &str = r#"ask(to: n2, command: "call campaign"), run_for("100ms")"#;
 const N3_CAMPAIGNS: &str = r#"ask(to: n3, command: "call campaign"), run_for("100ms")"#;
 const PUT: &str = r#"put(to: n1, key: "x", value: "1"), run_for("100ms")"#;
-const HEARTBEAT: &str = r#"run_for("500ms")"#;
+pub(crate) const HEARTBEAT: &str = r#"run_for("500ms")"#;
 
 /// n1 has 1@2, and is then offered 3@3, which follows 2@2.
 const CONFLICT: &[&str] =
@@ -154,7 +154,7 @@ macro_rules! shared_tests {
 }
 pub(crate) use shared_tests;
 
-fn play(subject: &Subject, steps: &[&str]) -> Report {
+pub(crate) fn play(subject: &Subject, steps: &[&str]) -> Report {
     subject.play(&[&[r#"run_for("100ms")"#], steps].concat())
 }
 

@@ -170,7 +170,7 @@ const fn warns(name: &'static str, check: &'static str, text: &'static str) -> R
 }
 
 /// All rules.
-pub const RULES: [Rule; 49] = [
+pub const RULES: [Rule; 50] = [
     fails("vote-kept", names::MONOTONIC, "A server keeps its vote until the term ends."),
     fails(
         "committed-kept",
@@ -427,6 +427,11 @@ pub const RULES: [Rule; 49] = [
     // Only the facts of a service are checked for these. A library has stricter checks, without exceptions.
     fails("term-kept", names::MONOTONIC, "The term of a running service does not fall."),
     fails("log-contiguous", names::MONOTONIC, "The log of a service has no gap after its snapshot."),
+    fails(
+        "members-agree",
+        names::STATE_MACHINE_SAFETY,
+        "The servers of a service have the same configuration at the same applied index.",
+    ),
     fails("promise-kept", names::PROMISES, "A service still has what it has promised when it restarts.")
         .twin_of("written-before-sent"),
 ];

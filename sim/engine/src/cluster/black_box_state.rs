@@ -4,6 +4,7 @@
 
 pub(super) mod roster;
 pub(super) mod past;
+mod writes;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -23,6 +24,7 @@ use crate::{
 };
 use past::{Past, Pasts};
 use roster::Roster;
+use writes::Writes;
 
 /// A trace has this warning until the user's check has run.
 pub(super) const CHECK_NOT_RUN: &str =
@@ -95,16 +97,16 @@ pub(super) struct Work {
 #[derive(Clone, Default)]
 pub(super) struct Facts {
     pub(super) groups: BTreeMap<String, Group>,
-    pub(super) syncs: LiteMap<NodeId, SyncNumbers>,
+    pub(super) writes: LiteMap<NodeId, Writes>,
     /// Whether facts of different groups may have the same name.
     pub(super) are_ambiguous: bool,
 }
 
-/// The syncs of all processes of a server are numbered from 1. These are the highest numbers.
-#[derive(Clone, Copy, Default)]
-pub(super) struct SyncNumbers {
-    pub(super) begun: u64,
-    pub(super) completed: u64,
+impl Facts {
+    /// Returns `None` until there are facts, so that other services do not pay for the record.
+    pub(super) fn writes_of(&mut self, server: NodeId) -> Option<&mut Writes> {
+        (!self.groups.is_empty()).then(|| self.writes.entry(server).or_default())
+    }
 }
 
 #[derive(Clone, Default)]

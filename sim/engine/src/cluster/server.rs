@@ -119,8 +119,9 @@ pub(super) enum Activity<'a> {
     Gets(&'a Input),
     AnsweredClient,
     BeganFileOperation(&'a Operation),
-    /// A sync has succeeded. The process has begun `later` others after it.
+    /// A sync of this file or folder has succeeded. The process has begun `later` others after it.
     EndedSync {
+        node: u64,
         later: u64,
     },
     Notified(&'a Notice),
@@ -128,6 +129,8 @@ pub(super) enum Activity<'a> {
     Reached(&'static str),
     /// The server is permanently lost.
     Abandoned,
+    /// The disk has completed all remaining operations of the process at once, and reports none of them.
+    FinishedFileOperations,
     /// The process is about to be killed.
     Crashes,
     SwitchedOff {

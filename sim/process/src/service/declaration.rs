@@ -87,6 +87,9 @@ named_fields! {
     derived {
         /// The values of each setting. The first one is the default.
         pub settings: BTreeMap<String, Vec<String>>,
+        /// Why the build could not add its hooks to the service's Raft library.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub missing_hooks: Option<String>,
         /// In nanoseconds. The settings of a run cannot change it.
         #[serde(skip)]
         pub election_timeout: u64,
@@ -132,6 +135,11 @@ pub fn snake_case(name: &str) -> String {
 }
 
 impl Service {
+    /// Describes what is not tested because the build lacks its hooks, if it does.
+    pub fn unchecked_rules(&self) -> Option<String> {
+        self.missing_hooks.as_ref().map(|reason| format!("Raft's own invariants ({reason})"))
+    }
+
     pub fn has(&self, function: Function) -> bool {
         self.requests.as_deref().unwrap_or(&[Function::Get, Function::Put]).contains(&function)
     }

@@ -1,5 +1,7 @@
 //! What a service may report about its Raft groups. `docs/facts.md` describes each fact and its JSON.
 
+use std::collections::BTreeSet;
+
 use raft_types::{EntryId, LogIndex, Term};
 use serde::{Deserialize, Deserializer, Serialize, de::Error};
 use serde_json::Value;
@@ -12,8 +14,15 @@ use crate::Role;
 const MAX_INDEX: u64 = 1_000_000;
 
 /// The rules that facts are checked for.
-pub const FACT_RULES: [&str; 6] =
-    ["written-before-sent", "promise-kept", "term-kept", "vote-kept", "committed-kept", "log-contiguous"];
+pub const FACT_RULES: [&str; 7] = [
+    "written-before-sent",
+    "promise-kept",
+    "term-kept",
+    "vote-kept",
+    "committed-kept",
+    "log-contiguous",
+    "members-agree",
+];
 
 /// A fact about the reporting server's member of one group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -61,6 +70,13 @@ pub enum RaftFact {
         index: LogIndex,
         term: Term,
     },
+    /// The member is about to write a snapshot, which it reports only if that succeeds.
+    SnapshotBegun {
+        index: LogIndex,
+        term: Term,
+    },
+    /// The configuration that results from the entries that the member has applied.
+    Members(ReportedMembers),
     Promised {
         promise: ReportedPromise,
     },
@@ -72,7 +88,23 @@ pub enum RaftFact {
     /// The member is about to delete its state on purpose.
     Deleted {},
     /// The process has several groups, and cannot tell them apart.
-    UnnamedGroups {},
+    UnnamedGroups {
+        /// Whether the user has not asked for these checks, so that a search may pass without them.
+        #[serde(default)]
+        is_optional: bool,
+    },
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ReportedMembers {
+    #[serde(deserialize_with = "ids")]
+    pub voters: BTreeSet<String>,
+    /// The old voters of a joint configuration.
+    #[serde(default, deserialize_with = "ids")]
+    pub outgoing: BTreeSet<String>,
+    #[serde(default, deserialize_with = "ids")]
+    pub learners: BTreeSet<String>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -103,6 +135,11 @@ fn text<'d, D: Deserializer<'d>>(deserializer: D) -> Result<String, D::Error> {
         Value::Number(number) if !number.is_f64() => Ok(number.to_string()),
         other => Err(D::Error::custom(format!("expected a string or an integer of 64 bits, not {other}"))),
     }
+}
+
+fn ids<'d, D: Deserializer<'d>>(deserializer: D) -> Result<BTreeSet<String>, D::Error> {
+    let id = |value| text::<Value>(value).map_err(D::Error::custom);
+    Vec::<Value>::deserialize(deserializer)?.into_iter().map(id).collect()
 }
 
 fn digest<'d, D: Deserializer<'d>>(deserializer: D) -> Result<u64, D::Error> {
@@ -158,11 +195,12 @@ impl GroupFact {
 mod tests {
     use super::*;
 
-    const LINES: [&str; 4] = [
+    const LINES: [&str; 5] = [
         r#"{"fact":"started","id":1,"term":2,"vote":null,"entries":[{"index":1,"term":1,"digest":"x"}]}"#,
         r#"{"group":7,"fact":"appended","index":2,"term":2,"digest":18446744073709551615}"#,
         r#"{"fact":"arrived","from":"b","promise":{"term":2,"holds":2}}"#,
         r#"{"group":"g","fact":"deleted"}"#,
+        r#"{"fact":"members","voters":[2,"1"],"learners":[]}"#,
     ];
 
     #[test]

@@ -15,7 +15,7 @@ use wavetank_process::{
 
 use wavetank_engine::{
     checking::{
-        checks::reported::{COMMITS_AGREE, PROPERTIES, Property},
+        checks::reported::{COMMITS_AGREE, MEMBERS_AGREE, PROPERTIES, Property},
         invariants, names,
         rules::Consequence,
     },
@@ -100,10 +100,11 @@ impl Audit<'_> {
         self.counts.counters.contains_key(counter)
     }
 
-    /// The same check also compares the commits in facts.
+    /// The same check also compares the commits and the configurations in facts.
     fn has_compared_states(&self) -> bool {
         let counters = self.counts.checks.get(names::STATE_MACHINE_SAFETY);
-        counters.is_some_and(|counters| self.count(COMMITS_AGREE.counter) < counters.non_trivial)
+        let of_facts = self.count(COMMITS_AGREE.counter) + self.count(MEMBERS_AGREE.counter);
+        counters.is_some_and(|counters| of_facts < counters.non_trivial)
     }
 
     fn has_passed(&self) -> Requirement {
@@ -328,6 +329,10 @@ impl Audit<'_> {
     fn facts(&mut self) {
         let is_silent = "the file for Raft's facts was opened, but no line arrived. Flush it after each fact";
         self.require(self.has(seen::FACTS_OPENED), seen::FACT_REPORTED, is_silent);
+        if let Some(gap) = self.service.unchecked_rules().filter(|_| !self.has(seen::FACT_REPORTED)) {
+            // A summary shows only its first gaps, and the user expects these rules to be checked.
+            return self.evidence.unchecked.insert(0, gap);
+        }
         if !self.has(seen::FACT_REPORTED) || self.has(seen::GROUPS_UNNAMED) {
             let why = if self.has(seen::GROUPS_UNNAMED) {
                 "its groups have no names"

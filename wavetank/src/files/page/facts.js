@@ -1,7 +1,7 @@
 // Rebuilds the Raft groups of a service from the facts that it reports (docs/facts.md).
 //
-// The rules are those of `checks/reported.rs`, so that the grid shows what the checks have seen. In particular, an
-// entry counts as durable once its server has begun and completed a sync of any file since.
+// The rules are those of `checks/reported.rs`, so that the grid shows what the checks have seen. Only durability is
+// simpler here: an entry is shown as durable once its server has begun and completed a sync of any file since.
 
 /** Stands for each index that a member has skipped. */
 const GAP = { term: 0, syncedAt: Infinity, isGap: true };

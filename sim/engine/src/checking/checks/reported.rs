@@ -2,29 +2,37 @@
 //!
 //! The simulator cannot read a service's disk or messages. So each `Member` rebuilds a log from the facts, and
 //! the four checks of Figure 3 read that log as they read a library's. Promises are checked without knowing any
-//! file format: whatever a member promises must be followed by a sync before the promise arrives.
+//! file format: a promise may only arrive once a write after the promised change is durable.
 //!
 //! Raft guarantees nothing once a member has lost its state. If a member was allowed to lose it, the group becomes
 //! *exempt*: its members are no longer compared, and only the rules about a single member remain.
 
 mod log;
+mod breach;
+mod configuration;
 mod member;
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use wavetank_process::{
     Observation, Role,
     raft_core::{EntryId, LogIndex, NodeId, Term},
-    service::{RaftFact, ReportedEntry, ReportedPromise},
+    service::{RaftFact, ReportedEntry, ReportedMembers, ReportedPromise},
 };
 
-use self::member::Member;
-pub(crate) use self::member::Moment;
+pub(crate) use self::{
+    breach::Loss,
+    member::{Ending, Moment},
+};
+use self::{configuration::Configuration, member::Member};
 use super::{
     BuiltIn, ElectionSafety, Fact, Finding, LeaderCompleteness, LogMatching, ObservedServer,
     StateMachineSafety,
 };
 use crate::checking::{members::Members, names};
+
+/// A member may take this many election timeouts to apply a membership change that it has reported as committed.
+const TIMEOUTS_TO_APPLY: u32 = 2;
 
 /// Something that facts can disprove.
 #[derive(Debug)]
@@ -58,6 +66,7 @@ properties! {
     VOTE_KEPT: MONOTONIC, Some("vote-kept"), "facts_votes", "votes are kept", "no promised vote arrived";
     COMMITTED_KEPT: MONOTONIC, Some("committed-kept"), "facts_removals", "committed entries are kept", "no entry was removed";
     CONTIGUOUS: MONOTONIC, Some("log-contiguous"), "facts_appends", "logs without gaps", "no entry was appended";
+    MEMBERS_AGREE: STATE_MACHINE_SAFETY, Some("members-agree"), "facts_members", "equal configurations", "no two servers reported their members for one index";
 }
 
 /// What the checks have concluded from one fact.
@@ -78,12 +87,14 @@ impl Conclusions {
 pub(crate) struct Reporter<'r> {
     pub(crate) server: NodeId,
     pub(crate) moment: Moment,
+    pub(crate) uptime: Duration,
+    pub(crate) election_timeout: Duration,
     /// Whether the service keeps all its groups in memory.
     pub(crate) in_memory: bool,
     /// Whether the service declares that it may lose what it has not synced.
     pub(crate) may_lose_state: bool,
-    /// Returns the number of the latest sync that a server has completed.
-    pub(crate) completed_sync: &'r dyn Fn(NodeId) -> u64,
+    /// Returns why a change on a server cannot be durable yet, or `None` if it may be.
+    pub(crate) lack: &'r dyn Fn(NodeId, Moment) -> Option<Loss>,
 }
 
 /// See the [module documentation](self).
@@ -95,6 +106,8 @@ pub(crate) struct Group {
     checks: (ElectionSafety, LogMatching, LeaderCompleteness, StateMachineSafety),
     /// Each committed entry, with the term of the first member that has committed it.
     committed: BTreeMap<LogIndex, (EntryId, Term)>,
+    /// The configuration at some applied indexes, and the first server that had it there.
+    configurations: BTreeMap<LogIndex, (Arc<ReportedMembers>, NodeId)>,
     /// Collects the conclusions from the fact that is being checked.
     conclusions: Conclusions,
     pub(crate) is_exempt: bool,
@@ -123,6 +136,14 @@ impl Group {
         self.members.iter_mut().filter(|member| member.server == server).for_each(|it| it.is_running = false);
     }
 
+    /// The process of this server ends otherwise than by a kill.
+    pub(crate) fn note_ending(&mut self, server: NodeId, ending: Ending) {
+        self.members
+            .iter_mut()
+            .filter(|member| member.server == server)
+            .for_each(|it| it.ending = it.ending.max(ending));
+    }
+
     /// This server's state is deleted or damaged, so its promises no longer bind it.
     pub(crate) fn excuse(&mut self, server: NodeId) {
         self.members.iter_mut().filter(|member| member.server == server).for_each(|it| it.is_deleted = true);
@@ -136,7 +157,8 @@ impl Group {
             *self = Self { highest_index: self.highest_index, ..Self::default() };
             known = None;
         }
-        let fresh = Member::new(reporter.server, id, *in_memory || reporter.in_memory, *term, vote);
+        let mut fresh = Member::new(reporter.server, id, *in_memory || reporter.in_memory, *term, vote);
+        fresh.configuration = Configuration::at_start(self.highest_index);
         let position = known.unwrap_or(self.members.len());
         if known.is_none() {
             self.members.push(fresh.clone());
@@ -158,7 +180,7 @@ impl Group {
             self.is_exempt |= has_lost && may_lose;
             member.has_past = before.has_past || before.is_deleted || before.in_memory;
             if !before.is_deleted && !before.in_memory {
-                self.conclusions.add(PROMISE_KEPT, member.inherit_promises(before, log));
+                self.conclusions.add(PROMISE_KEPT, member.inherit(before, log));
             }
         }
         let now = self.observation(position, Role::Follower, LogIndex(0));
@@ -172,6 +194,8 @@ impl Group {
 
     /// Applies a fact about a running member.
     fn follow(&mut self, fact: &RaftFact, position: usize, reporter: &Reporter<'_>) {
+        // This comes first, because the fact may end the time for which the member had its configuration.
+        self.compare_configuration(position, reporter);
         let Observation { role, commit, .. } = self.observed[position].observation.unwrap_or_default();
         let (member, log) = (&mut self.members[position], log::of(&mut self.observed[position]));
         match fact {
@@ -185,9 +209,40 @@ impl Group {
             RaftFact::Snapshot { index, term } if log.base.index < *index => {
                 self.install(EntryId { index: *index, term: *term }, position, reporter.moment);
             }
+            RaftFact::SnapshotBegun { index, term } => {
+                member.begun_snapshot = Some((EntryId { index: *index, term: *term }, reporter.moment));
+            }
+            RaftFact::Members(members) => member.configuration.change(members, commit, reporter.uptime),
             RaftFact::Promised { promise } => member.promise(promise, log),
             RaftFact::Arrived { from, promise } => self.receive(from, promise, reporter),
             _ => (),
+        }
+        let applied = self.observed[position].observation.unwrap_or_default().commit;
+        if commit < applied {
+            self.members[position].configuration.reach(applied, reporter.uptime);
+        }
+    }
+
+    fn compare_configuration(&mut self, position: usize, reporter: &Reporter<'_>) {
+        let margin = TIMEOUTS_TO_APPLY * reporter.election_timeout;
+        let server = reporter.server;
+        while let Some((index, own)) =
+            self.members[position].configuration.take_settled(reporter.uptime, margin)
+        {
+            let (other, first) =
+                self.configurations.entry(index).or_insert((Arc::clone(&own), server)).clone();
+            let finding = if self.is_exempt || own == other && first == server {
+                Finding::Trivial
+            } else if own == other {
+                Finding::Holds
+            } else {
+                let [own, other] = [own, other].map(|members| self.describe_members(&members));
+                let message = format!(
+                    "{server} has {own} after it has applied index {index}, but {first} had {other} there"
+                );
+                Finding::violated(message).with([first]).at([index])
+            };
+            self.conclusions.add(MEMBERS_AGREE, finding);
         }
     }
 
@@ -200,7 +255,7 @@ impl Group {
         let member = &mut self.members[position];
         self.is_exempt |=
             !log::append(log::of(&mut self.observed[position]), entry, member.server, &mut self.conclusions);
-        member.note_stored(entry.index, moment);
+        member.note_stored(entry.id(), moment);
         self.compare(&Fact::Wrote { kept: Some(LogIndex(entry.index.0 - 1)) }, position);
     }
 
@@ -233,7 +288,9 @@ impl Group {
             self.observe(position, role, commit.max(last.index));
         } else {
             self.remove(last.index, position);
-            self.members[position].note_stored(last.index, moment);
+            let member = &mut self.members[position];
+            let begun = member.begun_snapshot.filter(|(begun, _)| *begun == last);
+            member.note_stored(last, begun.map_or(moment, |(_, moment)| moment));
         }
         log::compact(log::of(&mut self.observed[position]), last);
         self.compare(&Fact::Wrote { kept: None }, position);
@@ -245,8 +302,7 @@ impl Group {
             self.conclusions.has_unknown_promise = true;
             return;
         };
-        let completed = (reporter.completed_sync)(sender.server);
-        sender.check_arrival(promise, reporter.server, completed, &mut self.conclusions);
+        sender.check_arrival(promise, reporter.server, reporter.lack, &mut self.conclusions);
     }
 
     fn observation(&mut self, position: usize, role: Role, commit: LogIndex) -> Observation {
@@ -305,6 +361,20 @@ impl Group {
         member.map_or_else(|| format!("{id:?}"), |member| member.server.to_string())
     }
 
+    /// Returns a text such as `voters (n1 n2), learners (n3)`.
+    pub(crate) fn describe_members(
+        &self,
+        ReportedMembers { voters, outgoing, learners }: &ReportedMembers,
+    ) -> String {
+        let mut parts = Vec::new();
+        for (role, ids) in [("voters", voters), ("outgoing voters", outgoing), ("learners", learners)] {
+            let mut names = Vec::from_iter(ids.iter().map(|id| self.name_of(id)));
+            names.sort();
+            parts.extend((!names.is_empty()).then(|| format!("{role} ({})", names.join(" "))));
+        }
+        if parts.is_empty() { "no members".to_owned() } else { parts.join(", ") }
+    }
+
     /// Describes each member in a line.
     pub(crate) fn state(&self) -> Vec<String> {
         let describe = |(member, observed): (&Member, &ObservedServer)| {
@@ -325,83 +395,4 @@ impl Group {
 }
 
 #[cfg(all(test, feature = "services"))]
-mod tests {
-    use wavetank_process::service::GroupFact;
-
-    use super::*;
-
-    /// Returns the rules or checks that these facts violate. Each line has a server's number, and a fact without its
-    /// braces. Every sync is instant.
-    fn violations(lines: &[&str]) -> Vec<&'static str> {
-        let mut group = Group::default();
-        let starts = (1..=3).map(|server| format!(r#"{server} "fact":"started","id":{server},"term":1"#));
-        let mut found = Vec::new();
-        for line in starts.chain(lines.iter().map(|line| (*line).to_owned())) {
-            let (server, fields) = line.split_once(' ').unwrap();
-            let reporter = Reporter {
-                server: NodeId::new(server.parse().unwrap()).unwrap(),
-                moment: Moment::default(),
-                in_memory: false,
-                may_lose_state: false,
-                completed_sync: &|_| 0,
-            };
-            let fact = GroupFact::parse(&format!("{{{fields}}}")).unwrap().fact;
-            let findings = group.check(&fact, &reporter).unwrap().findings.into_iter();
-            let violated = findings.filter(|(_, finding)| matches!(finding, Finding::Violated(_)));
-            found.extend(violated.map(|(property, _)| property.rule.unwrap_or(property.check)));
-        }
-        found
-    }
-
-    #[test]
-    fn only_a_leader_from_before_the_commit_may_overwrite_an_acknowledged_entry() {
-        let overwritten_in = |term: u64| {
-            violations(&[
-                r#"1 "fact":"appended","index":1,"term":1"#,
-                r#"2 "fact":"appended","index":1,"term":1"#,
-                r#"2 "fact":"promised","promise":{"term":1,"holds":1}"#,
-                r#"1 "fact":"arrived","from":2,"promise":{"term":1,"holds":1}"#,
-                r#"1 "fact":"state","term":3,"role":"leader""#,
-                r#"1 "fact":"committed","index":1"#,
-                &format!(r#"2 "fact":"state","term":{term},"role":"follower""#),
-                r#"2 "fact":"removed","from":1"#,
-            ])
-        };
-        assert!(overwritten_in(2).is_empty());
-        assert_eq!(overwritten_in(3), ["committed-kept"]);
-    }
-
-    #[test]
-    fn a_promise_below_a_snapshot_is_kept_by_the_entries_that_it_covers() {
-        let restarted_with = |entries: &str| {
-            violations(&[
-                r#"1 "fact":"appended","index":1,"term":1"#,
-                r#"1 "fact":"appended","index":2,"term":1"#,
-                r#"1 "fact":"snapshot","index":2,"term":1"#,
-                r#"1 "fact":"promised","promise":{"term":1,"holds":1}"#,
-                r#"2 "fact":"arrived","from":1,"promise":{"term":1,"holds":1}"#,
-                &format!(r#"1 "fact":"started","id":1,"term":1,"entries":[{entries}]"#),
-            ])
-        };
-        assert!(restarted_with(r#"{"index":1,"term":1},{"index":2,"term":1}"#).is_empty());
-        assert_eq!(restarted_with(""), ["promise-kept"]);
-    }
-
-    #[test]
-    fn a_gap_breaks_only_its_own_rule() {
-        let lines = [
-            r#"1 "fact":"appended","index":2,"term":1"#,
-            r#"2 "fact":"appended","index":1,"term":1"#,
-            r#"2 "fact":"appended","index":2,"term":2"#,
-            r#"2 "fact":"committed","index":2"#,
-            r#"1 "fact":"committed","index":2"#,
-        ];
-        assert_eq!(violations(&lines), ["log-contiguous"]);
-    }
-
-    #[test]
-    fn a_service_may_allow_exactly_the_rules_that_are_checked() {
-        let rules = Vec::from_iter(PROPERTIES.iter().filter_map(|property| property.rule));
-        assert_eq!(rules, wavetank_process::service::FACT_RULES);
-    }
-}
+mod tests;

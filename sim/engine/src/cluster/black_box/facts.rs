@@ -1,5 +1,7 @@
 //! Passes the facts of a service's Raft to the trace and to the checks of its [groups](Group).
 
+use std::time::Duration;
+
 use wavetank_process::{
     Service,
     counter::Caveat,
@@ -13,7 +15,7 @@ use crate::{
     checking::{
         checks::{
             About, Finding, ViolationDetails,
-            reported::{Group, Moment, Property, Reporter},
+            reported::{Ending, Group, Property, Reporter},
         },
         names,
     },
@@ -25,13 +27,23 @@ const UNNAMED_GROUPS: &str = "a process runs several Raft groups or restarts one
 const UNKNOWN_PROMISE: &str = "a promise arrived that its sender has not reported, so it was not checked. Report it \
     with the same values on both sides";
 
-pub(super) fn take(reported: &GroupFact, service: &Service, server: NodeId, world: &mut World) {
+pub(super) fn take(
+    reported: &GroupFact,
+    uptime: Duration,
+    service: &Service,
+    server: NodeId,
+    world: &mut World,
+) {
     let GroupFact { group: name, fact } = reported;
     world.statistics.count(service_branches::FACT_REPORTED);
-    if *fact == (RaftFact::UnnamedGroups {}) {
+    if let RaftFact::UnnamedGroups { is_optional } = *fact {
         world.service.facts.are_ambiguous = true;
         world.statistics.count(service_branches::GROUPS_UNNAMED);
-        findings::doubt(Caveat::new(UNNAMED_GROUPS), world);
+        if is_optional {
+            findings::warn(&Caveat::new(UNNAMED_GROUPS), world);
+        } else {
+            findings::doubt(Caveat::new(UNNAMED_GROUPS), world);
+        }
     }
     if world.service.facts.are_ambiguous {
         return;
@@ -55,12 +67,21 @@ pub(super) fn take(reported: &GroupFact, service: &Service, server: NodeId, worl
         group.is_exempt = true;
         group.excuse(server);
     } else {
-        check(fact, &name, &mut group, service, server, world);
+        check(reported, uptime, &mut group, service, server, world);
     }
     if group.is_exempt && !was_exempt && !world.is_over() {
         world.statistics.count(service_branches::GROUP_EXEMPT);
     }
     world.service.facts.groups.insert(name, group);
+}
+
+/// After such an ending, no later sync is needed for what the server's next process finds on its disk.
+pub(super) fn trust_disk(server: NodeId, ending: Ending, world: &mut World) {
+    let facts = &mut world.service.facts;
+    facts.groups.values_mut().for_each(|group| group.note_ending(server, ending));
+    if let Some(writes) = facts.writes_of(server) {
+        writes.forget_unsynced();
+    }
 }
 
 /// Without one of its facts, the checks could pass or accuse a Raft wrongly. So an invalid one ends the run.
@@ -70,23 +91,25 @@ pub(super) fn refuse(problem: &str, server: NodeId, world: &mut World) {
 }
 
 fn check(
-    fact: &RaftFact,
-    name: &str,
+    GroupFact { group: name, fact }: &GroupFact,
+    uptime: Duration,
     group: &mut Group,
     service: &Service,
     server: NodeId,
     world: &mut World,
 ) {
-    let syncs_of = |id| world.service.facts.syncs.get(&id).copied().unwrap_or_default();
+    let moment = world.service.facts.writes.entry(server).or_default().now(world.journal.shown_events());
     let deviations = &world.observed[server].semantics.deviations;
     let reporter = Reporter {
         server,
-        moment: Moment { next_sync: syncs_of(server).begun + 1, event: world.journal.shown_events() },
+        moment,
+        uptime,
+        election_timeout: Duration::from_nanos(service.election_timeout),
         in_memory: service.in_memory,
         may_lose_state: ["written-before-sent", "promise-kept"]
             .iter()
             .any(|rule| deviations.contains_key(*rule)),
-        completed_sync: &|id| syncs_of(id).completed,
+        lack: &|id, change| world.service.facts.writes.get(&id)?.lack(change),
     };
     let Some(conclusions) = group.check(fact, &reporter) else {
         return refuse(&format!("it comes before the fact `started` of the group {name:?}"), server, world);
@@ -116,9 +139,7 @@ fn violate(
     }
     let ViolationDetails { message, about } = details;
     let message = if name.is_empty() { message } else { format!("{message} (group {name:?})") };
-    // Names of groups and servers vary, so the signature has only the rule.
-    let about =
-        About { rule: property.rule.map(str::to_owned), symptom: None, state: group.state(), ..about };
+    let about = About { rule: property.rule.map(str::to_owned), state: group.state(), ..about };
     world.violate(property.check, message, about.servers([server]));
 }
 
@@ -142,11 +163,15 @@ fn words(GroupFact { group: name, fact }: &GroupFact, group: &Group) -> String {
         RaftFact::Snapshot { index, term } => {
             format!("has a snapshot up to {}", EntryId { index: *index, term: *term })
         }
+        RaftFact::SnapshotBegun { index, term } => {
+            format!("begins to store a snapshot up to {}", EntryId { index: *index, term: *term })
+        }
+        RaftFact::Members(members) => format!("has {}", group.describe_members(members)),
         RaftFact::Promised { promise } => format!("prepares a promise of {}", promised(promise)),
         RaftFact::Arrived { from, promise } => {
             format!("relies on {}'s promise of {}", group.name_of(from), promised(promise))
         }
-        RaftFact::Deleted {} | RaftFact::UnnamedGroups {} => "deletes its state".to_owned(),
+        RaftFact::Deleted {} | RaftFact::UnnamedGroups { .. } => "deletes its state".to_owned(),
     };
     if name.is_empty() { words } else { format!("[{name}] {words}") }
 }

@@ -10,10 +10,13 @@ use wavetank_process::{
 };
 
 use super::{budget, facts, findings, history, inspection, setup, statuses};
-use crate::cluster::{
-    black_box_state::CHECK_NOT_RUN,
-    server::{Activity, SimulatedServer, halves},
-    world::World,
+use crate::{
+    checking::checks::reported::Ending,
+    cluster::{
+        black_box_state::CHECK_NOT_RUN,
+        server::{Activity, SimulatedServer, halves},
+        world::World,
+    },
 };
 
 pub(super) fn observe(
@@ -38,6 +41,7 @@ pub(super) fn observe(
             if let Some(backdrop) = world.journal.backdrop() {
                 backdrop.is_black_box = true;
                 backdrop.warnings.extend(service.has(Function::Check).then(|| service.spell(CHECK_NOT_RUN)));
+                backdrop.warnings.extend(service.unchecked_rules().map(|gap| format!("not tested: {gap}")));
                 if !service.forbidden_logs.is_empty() {
                     backdrop.warnings.insert(service.spell(SILENT_LOG));
                 }
@@ -49,10 +53,12 @@ pub(super) fn observe(
             world.service.setup = world.service.setup.offered_to(server, world);
         }
         Activity::BeganFileOperation(operation) => record_file_operation(operation, server, world),
-        Activity::EndedSync { later } => {
-            let syncs = world.service.facts.syncs.entry(server.id()).or_default();
-            syncs.completed = syncs.completed.max(syncs.begun - later);
+        Activity::EndedSync { node, later } => {
+            if let Some(writes) = world.service.facts.writes_of(server.id()) {
+                writes.end_sync(node, later, &server.disk);
+            }
         }
+        Activity::FinishedFileOperations => facts::trust_disk(server.id(), Ending::Clean, world),
         Activity::Notified(notice) => take_notice(notice, service, server, world),
         Activity::Gets(input) => {
             if matches!(input, Input::Start) {
@@ -77,6 +83,9 @@ pub(super) fn observe(
         Activity::SwitchedOff { has_lost_power } => {
             world.service.history.positions.retain(|(caller, _), _| *caller != server.id());
             world.service.facts.groups.values_mut().for_each(|group| group.stop(server.id()));
+            if has_lost_power {
+                facts::trust_disk(server.id(), Ending::PowerLoss, world);
+            }
             world.service.outages.since.insert(server.id(), world.now());
             world.service.statuses.pasts.switched_off(server.id(), has_lost_power);
             world.service.setup = world.service.setup.failed_on(server.id(), world);
@@ -126,7 +135,7 @@ fn take_notice(notice: &Notice, service: &Service, server: &mut SimulatedServer,
     let has_disk_fault = world.service.is_damaged(id) || server.has_seen_disk_error();
     match notice {
         Notice::Clue(_) => (),
-        Notice::Raft(fact) => facts::take(fact, service, id, world),
+        Notice::Raft { fact, uptime } => facts::take(fact, *uptime, service, id, world),
         Notice::InvalidFact(problem) => facts::refuse(problem, id, world),
         Notice::Stack(hash) => server.file_history.note_call_stack(*hash),
         Notice::ForbiddenLine { .. } if has_disk_fault || world.service.had_disk_error.contains(&id) => {
@@ -183,8 +192,8 @@ fn record_file_operation(operation: &Operation, server: &mut SimulatedServer, wo
     server.file_history.note_operation(kind, &without_numbers(&path));
     world.service.places.entry(server.file_history.last_site()).or_default().visits += 1;
     world.service.work.file_operations += 1;
-    if operation.synced_node().is_some() {
-        world.service.facts.syncs.entry(server.id()).or_default().begun += 1;
+    if let Some(writes) = world.service.facts.writes_of(server.id()) {
+        writes.begin(operation, &server.disk);
     }
     if let Operation::File(_, FileOperation::Edit(Edit::Write(_, bytes))) = operation {
         world.service.work.written_bytes += bytes.len() as u64;

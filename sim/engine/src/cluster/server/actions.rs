@@ -168,6 +168,7 @@ impl SimulatedServer {
             self.disk.submit_blocking(world.now(), BLOCKING, operation, 0, &mut Choices::quiet());
             _ = self.disk.complete(BLOCKING);
         }
+        self.notify_view(Activity::FinishedFileOperations, world);
         if let Err(panic) = closed
             && !self.has_seen_disk_error()
         {

@@ -72,7 +72,7 @@ impl SimulatedServer {
         });
         self.check_interruption(world, &operation);
         self.notify_view(Activity::BeganFileOperation(&operation), world);
-        let blocks = operation.synced_node().is_none() || self.begins_blocking_sync();
+        let blocks = operation.synced_node().is_none_or(|node| self.begins_blocking_sync(node));
         let id = if blocks { BLOCKING } else { self.open_sync(world, &operation, trace_event.take()) };
         let due = self.disk.submit_blocking(world.now(), id, operation, self.id.number(), &mut world.choices);
         let waits_for = Some(self.expect_answer(world, id, due));

@@ -19,8 +19,8 @@ use crate::{
 pub(super) struct Syncs {
     begun: u64,
     in_flight: Vec<OpenSync>,
-    /// Whether the process waits for the last one.
-    is_blocking: bool,
+    /// The file or folder of the last one, if the process waits for it.
+    blocking: Option<u64>,
 }
 
 #[derive(Clone)]
@@ -29,6 +29,7 @@ struct OpenSync {
     id: RequestId,
     /// The id by which the process knows the sync.
     own_id: RequestId,
+    node: u64,
     began: Time,
     /// The position among the server's file operations, if the view records them.
     position: Option<usize>,
@@ -49,19 +50,19 @@ impl Syncs {
 
 impl SimulatedServer {
     /// Counts a sync, and returns whether the process waits for it.
-    pub(super) fn begins_blocking_sync(&mut self) -> bool {
+    pub(super) fn begins_blocking_sync(&mut self, node: u64) -> bool {
         self.running().syncs.begun += 1;
         let service = self.process().and_then(|process| process.as_service());
         let waits = service.is_some_and(|service| service.waits_for_sync(self.begun_syncs()));
         let is_blocking = waits || !self.disk.syncs_in_background;
-        self.running().syncs.is_blocking = is_blocking;
+        self.running().syncs.blocking = is_blocking.then_some(node);
         is_blocking
     }
 
     /// Notes that the operation has ended for which the process waits.
     pub(super) fn end_blocking_operation(&mut self, world: &mut World, is_ok: bool) {
-        if std::mem::take(&mut self.running().syncs.is_blocking) && is_ok {
-            self.notify_view(Activity::EndedSync { later: 0 }, world);
+        if let Some(node) = self.running().syncs.blocking.take().filter(|_| is_ok) {
+            self.notify_view(Activity::EndedSync { node, later: 0 }, world);
         }
     }
 
@@ -92,6 +93,7 @@ impl SimulatedServer {
         self.running().syncs.in_flight.push(OpenSync {
             id,
             own_id,
+            node: operation.synced_node().expect("only syncs run in the background"),
             began: world.now(),
             position,
             trace_event,
@@ -108,7 +110,8 @@ impl SimulatedServer {
         }
         self.free_closed_files();
         if is_ok {
-            self.notify_view(Activity::EndedSync { later: self.begun_syncs() - sync.own_id.0 }, world);
+            let later = self.begun_syncs() - sync.own_id.0;
+            self.notify_view(Activity::EndedSync { node: sync.node, later }, world);
         }
         Some(sync.own_id)
     }

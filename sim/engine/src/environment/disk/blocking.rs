@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use wavetank_process::{
     disk::{FileName, RequestId},
     fs::{
-        disk::{Edit, FileOperation, Image as _, Naming, Operation},
+        disk::{Edit, FileOperation, Image as _, Naming, Operation, Tree},
         simulated::disk::Files,
     },
 };
@@ -80,6 +80,23 @@ impl SectorDisk {
     /// words.
     pub(crate) fn describe_operation(&self, operation: &Operation) -> (&'static str, String, String) {
         operation.describe(&self.names)
+    }
+
+    pub(crate) fn names(&self) -> &Tree {
+        &self.names
+    }
+
+    /// The number of the last edit of this file, or 0.
+    pub(crate) fn last_edit(&self, file: u64) -> u64 {
+        self.files.get(&name_of(file)).map_or(0, |file| file.content.last())
+    }
+
+    /// Whether the edit with this number has been made, and no longer waits for a sync.
+    pub(crate) fn is_edit_durable(&self, file: u64, edit: u64) -> bool {
+        let Some(File { content, .. }) = self.files.get(&name_of(file)).map(Box::as_ref) else {
+            return false;
+        };
+        edit <= content.last() && content.unsynced().binary_search_by_key(&edit, |it| it.number).is_err()
     }
 
     /// Whether this operation removes something from the files.

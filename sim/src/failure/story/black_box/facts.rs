@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use wavetank_engine::{
-    checking::checks::{About, Violation},
+    checking::checks::{About, Violation, reported::MEMBERS_AGREE},
     cluster::event::{Event, What},
 };
 use wavetank_process::{Role, raft_core::NodeId, service::RaftFact};
@@ -20,7 +20,7 @@ pub(super) fn events(violation: &Violation, trace: &[Event]) -> Vec<usize> {
     let Some(What::Reported { reported: cause, .. }) = trace[..end].last().map(|event| &event.what) else {
         return Vec::new();
     };
-    let About { servers, terms, indexes, .. } = &violation.about;
+    let About { servers, terms, indexes, rule, .. } = &violation.about;
     let latest = |count, is_wanted: &dyn Fn(NodeId, &RaftFact) -> bool| {
         let is_shown = |position: &usize| match &trace[*position].what {
             What::Reported { server, reported, .. } => {
@@ -40,12 +40,13 @@ pub(super) fn events(violation: &Violation, trace: &[Event]) -> Vec<usize> {
     let states = latest(STATES, &|server, fact| match fact {
         RaftFact::State { role: Role::Leader, .. } => true,
         RaftFact::Started { .. } | RaftFact::State { .. } | RaftFact::Deleted {} => servers.contains(&server),
+        RaftFact::Members(_) => rule.as_deref() == MEMBERS_AGREE.rule && servers.contains(&server),
         _ => false,
     });
     let entries = latest(ENTRIES, &|server, fact| match fact {
         RaftFact::Appended(entry) => indexes.contains(&entry.index),
         RaftFact::Committed { index } => indexes.contains(index),
-        RaftFact::Removed { .. } | RaftFact::Snapshot { .. } => {
+        RaftFact::Removed { .. } | RaftFact::Snapshot { .. } | RaftFact::SnapshotBegun { .. } => {
             !indexes.is_empty() && servers.contains(&server)
         }
         _ => false,

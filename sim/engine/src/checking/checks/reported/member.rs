@@ -10,26 +10,75 @@ use wavetank_process::{
     service::ReportedPromise,
 };
 
-use super::{COMMITTED_KEPT, Conclusions, PROMISE_KEPT, Property, SYNCED, TERM_KEPT, VOTE_KEPT, log};
-use crate::checking::{audit::DurableState, checks::Finding};
+use super::{
+    COMMITTED_KEPT, Conclusions, PROMISE_KEPT, Property, SYNCED, TERM_KEPT, VOTE_KEPT,
+    breach::{self, Loss, Subject},
+    configuration::Configuration,
+    log,
+};
+use crate::checking::{
+    audit::DurableState,
+    checks::{About, Finding},
+};
 
-/// When a server has changed some state. The default stands for state that it has read from its disk.
+const RELIED_ON: &str = "is relied on";
+
+/// When a server has changed some state. The default stands for state that needs no further sync.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Moment {
-    /// The number of the server's next sync, which is the first that can make the change durable.
+    /// The number of the server's next write, which is the first that can store the change.
+    pub(crate) next_write: u64,
     pub(crate) next_sync: u64,
     pub(crate) event: u64,
+    /// Whether an earlier process has made the change.
+    pub(crate) is_recovered: bool,
+}
+
+/// How the process of a member ends. Of several endings before its next start, the highest counts.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Ending {
+    /// It is killed or exits, and leaves its unsynced writes in the page cache.
+    Kill,
+    /// Its remaining file operations are completed first.
+    Clean,
+    PowerLoss,
 }
 
 #[derive(Clone)]
 struct Promised {
+    subject: Subject,
     /// The latest change that the promise rests on.
     change: Moment,
     /// The last acknowledged entry that no later leader has overwritten.
     entry: EntryId,
     has_arrived: bool,
-    /// How the member has broken it.
-    breach: Option<(&'static Property, String)>,
+    breach: Option<Breach>,
+}
+
+/// How a member has broken a promise.
+#[derive(Clone)]
+struct Breach {
+    property: &'static Property,
+    kind: Option<String>,
+    symptom: Option<&'static str>,
+    /// What the member does, such as `withdraws that vote`.
+    words: String,
+}
+
+impl Breach {
+    fn new(property: &'static Property, subject: Subject, loss: Loss, words: String) -> Self {
+        Self { property, kind: Some(breach::kind(subject, loss)), symptom: None, words }
+    }
+
+    /// `usage` says how the promise has taken effect, such as `arrives at n2`.
+    fn finding(&self, server: NodeId, promise: &ReportedPromise, usage: &str) -> Finding {
+        let indexes = Some(promise.holds).filter(|index| LogIndex(0) < *index);
+        let message = format!("{server}'s {} {usage}, but {server} {}", describe(promise), self.words);
+        let kind = self.kind.as_deref().map(Box::from);
+        let symptom = self.symptom.map(Box::from);
+        let finding = Finding::violated(message).about(|about| About { kind, symptom, ..about });
+        finding.with([server]).in_terms([promise.term]).at(indexes)
+    }
 }
 
 #[derive(Clone)]
@@ -45,6 +94,12 @@ pub(super) struct Member {
     vote_changed: Moment,
     /// When it got each entry, and the last entry of each snapshot that it has received.
     stored: BTreeMap<LogIndex, Moment>,
+    /// When it first got each of these. After a restart, it may have an entry from before a removal.
+    first_stored: BTreeMap<EntryId, Moment>,
+    /// The last entry of a snapshot that it is writing, and when that began.
+    pub(super) begun_snapshot: Option<(EntryId, Moment)>,
+    pub(super) configuration: Configuration,
+    pub(super) ending: Ending,
     promises: BTreeMap<ReportedPromise, Promised>,
     /// Whether it has made promises that were forgotten on purpose.
     pub(super) has_past: bool,
@@ -59,24 +114,31 @@ fn describe(promise: &ReportedPromise) -> String {
     }
 }
 
-fn violated(server: NodeId, promise: &ReportedPromise, message: &str) -> Finding {
-    let indexes = Some(promise.holds).filter(|index| LogIndex(0) < *index);
-    let message = format!("{server}'s {} {message}", describe(promise));
-    Finding::violated(message).with([server]).in_terms([promise.term]).at(indexes)
+/// Says what a member has failed to do since a change in this event.
+fn missing_sync(loss: Loss, event: u64) -> String {
+    match loss {
+        Loss::OtherFileSynced => format!(
+            "has made no write durable since it made that change, in event {event}. Its syncs \
+             covered only other files, or earlier writes"
+        ),
+        Loss::RenameNotSynced => {
+            format!(
+                "has not synced the folder after it renamed the file with that change, from event {event}"
+            )
+        }
+        Loss::RecoveredNotSynced => format!(
+            "has only read that change from the page cache. An earlier process made it in event \
+             {event}, and no sync has made it durable. Sync the files after opening them"
+        ),
+        _ => format!("has not begun and completed any sync since it made that change, in event {event}"),
+    }
 }
 
 impl Promised {
     /// Returns a violation if the promise has arrived. Otherwise its arrival will be one.
-    fn break_by(
-        &mut self,
-        property: &'static Property,
-        how: String,
-        server: NodeId,
-        promise: &ReportedPromise,
-    ) -> Option<Finding> {
-        let finding =
-            self.has_arrived.then(|| violated(server, promise, &format!("is relied on, but {server} {how}")));
-        self.breach = Some((property, how));
+    fn break_by(&mut self, breach: Breach, server: NodeId, promise: &ReportedPromise) -> Option<Finding> {
+        let finding = self.has_arrived.then(|| breach.finding(server, promise, RELIED_ON));
+        self.breach = Some(breach);
         finding
     }
 }
@@ -94,6 +156,10 @@ impl Member {
             term_changed: Moment::default(),
             vote_changed: Moment::default(),
             stored: BTreeMap::new(),
+            first_stored: BTreeMap::new(),
+            begun_snapshot: None,
+            configuration: Configuration::default(),
+            ending: Ending::Kill,
             promises: BTreeMap::new(),
             has_past: false,
         }
@@ -109,28 +175,51 @@ impl Member {
     }
 
     /// Takes over the promises from before a restart, and checks that it has kept them.
-    pub(super) fn inherit_promises(&mut self, before: Self, log: &DurableState) -> Finding {
+    pub(super) fn inherit(&mut self, before: Self, log: &DurableState) -> Finding {
+        if before.ending == Ending::Kill {
+            self.inherit_changes(&before, log);
+        }
+        let symptom = if before.ending == Ending::PowerLoss { "after-power-loss" } else { "after-restart" };
         let mut promises = before.promises;
         let mut finding = Finding::Unconcerned;
         for (promise, promised) in promises.iter_mut().filter(|(_, promised)| promised.breach.is_none()) {
-            // Whatever it has read from its disk counts as durable.
-            promised.change = Moment::default();
-            let loss = if self.term < promise.term {
-                format!("restarts in {}", self.term)
+            promised.change = self.latest_change(promise, promised.entry.index);
+            let (lost, words) = if self.term < promise.term {
+                (Subject::Term, format!("restarts in {}", self.term))
             } else if self.forgets(promise.term, &promise.vote) {
-                "restarts without that vote".to_owned()
+                (Subject::Vote, "restarts without that vote".to_owned())
             } else if !log::has(log, promised.entry) {
-                format!("restarts without its entry {}. Its log ends at {}", promised.entry.index, log.last())
+                let index = promised.entry.index;
+                (
+                    promised.subject,
+                    format!("restarts without its entry {index}. Its log ends at {}", log.last()),
+                )
             } else {
                 if promised.has_arrived && finding == Finding::Unconcerned {
                     finding = Finding::Holds;
                 }
                 continue;
             };
-            finding = promised.break_by(PROMISE_KEPT, loss, self.server, promise).unwrap_or(finding);
+            let breach =
+                Breach { symptom: Some(symptom), ..Breach::new(PROMISE_KEPT, lost, Loss::Lost, words) };
+            finding = promised.break_by(breach, self.server, promise).unwrap_or(finding);
         }
         self.promises = promises;
         finding
+    }
+
+    /// What it has recovered after a kill may only be in the page cache, so it is no more durable than before.
+    fn inherit_changes(&mut self, before: &Self, log: &DurableState) {
+        let recovered = |moment: Moment| Moment { is_recovered: true, ..moment };
+        if self.term == before.term {
+            self.term_changed = recovered(before.term_changed);
+        }
+        if (self.term, &self.vote) == (before.term, &before.vote) {
+            self.vote_changed = recovered(before.vote_changed);
+        }
+        for (entry, moment) in before.first_stored.iter().filter(|(entry, _)| log.contains(**entry)) {
+            self.note_stored(*entry, recovered(*moment));
+        }
     }
 
     pub(super) fn change_state(
@@ -146,13 +235,17 @@ impl Member {
         } else if self.term < term {
             conclusions.add(TERM_KEPT, Finding::Holds);
         } else if self.vote != vote && !self.vote.is_empty() {
-            let how = if vote.is_empty() { "withdraws that vote" } else { "votes for another candidate" };
+            let (loss, words) = match vote {
+                "" => (Loss::Withdrawn, "withdraws that vote"),
+                _ => (Loss::Changed, "votes for another candidate"),
+            };
+            let breach = Breach::new(VOTE_KEPT, Subject::Vote, loss, words.to_owned());
             let votes = self
                 .promises
                 .iter_mut()
                 .filter(|(promise, _)| promise.term == term && promise.vote == self.vote);
             for (promise, promised) in votes {
-                let finding = promised.break_by(VOTE_KEPT, how.to_owned(), self.server, promise);
+                let finding = promised.break_by(breach.clone(), self.server, promise);
                 conclusions.add(VOTE_KEPT, finding.unwrap_or(Finding::Unconcerned));
             }
         }
@@ -165,8 +258,9 @@ impl Member {
         }
     }
 
-    pub(super) fn note_stored(&mut self, index: LogIndex, now: Moment) {
-        self.stored.insert(index, now);
+    pub(super) fn note_stored(&mut self, entry: EntryId, now: Moment) {
+        self.stored.insert(entry.index, now);
+        self.first_stored.entry(entry).or_insert(now);
     }
 
     /// Its log now ends with `last`.
@@ -179,20 +273,26 @@ impl Member {
 
     /// It removes a committed entry, which breaks the acknowledgements that cover it.
     pub(super) fn lose_committed(&mut self, entry: EntryId) -> Finding {
-        let how = format!("removes the committed entry {entry}");
+        let words = format!("removes the committed entry {entry}");
+        // This rule can only be broken in one way.
+        let breach = Breach { property: COMMITTED_KEPT, kind: None, symptom: None, words };
         let covering = self.promises.iter_mut().filter(|(_, promised)| entry.index <= promised.entry.index);
-        let findings = covering
-            .filter_map(|(promise, it)| it.break_by(COMMITTED_KEPT, how.clone(), self.server, promise));
+        let findings = covering.filter_map(|(promise, it)| it.break_by(breach.clone(), self.server, promise));
         findings.fold(Finding::Holds, |_, finding| finding.at([entry.index]))
     }
 
-    pub(super) fn promise(&mut self, promise: &ReportedPromise, log: &DurableState) {
+    /// Returns the latest change that a promise rests on, if it covers the entries up to `holds`.
+    fn latest_change(&self, promise: &ReportedPromise, holds: LogIndex) -> Moment {
         let is_current = promise.term == self.term;
         let changes = [
             is_current.then_some(self.term_changed),
             (is_current && !promise.vote.is_empty()).then_some(self.vote_changed),
-            self.stored.range(..=promise.holds).next_back().map(|(_, moment)| *moment),
+            self.stored.range(..=holds).next_back().map(|(_, moment)| *moment),
         ];
+        changes.into_iter().flatten().max().unwrap_or_default()
+    }
+
+    pub(super) fn promise(&mut self, promise: &ReportedPromise, log: &DurableState) {
         // The term of a compacted entry is not known.
         let entry = EntryId { index: promise.holds, term: log.term_at(promise.holds).unwrap_or_default() };
         let breach = if self.forgets(promise.term, &promise.vote) {
@@ -203,18 +303,20 @@ impl Member {
         let is_kept = |earlier: &Promised| earlier.breach.is_none() && earlier.entry.index == entry.index;
         // A repetition adds nothing, and must not hide that the first one has arrived.
         if !self.promises.get(promise).is_some_and(is_kept) {
-            let change = changes.into_iter().flatten().max().unwrap_or_default();
-            let breach = breach.map(|how| (SYNCED, how));
-            self.promises.insert(promise.clone(), Promised { change, entry, has_arrived: false, breach });
+            let subject = Subject::of(promise, log);
+            let change = self.latest_change(promise, promise.holds);
+            let breach = breach.map(|words| Breach::new(SYNCED, subject, Loss::NotReported, words));
+            self.promises
+                .insert(promise.clone(), Promised { subject, change, entry, has_arrived: false, breach });
         }
     }
 
-    /// Checks a promise that arrives when `completed` is the number of the member's latest sync.
+    /// Checks a promise that arrives now. `lack` returns why a change on a server cannot be durable.
     pub(super) fn check_arrival(
         &mut self,
         promise: &ReportedPromise,
         receiver: NodeId,
-        completed: u64,
+        lack: &dyn Fn(NodeId, Moment) -> Option<Loss>,
         conclusions: &mut Conclusions,
     ) {
         let Some(promised) = self.promises.get_mut(promise) else {
@@ -224,22 +326,19 @@ impl Member {
         if std::mem::replace(&mut promised.has_arrived, true) {
             return;
         }
-        let (server, event) = (self.server, promised.change.event);
-        let arrives =
-            if receiver == server { "is relied on".to_owned() } else { format!("arrives at {receiver}") };
+        let (server, change) = (self.server, promised.change);
+        let usage = if receiver == server { RELIED_ON.to_owned() } else { format!("arrives at {receiver}") };
         if !self.in_memory && !self.is_deleted {
-            let finding = if promised.change.next_sync <= completed {
-                Finding::Holds
-            } else {
-                let missing = format!(
-                    "{server} has not begun and completed any sync since it made that change, in event {event}"
-                );
-                violated(server, promise, &format!("{arrives}, but {missing}"))
+            let needs_sync = 0 < change.next_write;
+            let violated = |loss| {
+                Breach::new(SYNCED, promised.subject, loss, missing_sync(loss, change.event))
+                    .finding(server, promise, &usage)
             };
-            conclusions.add(SYNCED, finding);
+            let loss = needs_sync.then(|| lack(server, change)).flatten();
+            conclusions.add(SYNCED, loss.map_or(Finding::Holds, violated));
         }
-        if let Some((property, how)) = &promised.breach {
-            conclusions.add(property, violated(server, promise, &format!("{arrives}, but {server} {how}")));
+        if let Some(breach) = &promised.breach {
+            conclusions.add(breach.property, breach.finding(server, promise, &usage));
         } else if !promise.vote.is_empty() {
             conclusions.add(VOTE_KEPT, Finding::Holds);
         }
