@@ -1,6 +1,6 @@
 package facts
 
-// This file names the groups of the libraries that `wavetank go build -raft-facts` hooks into.
+// This file names the groups of the libraries that `wavetank go build` hooks into.
 
 var (
 	nameOfGroup func(config, store any) string
@@ -16,7 +16,8 @@ var (
 func NameGroups(name func(config, store any) string) { nameOfGroup = name }
 
 // OfLibrary is called by the hooks. It returns the group of a new member, and whether to report its facts.
-func OfLibrary(config, store any) (Group, bool) {
+// isOptional is true unless the user has asked for the hooks.
+func OfLibrary(config, store any, isOptional bool) (Group, bool) {
 	if !Enabled {
 		return "", false
 	}
@@ -26,7 +27,11 @@ func OfLibrary(config, store any) (Group, bool) {
 	}
 	unnamedMembers++
 	if unnamedMembers > 1 {
-		Group("").begin("unnamed_groups").send()
+		l := Group("").begin("unnamed_groups")
+		if isOptional {
+			l = append(l.key("is_optional"), "true"...)
+		}
+		l.send()
 	}
 	return "", unnamedMembers == 1
 }

@@ -7,6 +7,8 @@ import (
 	"reflect"
 	"runtime/coverage"
 	"slices"
+
+	"wavetank/internal/factsink"
 )
 
 // declare returns the fields of the service for the simulator, which checks most of them.
@@ -30,6 +32,9 @@ func declare(s *Service) map[string]any {
 	declaration["HasSetup"] = s.Setup != nil || s.SetupWithResult != nil
 	declaration["ElectionTimeout"] = s.electionTimeout()
 	declaration["CountedFunctions"] = coverage.WavetankFunctions()
+	if factsink.MissingHooks != "" {
+		declaration["MissingHooks"] = factsink.MissingHooks
+	}
 	return declaration
 }
 

@@ -1,6 +1,6 @@
 //go:build wavetank
 
-// On-etcd is a correct key-value service on etcd's raft. It tests the hooks of `wavetank go build -raft-facts`
+// On-etcd is a correct key-value service on etcd's raft. It tests the hooks of `wavetank go build`
 // with each way of using that library. See .ci/test_hooks.
 //
 // It builds against raft 3.7. The build tag raft35 selects 3.5, and raft36 suits a go.mod that requires 3.6.
@@ -11,6 +11,8 @@
 //	two-groups           divide the keys between two groups
 //	named                name the groups with facts.NameGroups
 //	sends-before-saving  a planted bug: send messages before the state that they promise is durable
+//	leader-never-syncs   a planted bug: a leader does not sync its own entries
+//	founders-differ      a planted bug: the first server also lists a learner
 package main
 
 import (

@@ -115,7 +115,7 @@ func (m *member) saveAndSend(r record, messages []message) {
 		}
 		messages = own
 	}
-	m.storage.save(r)
+	m.storage.save(r, has("leader-never-syncs") && m.isLeader.Load())
 	m.machine.restore(r.Snapshot)
 	m.send(messages...)
 }

@@ -35,7 +35,11 @@ func openStorage(path string) *storage {
 	for voter := range *founders {
 		voters = append(voters, voter+1)
 	}
-	s.remember(firstRecord(voters, []byte("{}")))
+	first := firstRecord(voters, []byte("{}"))
+	if has("founders-differ") && *id == 1 {
+		first.Snapshot.Metadata.ConfState.Learners = []uint64{*founders + 1}
+	}
+	s.remember(first)
 
 	intact := 0
 	for line := range bytes.Lines(must(io.ReadAll(s.file))) {
@@ -59,12 +63,14 @@ func openStorage(path string) *storage {
 
 func lineOf(text []byte) []byte { return fmt.Appendf(nil, "%08x %s\n", crc32.ChecksumIEEE(text), text) }
 
-func (s *storage) save(r record) {
+func (s *storage) save(r record, skipsSync bool) {
 	if isEmptyHardState(r.State) && lastIndexOf(r.Snapshot) == 0 && len(r.Entries) == 0 {
 		return
 	}
 	must(s.file.Write(lineOf(must(json.Marshal(r)))))
-	check(s.file.Sync())
+	if !skipsSync {
+		check(s.file.Sync())
+	}
 	s.remember(r)
 }
 

@@ -67,6 +67,7 @@ type listedPackage struct {
 	Standard                        bool
 	GoFiles, CgoFiles               []string
 	Module                          *listedModule
+	Error                           *struct{ Err string }
 }
 
 // A service's system calls are simulated with the numbers and structures of one platform.
@@ -116,10 +117,14 @@ func (b *builder) checkPackages(build *exec.Cmd) error {
 // listPackages returns the packages of a build with this value of CGO_ENABLED. It ignores errors,
 // which the build then reports.
 func listPackages(build *exec.Cmd, cgoEnabled string) []listedPackage {
+	return listWith(build, cgoEnabled, "-json=ImportPath,Dir,DefaultGODEBUG,Standard,GoFiles,CgoFiles,Module")
+}
+
+// listWith runs go list on all packages of a build, with these further flags.
+func listWith(build *exec.Cmd, cgoEnabled string, flags ...string) []listedPackage {
 	_, args, _ := cutFlag(build.Args[2:], "o")
 	args = slices.DeleteFunc(args, func(arg string) bool { return flagName(arg) == "json" })
-	fields := "-json=ImportPath,Dir,DefaultGODEBUG,Standard,GoFiles,CgoFiles,Module"
-	list := exec.Command(build.Path, append([]string{"list", "-e", "-deps", fields}, args...)...)
+	list := exec.Command(build.Path, slices.Concat([]string{"list", "-e", "-deps"}, flags, args)...)
 	list.Env = append(build.Environ(), "CGO_ENABLED="+cgoEnabled)
 	output, _ := list.Output()
 	var packages []listedPackage

@@ -1,6 +1,7 @@
 package main
 
-// The flag -raft-facts compiles a Raft library with hooks, without changing any of its files.
+// A service's Raft library is compiled with hooks, without changing any of its files. If they do not fit, the
+// service is built without them and declares why, unless the user has asked for them with -raft-facts.
 //
 // An overlay replaces the files of a library that is vendored or local. Go refuses that for its module cache.
 // Such a library is copied to wavetank's cache instead, and the overlay adds a `replace` to go.mod.
@@ -11,6 +12,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -20,7 +22,11 @@ import (
 	"wavetank/internal/hooks"
 )
 
-const factsFlag = "raft-facts"
+const (
+	factsFlag = "raft-facts"
+	// sinkPackage has the constant that says why the hooks are missing.
+	sinkPackage = "wavetank/internal/factsink"
+)
 
 // A listedModule has fields of `go list -json`.
 type listedModule struct {
@@ -48,23 +54,22 @@ func cutFactsFlag(args []string) (flag string, rest []string) {
 	return flag, rest
 }
 
-// chooseFacts adds the hooks to a command if the flag is on, and mentions the flag if it is missing.
+// chooseFacts adds the hooks to the build of a service, unless the flag turns them off. Other commands need the flag.
 func (b *builder) chooseFacts(command *exec.Cmd, flag, scratch string) error {
-	isOn := b.isOn([]string{flag}, factsFlag)
-	if !isOn && (flag != "" || command.Args[1] != "build") {
+	isRequired := b.isOn([]string{flag}, factsFlag)
+	if !isRequired && (flag != "" || command.Args[1] != "build") {
 		return nil
 	}
 	packages := listPackages(command, "0")
 	_, isService := findPackage(packages, servicePackage)
+	sink, _ := findPackage(packages, sinkPackage)
 	libraries := slices.DeleteFunc(packages, func(p listedPackage) bool { return hooks.Libraries[p.ImportPath] == nil })
+	isLoaded := isService && len(libraries) > 0 && libraries[0].Dir != ""
 	switch {
-	case !isOn && isService && len(libraries) > 0:
-		fmt.Fprintf(os.Stderr, "%s: note: this service uses %s. To check Raft's own rules too, add -%s. "+
-			"To hide this note, add -%[3]s=false.\n", name, libraries[0].ImportPath, factsFlag)
+	// If a package is missing, the build reports that.
+	case !isLoaded && !isRequired:
 		return nil
-	case !isOn:
-		return nil
-	case (!isService || len(libraries) == 0 || libraries[0].Dir == "") && !canLoad(command):
+	case !isLoaded && !canLoad(command):
 		return errors.New("cannot load the packages of this build")
 	case !isService:
 		return fmt.Errorf("-%s is for services, but this build does not import %s", factsFlag, servicePackage)
@@ -72,7 +77,33 @@ func (b *builder) chooseFacts(command *exec.Cmd, flag, scratch string) error {
 		return fmt.Errorf("-%s needs etcd's or HashiCorp's Raft library, but this build imports neither. "+
 			"For another Raft, report its facts with the package wavetank/facts", factsFlag)
 	}
-	return b.addHooks(command, libraries, scratch)
+	plain, err := readOverlay(*overlayPath(command))
+	if err != nil {
+		return err
+	}
+	misfit := b.addHooks(command, libraries, maps.Clone(plain), !isRequired, scratch)
+	if misfit == nil {
+		return nil
+	}
+	if isRequired {
+		return fmt.Errorf("-%s: %w", factsFlag, misfit)
+	}
+	// The lines after the first are the compiler's.
+	reason, _, _ := strings.Cut(misfit.Error(), "\n")
+	fmt.Fprintf(os.Stderr, "%s: note: Raft's own rules will not be checked, because %s. "+
+		"To hide this note, add -%s=false.\n", name, reason, factsFlag)
+	return declareMissingHooks(command, sink, reason, plain, scratch)
+}
+
+// declareMissingHooks gives the command its overlay without hooks, and makes the service declare the reason.
+func declareMissingHooks(command *exec.Cmd, sink listedPackage, reason string, overlay map[string]string, scratch string) error {
+	file := filepath.Join(scratch, "missing.go")
+	text := fmt.Appendf(nil, "package factsink\n\nconst MissingHooks = %q\n", reason)
+	if err := os.WriteFile(file, text, 0o666); err != nil {
+		return err
+	}
+	overlay[filepath.Join(sink.Dir, "missing.go")] = file
+	return writeOverlay(command, overlay, scratch)
 }
 
 // canLoad reports whether Go finds all packages of a build. Otherwise Go prints the reason.
@@ -83,20 +114,46 @@ func canLoad(build *exec.Cmd) bool {
 	return list.Run() == nil
 }
 
-func (b *builder) addHooks(command *exec.Cmd, libraries []listedPackage, scratch string) error {
-	listPath := &command.Args[slices.Index(command.Args, "-overlay")+1]
-	overlay, err := readOverlay(*listPath)
-	if err != nil {
-		return err
-	}
+// addHooks gives the command this overlay with the hooks. It returns why they do not fit, if they do not.
+func (b *builder) addHooks(command *exec.Cmd, libraries []listedPackage, overlay map[string]string, isOptional bool, scratch string) error {
 	for _, p := range libraries {
-		if err := b.hook(p, command.Args, overlay, scratch); err != nil {
-			return fmt.Errorf("-%s: %w", factsFlag, err)
+		files, err := hooks.Libraries[p.ImportPath].Files(p.ImportPath, p.Dir, isOptional)
+		if err == nil {
+			err = b.hook(p, files, command.Args, overlay, scratch)
+		}
+		if err == nil {
+			err = writeOverlay(command, overlay, scratch)
+		}
+		if err == nil {
+			err = compile(command, p)
+		}
+		if err != nil {
+			library := strings.TrimSpace(p.ImportPath + " " + p.Module.version())
+			return fmt.Errorf("the hooks do not fit %s: %w", library, err)
 		}
 	}
+	return nil
+}
+
+// compile checks that a hooked library compiles. The build then finds all packages in Go's cache.
+func compile(build *exec.Cmd, library listedPackage) error {
+	for _, p := range listWith(build, "0", "-export", "-json=ImportPath,Error") {
+		if p.ImportPath == library.ImportPath && p.Error != nil {
+			versions := hooks.Libraries[library.ImportPath].Versions
+			return fmt.Errorf("it does not compile with them. The supported versions are %s\n%s", versions, p.Error.Err)
+		}
+	}
+	return nil
+}
+
+func overlayPath(command *exec.Cmd) *string {
+	return &command.Args[slices.Index(command.Args, "-overlay")+1]
+}
+
+func writeOverlay(command *exec.Cmd, overlay map[string]string, scratch string) error {
 	list, _ := json.Marshal(map[string]any{"Replace": overlay})
-	*listPath = filepath.Join(scratch, "overlay.json")
-	return os.WriteFile(*listPath, list, 0o666)
+	*overlayPath(command) = filepath.Join(scratch, "overlay.json")
+	return os.WriteFile(*overlayPath(command), list, 0o666)
 }
 
 // readOverlay returns the replacements by the absolute paths of the replaced files.
@@ -114,17 +171,8 @@ func readOverlay(path string) (map[string]string, error) {
 	return overlay, err
 }
 
-// hook adds to the overlay what one library needs.
-func (b *builder) hook(p listedPackage, args []string, overlay map[string]string, scratch string) error {
-	library := hooks.Libraries[p.ImportPath]
-	if version := p.Module.version(); version != "" && !library.Supports(version) {
-		return fmt.Errorf("%s %s is not supported. Require one of the versions %s, or build without this flag",
-			p.ImportPath, version, strings.Join(library.Versions, ", "))
-	}
-	files, err := library.Files(p.ImportPath, p.Dir)
-	if err != nil {
-		return err
-	}
+// hook adds to the overlay what gives one library these files.
+func (b *builder) hook(p listedPackage, files map[string]string, args []string, overlay map[string]string, scratch string) error {
 	if below, err := filepath.Rel(b.GOMODCACHE, p.Dir); err == nil && filepath.IsLocal(below) {
 		folder, err := b.copyWith(p, files)
 		if err != nil {
@@ -134,7 +182,7 @@ func (b *builder) hook(p listedPackage, args []string, overlay map[string]string
 	}
 	if b.isCovered(args) {
 		return fmt.Errorf("with -cover, Go would compile the original files in %s. "+
-			"Remove one of the two flags, or use the library from the module cache, as with -mod=mod", p.Dir)
+			"Build without it, or use the library from the module cache, as with -mod=mod", p.Dir)
 	}
 	folder, err := os.MkdirTemp(scratch, "hooked")
 	for name, text := range files {

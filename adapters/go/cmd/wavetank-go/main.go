@@ -15,7 +15,8 @@ var name = cmp.Or(os.Getenv("WAVETANK_GO_NAME"), "wavetank-go")
 
 var usage = strings.ReplaceAll(`usage:
   NAME build [arguments of go build]   build an adapter or a service
-  NAME build -raft-facts [arguments]   also check Raft's rules in a service on etcd's or HashiCorp's library
+  NAME build -raft-facts=false [...]   do not check Raft's rules in a service on etcd's or HashiCorp's library
+  NAME build -raft-facts [...]         fail if those rules cannot be checked
   NAME lab [-o FILE] FOLDER            build a solution to the MIT 6.5840 Raft lab
   NAME test|vet [arguments]            run go test or go vet with wavetank's overlay
   NAME path                            print the path of the wavetank module

@@ -10,7 +10,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 )
 
@@ -25,8 +24,8 @@ const addedFile = "wavetank_facts.go"
 
 // A Library is a Raft library that can be hooked.
 type Library struct {
-	// Versions lists the supported minor versions.
-	Versions []string
+	// Versions names the versions whose source the hooks were compared with. Any other is accepted if they fit.
+	Versions string
 	edits    []edit
 	// file returns the added file, given the import path and the text of raft.go.
 	file func(importPath, source string) string
@@ -37,6 +36,8 @@ type edit struct {
 	file, pattern, replacement string
 	// isOptional is true if some supported versions lack this place.
 	isOptional bool
+	// unless is a text in the file of the versions that do not need this edit.
+	unless string
 }
 
 // atStart inserts a statement at the start of a method.
@@ -44,14 +45,22 @@ func atStart(file, method, statement string) edit {
 	return edit{file: file, pattern: `(?m)^func \(\w+ \*(?:raft|raftLog|Raft)\) ` + method + `.*\{$`, replacement: "$0 " + statement + ";"}
 }
 
+// ownMessages is in the versions of etcd's library in which a member sends its own promises to itself.
+const ownMessages = "msgsAfterAppend"
+
 var etcd = &Library{
-	Versions: []string{"v3.5", "v3.6", "v3.7"},
+	Versions: "3.5 to 3.7",
 	edits: []edit{
-		{file: "log.go", pattern: `(?m)^type raftLog struct \{$`, replacement: "$0 facts *factReporter;"},
+		{file: "log.go", pattern: `(?m)^type raftLog struct \{$`, replacement: "$0 facts *factReporter; members factMembers;"},
 		{file: "raft.go", pattern: `(?m)^(func newRaft\(.*\)) \*raft \{$`,
 			replacement: "$1 (started *raft) { defer func() { startFacts(started, c) }();"},
 		atStart("raft.go", `Step\(`, "r.raftLog.facts.receiving(m); defer r.raftLog.facts.reportState()"),
 		atStart("raft.go", `send\(`, "r.raftLog.facts.sending(m)"),
+		{file: "raft.go", pattern: `(?m)^\tcs := r\.(?:prs|trk)\.ConfState\(\)$`, replacement: "$0; r.raftLog.noteMembers(cs)"},
+		// This only checks that the leader counts its entries as the next hook assumes.
+		{file: "raft.go", pattern: `(?m)^\tr\.prs\.Progress\[r\.id\]\.MaybeUpdate\(li\)$`, replacement: "$0", unless: ownMessages},
+		{file: "raft.go", pattern: `(?m)^func \(r \*raft\) advance\(rd Ready\) \{$`,
+			replacement: "$0 r.raftLog.facts.advancing(rd.Entries);", unless: ownMessages},
 		atStart("log.go", `append\(`, "l.facts.appending(ents)"),
 		atStart("log.go", `restore\(`, "l.facts.restoring(s)"),
 		atStart("log.go", `appliedTo\(`, "l.facts.applied(i)"),
@@ -62,18 +71,20 @@ var etcd = &Library{
 		if !strings.Contains(source, "m.GetType()") {
 			text = regexp.MustCompile(`\.Get(\w+)\(\)`).ReplaceAllString(strings.ReplaceAll(text, "*pb.", "pb."), ".$1")
 		}
-		return text + fmt.Sprintf("\nconst sendsOwnVote = %t\n", strings.Contains(source, "msgsAfterAppend"))
+		return text + fmt.Sprintf("\nconst sendsOwnVote = %t\n", strings.Contains(source, ownMessages))
 	},
 }
 
 var hashicorp = &Library{
-	Versions: []string{"v1.3", "v1.4", "v1.5", "v1.6", "v1.7", "v1.8"},
+	Versions: "1.3 to 1.8",
 	edits: []edit{
 		{file: "api.go", pattern: `(?m)^type Raft struct \{$`, replacement: "$0 facts *factReporter;"},
 		{file: "api.go", pattern: `trans\.SetHeartbeatHandler\(r\.`, replacement: "r.facts = startFacts(r, conf); $0"},
 		{file: "raft.go", pattern: `r\.setCurrentTerm\(1\)`, replacement: "r.facts.bootstrapped(); $0"},
 		{file: "raft.go", pattern: `(r\.stable\.SetUint64\(keyCurrentTerm), (\w+)\)`,
 			replacement: "r.facts.termStored($2, $1, r.facts.entering($2)))"},
+		{file: "raft.go", pattern: `(r\.stable\.SetUint64\(keyLastVoteTerm), (\w+)\)`,
+			replacement: "$1, r.facts.storingVoteTerm($2, candidate))"},
 		{file: "raft.go", pattern: `(r\.stable\.Set\(keyLastVoteCand), (\w+)\)`,
 			replacement: "r.facts.voteStored(term, $2, $1, r.facts.voting(term, $2)))"},
 		{file: "raft.go", pattern: `(r\.logs\.StoreLogs)\((\w+)\)`, replacement: "r.facts.stored($2, $1(r.facts.storing($2)))"},
@@ -82,7 +93,10 @@ var hashicorp = &Library{
 		{file: "snapshot.go", pattern: snapshotCall, replacement: reportedSnapshot},
 		{file: "snapshot.go", pattern: `(?m)^func \(r \*Raft\) removeOldLogs\(.*\{$`, replacement: "$0 r.facts.emptying();", isOptional: true},
 		atStart("raft.go", `setState\(`, "r.facts.becoming(state)"),
-		atStart("raft.go", `processLogs\(`, "r.facts.applying(index)"),
+		atStart("raft.go", `processLogs\(`, "r.facts.applying(index, &r.configurations)"),
+		{file: "raft.go", pattern: `sink, err := r\.snapshots\.Create\(version, req\.`, replacement: "r.facts.receiving(req); $0"},
+		{file: "raft.go", pattern: `r\.setLatestConfiguration\(reqConfiguration,`, replacement: "r.facts.installed(req, reqConfiguration); $0"},
+		{file: "raft.go", pattern: `rpc\.Respond\(resp, rpcErr\)`, replacement: "r.facts.responding(rpc.Command, resp); $0"},
 	},
 	file: func(_, _ string) string { return hashicorpFile },
 }
@@ -98,13 +112,9 @@ var Libraries = map[string]*Library{
 	"github.com/hashicorp/raft":   hashicorp,
 }
 
-// Supports reports whether the hooks are known to be right for a version such as v1.7.3.
-func (l *Library) Supports(version string) bool {
-	return slices.ContainsFunc(l.Versions, func(minor string) bool { return strings.HasPrefix(version, minor+".") })
-}
-
-// Files returns the changed files of the library in this folder, and the added one, by their names.
-func (l *Library) Files(importPath, folder string) (map[string]string, error) {
+// Files returns the changed files of the library in this folder, and the added one, by their names. It fails if
+// the source lacks a place for a hook. isOptional is true unless the user has asked for the hooks.
+func (l *Library) Files(importPath, folder string, isOptional bool) (map[string]string, error) {
 	texts := map[string]string{}
 	for _, e := range l.edits {
 		if _, ok := texts[e.file]; !ok {
@@ -114,12 +124,15 @@ func (l *Library) Files(importPath, folder string) (map[string]string, error) {
 			}
 			texts[e.file] = strings.ReplaceAll(string(data), "\r\n", "\n")
 		}
+		if e.unless != "" && strings.Contains(texts[e.file], e.unless) {
+			continue
+		}
 		pattern := regexp.MustCompile(e.pattern)
 		if !e.isOptional && !pattern.MatchString(texts[e.file]) {
-			return nil, fmt.Errorf("%s differs from the supported versions: no line matches %s", filepath.Join(folder, e.file), e.pattern)
+			return nil, fmt.Errorf("its %s differs from the supported versions, %s", e.file, l.Versions)
 		}
 		texts[e.file] = pattern.ReplaceAllString(texts[e.file], e.replacement)
 	}
-	texts[addedFile] = l.file(importPath, texts["raft.go"])
+	texts[addedFile] = l.file(importPath, texts["raft.go"]) + fmt.Sprintf("\nconst factsAreOptional = %t\n", isOptional)
 	return texts, nil
 }

@@ -11,17 +11,6 @@ import (
 	"testing"
 )
 
-func TestSupports(t *testing.T) {
-	for version, want := range map[string]bool{
-		"v1.3.0": true, "v1.8.12": true, "v1.7.4-0.20250101000000-0123456789ab": true,
-		"v1.1.2": false, "v1.9.0": false, "v1.30.0": false, "v3.5.0": false, "": false,
-	} {
-		if got := hashicorp.Supports(version); got != want {
-			t.Errorf("%q: got %t, want %t", version, got, want)
-		}
-	}
-}
-
 // outline has only the declarations that the hooks for etcd's library look for.
 var outline = map[string]string{
 	"log.go": `package raft
@@ -39,6 +28,14 @@ func newRaft() *raft {
 func (r *raft) Step() {
 }
 func (r *raft) send() {
+}
+func (r *raft) switchToConfig() {
+	cs := r.prs.ConfState()
+}
+func (r *raft) appendEntry() {
+	r.prs.Progress[r.id].MaybeUpdate(li)
+}
+func (r *raft) advance(rd Ready) {
 }`,
 }
 
@@ -50,7 +47,7 @@ func hookOutline(t *testing.T, old, new string) (map[string]string, error) {
 			t.Fatal(err)
 		}
 	}
-	return etcd.Files("example.test/raft", folder)
+	return etcd.Files("example.test/raft", folder, false)
 }
 
 func TestHooksKeepLineNumbers(t *testing.T) {
@@ -79,5 +76,22 @@ func TestALibraryWithOtherLinesIsRefused(t *testing.T) {
 	_, err := hookOutline(t, "send", "transmit")
 	if err == nil || !strings.Contains(err.Error(), "raft.go differs from the supported versions") {
 		t.Errorf("got the error %v", err)
+	}
+}
+
+func TestALeaderMustPromiseItsEntriesInAKnownWay(t *testing.T) {
+	const count = "r.prs.Progress[r.id].MaybeUpdate(li)"
+	for _, test := range []struct {
+		name, line      string
+		fits, atAdvance bool
+	}{
+		{"it counts them directly", count, true, true},
+		{"it sends itself a message", "_ = r." + ownMessages, true, false},
+		{"it does something else", "r.count(li)", false, false},
+	} {
+		files, err := hookOutline(t, count, test.line)
+		if atAdvance := strings.Contains(files["raft.go"], "advancing"); (err == nil) != test.fits || atAdvance != test.atAdvance {
+			t.Errorf("%s: got the error %v, and a hook at Advance: %t", test.name, err, atAdvance)
+		}
 	}
 }
