@@ -9,24 +9,26 @@ use crate::tested::Tested;
 impl Harness {
     /// Whether the implementation has no membership changes.
     pub(super) fn has_fixed_members(&self) -> bool {
-        *self.has_fixed_members.get_or_init(|| {
-            let declared = self.tested.program.declaration();
-            // Other integrations say whether they have changes.
-            let is_undeclared = matches!(declared.integration, Integration::Adapter | Integration::Server);
-            let has_changes = if declared.members_change {
-                self.tested.has(Feature::MembershipChanges)
-            } else {
-                Some(false)
-            };
-            // Spare servers would add false accusations to the bug that has stopped the trial.
-            if has_changes.is_none() && is_undeclared {
-                let name = self.tested.name();
-                self.announce(&format!(
-                    "not tested in {name}: membership changes, since a trial without faults has failed"
-                ));
-            }
-            !has_changes.unwrap_or(!is_undeclared)
-        })
+        *self
+            .has_fixed_members
+            .get_or_init(|| self.tested.lacks(Feature::MembershipChanges) || self.fails_every_trial())
+    }
+
+    /// Whether the implementation is too broken to show its features. If it has no membership changes, spare servers
+    /// would add false accusations to its bug.
+    fn fails_every_trial(&self) -> bool {
+        // Other integrations say whether they have changes.
+        let integration = self.tested.program.declaration().integration;
+        let is_undeclared = matches!(integration, Integration::Adapter | Integration::Server);
+        // This trial asks for no change, so a Raft that only fails at a change still gets them.
+        let fails = is_undeclared && self.tested.has(Feature::PreVotes).is_none();
+        if fails {
+            let name = self.tested.name();
+            self.announce(&format!(
+                "not tested in {name}: membership changes, since a trial without faults has failed"
+            ));
+        }
+        fails
     }
 
     /// The implementation with the faults of its random runs. These have no membership changes if it refuses them,

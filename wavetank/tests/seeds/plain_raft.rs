@@ -97,6 +97,12 @@ fn a_raft_that_never_commits_fails_in_clusters_of_voters_only() {
 }
 
 #[test]
+fn a_raft_that_fails_the_trial_at_its_change_still_gets_changes() {
+    let failure = harness(Design::Joint, Some(Bug::PanicsAtChange)).seeds(0..30).try_run().unwrap_err();
+    assert!(failure.to_string().contains("no change was expected"), "{failure}");
+}
+
+#[test]
 fn a_trace_shows_commands_in_words_and_names_that_steps_accept() {
     let harness = harness(Design::Joint, None);
     let trace = harness.play(r#"elect(server: n1), settle, put(key: "x", value: "1"), settle"#).messages();

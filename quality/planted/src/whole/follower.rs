@@ -35,12 +35,12 @@ impl Server {
         let is_stale = term < self.state.term;
         match body {
             Body::Vote { .. } | Body::Append { .. } | Body::Install { .. } if is_stale => {
-                self.send(from, Body::Empty)
+                self.send(from, Body::Empty);
             }
             _ if is_stale => (),
             Body::Vote { last, .. } => self.on_vote_request(from, last, outputs),
             Body::VoteReply { is_granted: true } if self.role == Role::Candidate => {
-                self.count_vote(from, outputs)
+                self.count_vote(from, outputs);
             }
             Body::Append { prev, entries, commit, stamp } => {
                 self.hear(from, outputs);

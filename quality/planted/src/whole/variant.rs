@@ -43,6 +43,8 @@ pub enum Bug {
     UnmarkedVotes,
     /// A leader never commits.
     NeverCommits,
+    /// A leader panics at every membership change.
+    PanicsAtChange,
 }
 
 /// A design, with or without a bug.
@@ -56,7 +58,7 @@ pub struct Variant {
 
 const DESIGNS: [Design; 5] = [Design::Joint, Design::Labelled, Design::Late, Design::Paper, Design::OnCommit];
 
-const BUGS: [Bug; 12] = [
+const BUGS: [Bug; 13] = [
     Bug::VoteNotSaved,
     Bug::ReplacedEntryNotSaved,
     Bug::KeepsEntriesAfterConflict,
@@ -69,6 +71,7 @@ const BUGS: [Bug; 12] = [
     Bug::ReadsUnconfirmed,
     Bug::UnmarkedVotes,
     Bug::NeverCommits,
+    Bug::PanicsAtChange,
 ];
 
 impl Variant {
