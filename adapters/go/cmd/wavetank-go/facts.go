@@ -174,6 +174,10 @@ func readOverlay(path string) (map[string]string, error) {
 // hook adds to the overlay what gives one library these files.
 func (b *builder) hook(p listedPackage, files map[string]string, args []string, overlay map[string]string, scratch string) error {
 	if below, err := filepath.Rel(b.GOMODCACHE, p.Dir); err == nil && filepath.IsLocal(below) {
+		// The copy takes the place of the whole module.
+		if p.ImportPath != p.Module.Path {
+			return fmt.Errorf("it is a part of the module %s, which can only be hooked in a vendor folder", p.Module.Path)
+		}
 		folder, err := b.copyWith(p, files)
 		if err != nil {
 			return err

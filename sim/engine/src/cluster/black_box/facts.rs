@@ -14,7 +14,7 @@ use super::{budget, findings};
 use crate::{
     checking::{
         checks::{
-            About, Finding, ViolationDetails,
+            About, Finding, ObservedServer, ViolationDetails,
             reported::{Ending, Group, Property, Reporter},
         },
         names,
@@ -114,7 +114,10 @@ fn check(
     let Some(conclusions) = group.check(fact, &reporter) else {
         return refuse(&format!("it comes before the fact `started` of the group {name:?}"), server, world);
     };
-    if conclusions.has_unknown_promise && !group.is_exempt {
+    // The sender may be a server that reports no facts, such as the other version of an upgrade.
+    let is_silent =
+        |other: &ObservedServer| 0 < other.inputs && !world.service.facts.writes.contains_key(&other.id);
+    if conclusions.has_unknown_promise && !group.is_exempt && !world.observed.iter().any(is_silent) {
         findings::doubt(Caveat::new(UNKNOWN_PROMISE), world);
     }
     for (property, finding) in conclusions.findings {

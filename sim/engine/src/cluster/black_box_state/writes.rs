@@ -32,6 +32,7 @@ pub(in crate::cluster) struct Writes {
 #[derive(Clone)]
 struct WrittenFile {
     first_write: u64,
+    has_durable_write: bool,
     unsynced: Vec<UnsyncedWrite>,
 }
 
@@ -75,8 +76,11 @@ impl Writes {
     fn begin_write(&mut self, file: u64, disk: &SectorDisk) {
         self.begun_writes += 1;
         let write = self.begun_writes;
-        let written =
-            self.files.entry(file).or_insert(WrittenFile { first_write: write, unsynced: Vec::new() });
+        let written = self.files.entry(file).or_insert(WrittenFile {
+            first_write: write,
+            has_durable_write: false,
+            unsynced: Vec::new(),
+        });
         written.unsynced.push(UnsyncedWrite { write, edit: disk.last_edit(file) + 1 });
     }
 
@@ -102,7 +106,9 @@ impl Writes {
         self.completed_sync = self.completed_sync.max(self.begun_syncs.saturating_sub(later));
         if let Some(file) = self.files.get_mut(&node) {
             let synced = file.unsynced.extract_if(.., |it| disk.is_edit_durable(node, it.edit));
-            self.durable.extend(synced.last().map(|it| (it.write, node)));
+            let last = synced.last();
+            file.has_durable_write |= last.is_some();
+            self.durable.extend(last.map(|it| (it.write, node)));
         }
         // The sync of a file may make names durable too.
         for name in self.unsynced_names.extract_if(.., |name| disk.names().is_change_durable(name.change)) {
@@ -121,7 +127,9 @@ impl Writes {
 
     /// Returns why a change at this moment cannot be durable, or `None` if it may be.
     pub(in crate::cluster) fn lack(&self, change: Moment) -> Option<Loss> {
-        let files = || self.durable.range(change.next_write..).map(|(_, file)| *file);
+        // An empty file may be a marker. But a file that was synced before its first write has stored nothing.
+        let has_stored = |file: &u64| self.files.get(file).is_none_or(|file| file.has_durable_write);
+        let files = || self.durable.range(change.next_write..).map(|(_, file)| *file).filter(has_stored);
         if files().any(|file| !self.awaits_rename(file, change)) {
             None
         } else if change.is_recovered {

@@ -134,3 +134,11 @@ fn a_rename_may_commit_what_was_written_before_the_change() {
     assert_eq!(bench.rename("other", "snapshot").lack(), Some(Loss::NotSynced));
     assert_eq!(bench.sync_folder().lack(), None);
 }
+
+#[test]
+fn a_new_file_that_is_synced_before_it_is_written_stores_nothing() {
+    let mut bench = Bench::new();
+    bench.create("state").apply("state", SYNC).write("state").sync_folder();
+    assert!(bench.lack().is_some());
+    assert!(bench.apply("state", SYNC).lack().is_none());
+}
