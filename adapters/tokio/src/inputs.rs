@@ -51,7 +51,7 @@ impl<A: Application> Parts<A> {
                     _ = reply.set(result);
                 }
             }
-            Input::Start | Input::Disk { .. } | Input::Timer => (),
+            Input::Start | Input::Typed { .. } | Input::Disk { .. } | Input::Timer => (),
         }
     }
 
