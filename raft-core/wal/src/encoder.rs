@@ -104,11 +104,11 @@ impl Encoder {
             "{durable_before} bytes are durable, but the file has only {}",
             self.end
         );
-        record.entries.as_ref().map_or(Ok(()), LogSlice::check_order)?;
         let last = self.state.last_after(record)?;
         if last.index < record.commit {
             return Err(EncodeError::CommitBeyondLog { commit: record.commit, last });
         }
+        record.entries.as_ref().map_or(Ok(()), LogSlice::check_order)?;
         let encoded = frame::encode(record, &self.changes, self.chain, self.next_number, durable_before)
             .map_err(|len| EncodeError::TooLarge { len })?;
         self.state.apply(record)?;
