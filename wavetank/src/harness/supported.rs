@@ -1,7 +1,10 @@
 //! Leaves membership changes out of the runs of an implementation that has none.
 
 use wavetank_process::Integration;
-use wavetank_sim::random::{swarm::Amount, trial::Feature};
+use wavetank_sim::{
+    cluster::implementation::Capability,
+    random::{swarm::Amount, trial::Feature},
+};
 
 use super::Harness;
 use crate::tested::Tested;
@@ -20,8 +23,9 @@ impl Harness {
         // Other integrations say whether they have changes.
         let integration = self.tested.program.declaration().integration;
         let is_undeclared = matches!(integration, Integration::Adapter | Integration::Server);
+        let has_trials = self.tested.program.offers(Capability::VisibleState);
         // This trial asks for no change, so a Raft that only fails at a change still gets them.
-        let fails = is_undeclared && self.tested.has(Feature::PreVotes).is_none();
+        let fails = is_undeclared && has_trials && self.tested.has(Feature::PreVotes).is_none();
         if fails {
             let name = self.tested.name();
             self.announce(&format!(

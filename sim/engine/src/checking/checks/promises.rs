@@ -163,6 +163,7 @@ mod tests {
             .of_kind("entries")
             .at([LogIndex(2)])
             .breaks("written-before-sent")
+            .with_remedy(cluster(3)[0].remedy_for_early_message())
         );
         assert!(matches!(sent(&acknowledgement, (2, None, &[1, 3])), Finding::Violated(_)));
         assert_eq!(
