@@ -38,6 +38,7 @@ const OTHERS: &[(&str, &str)] = &[
         names::ADAPTER,
         "an adapter shows all that its Raft does. A violation usually indicates a bug in the adapter.",
     ),
+    (names::MEMBERSHIP, "the servers of a service agree on their members (dissertation, §4)."),
     (names::IMPOSSIBLE_MESSAGE, "no server sends a message that a correct server could not send."),
     (
         names::PANIC,

@@ -43,6 +43,8 @@ pub const OPERATOR_MISTAKE: &str = "OperatorMistake";
 // A service's own check returns an error, or does not work itself.
 pub const HISTORY: &str = "History";
 pub const BROKEN_CHECK: &str = "BrokenCheck";
+// The facts of a service show different members.
+pub const MEMBERSHIP: &str = "Membership";
 // An assertion in a service fails.
 pub const ASSERTION: &str = "Assertion";
 // A scenario expects something that does not hold.

@@ -429,7 +429,7 @@ pub const RULES: [Rule; 50] = [
     fails("log-contiguous", names::MONOTONIC, "The log of a service has no gap after its snapshot."),
     fails(
         "members-agree",
-        names::STATE_MACHINE_SAFETY,
+        names::MEMBERSHIP,
         "The servers of a service have the same configuration at the same applied index.",
     ),
     fails("promise-kept", names::PROMISES, "A service still has what it has promised when it restarts.")

@@ -46,7 +46,7 @@ fn founders_need_the_same_members_in_any_order() {
     play(&raft(""), &steps).passes();
     let report = play(&raft("lists-a-stranger"), &steps);
     let parts = [r#"voters ("stranger" n1 n2 n3)"#, "applied index 1"];
-    assert_eq!(report.violates("StateMachineSafety", &parts).about()["rule"], "members-agree");
+    assert_eq!(report.violates("Membership", &parts).about()["rule"], "members-agree");
     play(&raft("lists-a-stranger allows=members-agree"), &steps).passes();
 }
 

@@ -66,7 +66,7 @@ properties! {
     VOTE_KEPT: MONOTONIC, Some("vote-kept"), "facts_votes", "votes are kept", "no promised vote arrived";
     COMMITTED_KEPT: MONOTONIC, Some("committed-kept"), "facts_removals", "committed entries are kept", "no entry was removed";
     CONTIGUOUS: MONOTONIC, Some("log-contiguous"), "facts_appends", "logs without gaps", "no entry was appended";
-    MEMBERS_AGREE: STATE_MACHINE_SAFETY, Some("members-agree"), "facts_members", "equal configurations", "no two servers reported their members for one index";
+    MEMBERS_AGREE: MEMBERSHIP, Some("members-agree"), "facts_members", "equal configurations", "no two servers reported their members for one index";
 }
 
 /// What the checks have concluded from one fact.
