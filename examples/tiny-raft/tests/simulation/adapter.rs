@@ -41,7 +41,9 @@ impl Raft for TinyRaft {
             (self.disk.term, self.disk.vote) = (term, vote);
             self.disk.log.splice(kept as usize.., entries);
         }
-        messages.into_iter().for_each(|message| context.send(message.to, message));
+        for message in messages {
+            context.send(message.to, message);
+        }
         is_accepted
     }
 
