@@ -31,6 +31,7 @@ impl Signature {
             symptom: None,
             error: None,
             context: None,
+            after: Vec::new(),
             version: None,
             ..stable
         };
@@ -62,7 +63,8 @@ impl StableSignature {
     /// Returns `true` if an entry with this signature, of any version, applies to this violation.
     pub fn matches(&self, violation: &Violation) -> bool {
         let seen = Self::of(violation);
-        self.covers(&seen) || self.version.is_none() && earlier::matches(self, violation, seen)
+        self.covers(&seen)
+            || self.version.is_none() && self.after.is_empty() && earlier::matches(self, violation, seen)
     }
 }
 

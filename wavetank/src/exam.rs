@@ -7,6 +7,7 @@
 
 pub(crate) mod catalogue;
 mod grading;
+mod earlier_checks;
 mod blame;
 mod table;
 mod ending;

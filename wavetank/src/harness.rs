@@ -680,7 +680,7 @@ impl Harness {
         kept: Option<&Path>,
         is_shown: bool,
     ) -> Result<(Report, Summary), Failure> {
-        let tested = &self.supported();
+        let tested = &self.open_gate()?.to_replay(&self.supported(), seed);
         let options = tested.options(seed);
         let breakpoint = is_shown.then(Breakpoint::from_environment).transpose()?;
         let report = tested.run(seed, Keep { trace: true, ..Keep::default() });

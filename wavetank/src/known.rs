@@ -4,9 +4,9 @@
 //! holds that file while one command or test runs. It decides which violations are known, counts them
 //! for the summary, and updates the file if the user accepts the results (`accept.rs`).
 //!
-//! A known failure ends its own run, but is not shrunk, explained or counted as a failure. Two rules
-//! keep it from hiding everything else (`conclusion.rs`): the runs must get as far as a successful
-//! operation, and the failure must not become far more frequent (`rate.rs`).
+//! A known failure is not shrunk, explained or counted as a failure. If its rule could be allowed, a random run goes
+//! on after it (`continued.rs`). Two rules keep the others from hiding everything else (`conclusion.rs`): the runs must
+//! get as far as a successful operation, and no failure may become far more frequent (`rate.rs`).
 //!
 //! What a signature excuses depends on where the violation occurs:
 //!
@@ -25,16 +25,21 @@ mod file;
 mod seen;
 mod accept;
 mod conclusion;
+mod continued;
 
 use std::{
-    env,
+    env, mem,
     path::Path,
     sync::{Mutex, MutexGuard, PoisonError},
 };
 
 use wavetank_sim::{
     checking::{checks::Violation, names},
-    random::{explore::Summary, run::Verdict, swarm::FaultModel},
+    random::{
+        explore::{Outcome, Summary},
+        run::Verdict,
+        swarm::FaultModel,
+    },
     signature::StableSignature,
 };
 
@@ -42,6 +47,7 @@ use crate::files::mistake::Mistake;
 #[cfg(feature = "cli")]
 pub(crate) use conclusion::KnownFailure;
 pub(crate) use conclusion::{Conclusion, Objection};
+pub(crate) use continued::WholeRun;
 use file::KnownFile;
 pub use file::rewrite_known_failures;
 use needs::RunWithout;
@@ -148,31 +154,40 @@ impl Gate {
         self.seen().has_whole_exam = true;
     }
 
-    /// Moves the known failures of these runs from `failed` to `known`, and counts them. Call this once for
-    /// each run.
+    /// Counts the known failures of these runs, and removes them from `failed`. A run that has ended with one counts
+    /// as `known`, and a run that went on by its later outcome. Call this once for each run.
     pub(crate) fn set_aside(&self, summary: &mut Summary) {
         self.seen().runs += summary.runs();
-        let unserved = |summary: &Summary| {
-            summary.failed.iter().filter(|outcome| summary.failed_unserved.contains(&outcome.seed)).count()
-                as u64
-        };
-        let known_or_new = unserved(summary);
-        let all = summary.failed.len();
-        summary.failed.retain(|outcome| {
-            outcome
-                .verdict
-                .violation()
-                .is_none_or(|violation| !self.admits(violation, Source::Seed(outcome.seed)))
-        });
-        summary.known += (all - summary.failed.len()) as u64;
-        let mut seen = self.seen();
-        seen.unserved += known_or_new - unserved(summary);
-        seen.inconclusive += summary.inconclusive.len() as u64;
-        for outcome in &summary.failed {
-            if let Verdict::Fail(violation) = &outcome.verdict {
-                seen.new_failures.insert(StableSignature::of(violation));
+        for first in mem::take(&mut summary.failed) {
+            let seed = first.seed;
+            let outcomes = Vec::from_iter(
+                [first].into_iter().chain(summary.continued.remove(&seed).unwrap_or_default()),
+            );
+            let is_known = |outcome: &Outcome| {
+                outcome
+                    .verdict
+                    .violation()
+                    .is_some_and(|violation| self.admits(violation, Source::Seed(seed)))
+            };
+            let known = outcomes.iter().take_while(|outcome| is_known(outcome)).count();
+            let mut seen = self.seen();
+            seen.continued += u64::from(0 < known && 1 < outcomes.len());
+            let Some(outcome) = outcomes.get(known).cloned() else {
+                summary.known += 1;
+                seen.note_end(&outcomes[known - 1], summary.failed_unserved.contains(&seed));
+                continue;
+            };
+            match &outcome.verdict {
+                Verdict::Pass => summary.passed += 1,
+                Verdict::Inconclusive(_) => summary.inconclusive.push(outcome),
+                Verdict::Fail(violation) => {
+                    seen.new_failures.insert(StableSignature::of(violation));
+                    summary.failed.push(outcome);
+                }
             }
         }
+        summary.inconclusive.sort_by_key(|outcome| outcome.seed);
+        self.seen().inconclusive += summary.inconclusive.len() as u64;
     }
 
     /// Updates the file if the results are accepted. Returns the summary.
@@ -215,7 +230,8 @@ impl Gate {
         let injected =
             names.filter(|name| summary.faults.get(name).is_some_and(|it| 0 < it.fired)).collect::<Vec<_>>();
         for (signature, occurrences) in &seen.failures {
-            if needs::is_frequent(occurrences.seeds, seen.runs) {
+            // Without its known failures, a run would not get as far as a later one.
+            if signature.after.is_empty() && needs::is_frequent(occurrences.ended, seen.runs) {
                 announce(&format!(
                     "looking for the fault that a frequent failure needs: {}",
                     signature.check

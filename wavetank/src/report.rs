@@ -145,11 +145,30 @@ fn cause(violation: &Violation, trace: &[Event]) -> Vec<Line> {
         message(violation),
         limit,
         invariant.unwrap_or_default(),
+        earlier_violations(violation),
         stall(violation, trace),
         waits(violation, trace),
         known_bugs(trace),
     ]
     .concat()
+}
+
+/// The words that name the known failures before a violation, if there are any.
+pub(crate) fn after_known(violation: &Violation) -> String {
+    match &violation.about.after[..] {
+        [] => String::new(),
+        rules => format!(" after a known failure of {}", rules.join(" and ")),
+    }
+}
+
+fn earlier_violations(violation: &Violation) -> Vec<Line> {
+    match &violation.about.after[..] {
+        [] => Vec::new(),
+        rules => paragraph(&format!(
+            "note: this run was allowed to break {}, and did so before. This may be a consequence",
+            rules.join(" and ")
+        )),
+    }
 }
 
 pub(crate) fn invariant(violation: &Violation, trace: &[Event]) -> Option<String> {
@@ -249,9 +268,7 @@ fn rule(violation: &Violation, trace: &[Event]) -> Vec<Line> {
         let named = violation.about.rule.iter().flat_map(|rule| paragraph(&named_rule(rule)));
         return named.chain(paragraph(&format!("check the adapter: {remedy}"))).collect();
     }
-    // The signature of a wrong refusal has no rule, so that is its detail.
-    let name = violation.about.rule.as_deref().or(violation.about.detail.as_deref());
-    let Some(rule) = name.and_then(|rule| invariants::find(rule).ok()) else { return Vec::new() };
+    let Some(rule) = violation.rule() else { return Vec::new() };
     let named = named_rule(rule.name);
     let can_declare = |backdrop: &&Backdrop| backdrop.vocabulary.declarations != DeclarationSyntax::None;
     let Some(backdrop) = Event::backdrop(trace).filter(can_declare) else { return paragraph(&named) };

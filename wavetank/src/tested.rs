@@ -10,7 +10,7 @@ use wavetank_sim::{
         client::{MakeRecorder, Workload, recorder},
     },
     random::{
-        run::{self, Report},
+        run::{self, Report, Verdict},
         swarm::{FaultModel, RunOptions},
         trial::Feature,
     },
@@ -27,6 +27,8 @@ pub(crate) struct Tested {
     pub(crate) has_strict_disks: bool,
     /// Whether the user supplies the commands, and the `state` by which replicas are compared.
     pub(crate) is_application: bool,
+    /// The rules of the known failures after which a run goes on.
+    pub(crate) passed_rules: Vec<String>,
 }
 
 impl Tested {
@@ -38,6 +40,7 @@ impl Tested {
             model: FaultModel::default(),
             has_strict_disks: false,
             is_application: false,
+            passed_rules: Vec::new(),
         }
     }
 
@@ -49,6 +52,16 @@ impl Tested {
     /// The same implementation, whose random runs do not have these faults.
     pub(crate) fn without(&self, faults: &[String]) -> Self {
         Self { model: self.model.clone().without(faults), ..self.clone() }
+    }
+
+    /// The same implementation, whose runs go on where they break these rules.
+    pub(crate) fn passing(&self, rules: &[String]) -> Self {
+        Self { passed_rules: rules.to_vec(), ..self.clone() }
+    }
+
+    /// The same implementation, with which the seed of this verdict gives the same run again.
+    pub(crate) fn as_in(&self, verdict: &Verdict) -> Self {
+        self.passing(verdict.violation().map_or(&[], |violation| &violation.about.after))
     }
 
     pub(crate) fn name(&self) -> &str {
@@ -64,6 +77,7 @@ impl Tested {
         let choices = &mut Choices::new(Random::new(seed));
         let mut options = RunOptions::choose_from(&self.model, &*self.program, choices);
         options.cluster.disk.strict = self.has_strict_disks.then(Default::default);
+        options.cluster.allow.clone_from(&self.passed_rules);
         options
     }
 

@@ -26,7 +26,6 @@ impl Default for ProgramDeclaration {
         common.is_program = true;
         common.integration = Integration::Program;
         common.shares_subprocess = true;
-        common.is_asked_only_as_leader = true;
         let mut declaration =
             Self { common, supports: Vec::new(), own_snapshots: false, servers_per_process: None };
         declaration.common.untold_settings = declaration.untold_settings();
@@ -62,7 +61,7 @@ pub(crate) enum Extra {
     Incarnation,
     /// A read that a client repeats has the same number as before.
     RepeatedRead,
-    /// Operator requests arrive in every role.
+    /// This has no effect, since every program gets requests in every role.
     AnyRole,
     /// `ProgramInput::Applied`: applying may lag behind committing.
     ApplyLater,
@@ -155,11 +154,8 @@ impl ProgramDeclaration {
         let chosen = reader.read::<ChosenSemantics>("semantics");
         declaration.common.has_chosen_configuration =
             chosen.is_some_and(|semantics| semantics.configuration.is_some());
-        // A program need not step down when it is removed.
-        declaration.common.semantics.removed_leader_stays = true;
         declaration.common.untold_settings = declaration.untold_settings();
         declaration.common.is_preemptible = declaration.supports(Extra::Preempt);
-        declaration.common.is_asked_only_as_leader = !declaration.supports(Extra::AnyRole);
         // The module for Go lists this input for every library, even for one without snapshots.
         let is_own_claim = declaration.common.vocabulary.declarations == DeclarationSyntax::Json;
         declaration.common.claims_snapshots =

@@ -41,13 +41,13 @@ fn fails(name: &str, subject: &Subject, question: &str, scratch: &Scratch) -> Re
         .ok_or_else(|| format!("{name} failed to start"))?
         .pop();
     match &failed {
-        Some(failed) if failed.is_blamed => println!("{name}: found by {}", failed.check),
+        Some(failed) if failed.is_decisive => println!("{name}: found by {}", failed.check),
         Some(failed) => {
             println!("{name}: FAILED: {} fired during the setup of {question}", failed.check);
         }
         None => println!("{name}: FAILED: {question} did not detect the bug"),
     }
-    Ok(failed.is_some_and(|failed| failed.is_blamed))
+    Ok(failed.is_some_and(|failed| failed.is_decisive))
 }
 
 /// For each of these bugs that has no question, writes a draft of one from its shortest run.

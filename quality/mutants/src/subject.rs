@@ -28,6 +28,7 @@ struct Line {
     /// Only the summary has this.
     questions: Option<serde::de::IgnoredAny>,
     result: Option<String>,
+    decisive: Option<bool>,
     seed: Option<u64>,
     violation: Option<Violation>,
 }
@@ -44,6 +45,8 @@ pub(crate) struct Failed {
     pub(crate) check: String,
     /// Whether the exam blames the rule of the question, and not another bug.
     pub(crate) is_blamed: bool,
+    /// Whether the question came to its decisive steps.
+    pub(crate) is_decisive: bool,
 }
 
 impl Subject {
@@ -68,10 +71,11 @@ impl Subject {
             }
             let Some(question) = line.question else { return Ok(None) };
             let is_blamed = line.result.as_deref() == Some("FAILED");
+            let is_decisive = line.decisive == Some(true);
             let is_endless = line.result.as_deref() == Some("endless");
             let check = line.violation.map(|violation| violation.check);
             let check = check.or_else(|| is_endless.then(|| "an endless exchange".to_owned()));
-            failed.extend(check.map(|check| Failed { question, check, is_blamed }));
+            failed.extend(check.map(|check| Failed { question, check, is_blamed, is_decisive }));
         }
         Ok(Some(failed))
     }

@@ -52,9 +52,6 @@ pub struct Declaration {
     pub shares_subprocess: bool,
     /// Whether the implementation's threads can be preempted between critical sections.
     pub is_preemptible: bool,
-    /// Whether transfers and membership changes only reach the implementation while it is the leader.
-    /// In other roles, the simulator refuses them on its behalf.
-    pub is_asked_only_as_leader: bool,
     /// Whether the implementation has said that it takes a snapshot on request, so that it must not refuse all.
     pub claims_snapshots: bool,
     /// The cluster settings of a scenario that are not passed to the implementation. They are
@@ -107,7 +104,6 @@ impl Default for Declaration {
             is_plain_raft: false,
             shares_subprocess: false,
             is_preemptible: false,
-            is_asked_only_as_leader: false,
             claims_snapshots: false,
             untold_settings: Vec::new(),
             has_chosen_configuration: false,
@@ -184,7 +180,6 @@ impl Declaration {
             is_plain_raft: _,
             shares_subprocess: _,
             is_preemptible: _,
-            is_asked_only_as_leader: _,
             claims_snapshots: _,
             untold_settings: _,
             has_chosen_configuration: _,

@@ -37,7 +37,7 @@ pub struct Semantics {
     pub links: Links,
     /// Specifies what happens to a server after it is removed from the cluster.
     pub removed_server: RemovedServer,
-    /// Whether a leader that has been removed from the cluster remains leader until an operator
+    /// Whether a leader that has been removed or demoted remains leader until an operator
     /// restarts it. If so, random runs perform this restart.
     pub removed_leader_stays: bool,
     /// Whether the implementation follows all of these rules, as etcd does. If declared, the

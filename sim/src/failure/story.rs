@@ -199,6 +199,9 @@ fn explaining(
         let known = chosen.entry(place).or_insert(distance);
         *known = distance.min(*known);
     }
+    for place in topic::of_other_requests(violation, trace) {
+        chosen.remove(&place);
+    }
     chosen
 }
 

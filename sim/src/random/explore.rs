@@ -50,6 +50,11 @@ pub struct Outcome {
 }
 
 impl Outcome {
+    /// Returns the outcome of this seed's run.
+    pub fn of(seed: u64, report: &Report) -> Self {
+        Self { seed, verdict: report.verdict.clone(), hash: report.hash, events: report.events }
+    }
+
     /// Returns the name of the check that found a violation, if any.
     pub fn check(&self) -> Option<&str> {
         self.verdict.violation().map(|violation| violation.check.as_str())
@@ -96,6 +101,10 @@ pub struct Summary {
     pub passed: u64,
     /// The failed runs, ordered by seed.
     pub failed: Vec<Outcome>,
+    /// For each failed run that went on because its failure was known: its later outcomes, in order. They only count
+    /// once the failure before them is set aside, since a merge may have other known failures.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub continued: BTreeMap<u64, Vec<Outcome>>,
     /// The seeds of the runs that have failed before their first successful operation.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub failed_unserved: BTreeSet<u64>,
@@ -129,6 +138,9 @@ pub struct Summary {
     /// The number of membership changes that took effect.
     #[serde(skip_serializing_if = "is_zero")]
     pub changes: u64,
+    /// The number of those in runs in which no server has reported its members.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub unreported_changes: u64,
     /// The number of times each coverage point was reached, and the sums of the runs' counters.
     pub branches: Branches,
     /// How often each kind of input has reached a Raft in each state.
@@ -360,6 +372,7 @@ impl Summary {
         self.passed += later.passed;
         self.known += later.known;
         self.failed.append(&mut later.failed);
+        self.continued.extend(later.continued);
         self.inconclusive.append(&mut later.inconclusive);
         self.over_budget.extend(later.over_budget);
         self.has_state_changed |= later.has_state_changed;
@@ -367,6 +380,7 @@ impl Summary {
         self.events += later.events;
         self.virtual_nanoseconds += later.virtual_nanoseconds;
         self.changes += later.changes;
+        self.unreported_changes += later.unreported_changes;
         merge(&mut self.client_errors, later.client_errors, Warned::append);
         self.passed_branches.append(later.passed_branches);
         totals::add_checks(&mut self.passed_checks, later.passed_checks);
@@ -385,7 +399,18 @@ impl Summary {
 
     /// Adds a single run to the summary.
     pub fn add(&mut self, seed: u64, report: Report) {
-        let run = Self::of(seed, report);
+        self.add_continued(seed, Vec::new(), report);
+    }
+
+    /// Adds a run that went on after these `earlier` failures.
+    pub fn add_continued(&mut self, seed: u64, mut earlier: Vec<Outcome>, report: Report) {
+        let last = (!earlier.is_empty()).then(|| Outcome::of(seed, &report));
+        let mut run = Self::of(seed, report);
+        if let Some(last) = last {
+            (run.passed, run.inconclusive, run.failed) = (0, Vec::new(), vec![earlier.remove(0)]);
+            earlier.push(last);
+            run.continued.insert(seed, earlier);
+        }
         self.note_first_seeds(seed, &run);
         self.append(run);
     }
@@ -432,6 +457,7 @@ impl Summary {
             allowed: report.allowed,
             warnings: tally.warnings.all().iter().map(of_rule).collect(),
             changes: tally.changes,
+            unreported_changes: if tally.has_reported_members { 0 } else { tally.changes },
             over_budget: is_over_budget.then_some(seed).into_iter().collect(),
             has_state_changed: tally.has_state_changed,
             richness: vec![richness],

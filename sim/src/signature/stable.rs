@@ -72,6 +72,10 @@ pub struct StableSignature {
     /// stands for any further items.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub context: Option<Vec<String>>,
+    /// The rules of the known failures that came earlier in the run. An entry with these only covers runs that have
+    /// broken them too, since its failure may be a mere consequence.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub after: Vec<String>,
     /// The rules that have produced the texts. A signature without texts has none, nor has an entry of an earlier release.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<u64>,
@@ -94,6 +98,7 @@ impl StableSignature {
             message: None,
             error: None,
             context: None,
+            after: about.after.clone(),
             version: None,
         };
         let (words, error) = own_words(violation);
@@ -142,7 +147,8 @@ impl StableSignature {
             false => self.message.clone(),
         };
         let is_of_same_kind = (&self.check, &self.rule, &self.kind) == (&seen.check, &seen.rule, &seen.kind);
-        is_of_same_kind && has_place && message == seen.message
+        let has_causes = self.after.iter().all(|rule| seen.after.contains(rule));
+        is_of_same_kind && has_causes && has_place && message == seen.message
     }
 
     /// Returns `true` if an earlier version has written this entry, and describes such a failure differently.
@@ -180,6 +186,7 @@ impl StableSignature {
             symptom: updated(&self.symptom, &seen.symptom),
             error: updated(&self.error, &seen.error),
             context,
+            after: self.after.clone(),
             ..seen.clone()
         }
     }
@@ -199,7 +206,7 @@ impl StableSignature {
 
 impl std::fmt::Display for StableSignature {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let Self { check, rule, kind, at, message, caller, symptom, error, context, .. } = self;
+        let Self { check, rule, kind, at, message, caller, symptom, error, context, after, .. } = self;
         f.write_str(check)?;
         rule.iter()
             .chain(kind)
@@ -210,7 +217,11 @@ impl std::fmt::Display for StableSignature {
         caller.iter().try_for_each(|caller| write!(f, " from {caller}"))?;
         let error = error.as_ref().filter(|error| !["", ANY].contains(&error.as_str()));
         error.or(message.as_ref()).iter().try_for_each(|words| write!(f, " \"{words}\""))?;
-        context.iter().filter(|it| !it.is_empty()).try_for_each(|items| write!(f, " [{}]", items.join("; ")))
+        context
+            .iter()
+            .filter(|it| !it.is_empty())
+            .try_for_each(|items| write!(f, " [{}]", items.join("; ")))?;
+        if after.is_empty() { Ok(()) } else { write!(f, " after {}", after.join(", ")) }
     }
 }
 

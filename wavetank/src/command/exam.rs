@@ -316,6 +316,7 @@ fn json_line(answer: &Answer, result: &str, program: &dyn Implementation) -> Obj
         .with("chapter", question.chapter)
         .with("rule", question.rule())
         .with("result", result)
+        .with_any("decisive", answer.violation().map(|_| answer.was_decisive))
         .with("seen", question.scenario.seen())
         .with_verdict(&answer.verdict())
         .with_any("known", answer.is_known().then_some(true))

@@ -129,9 +129,10 @@ impl Section {
 }
 
 /// Returns the name of the violated check, with the failure mode if the check has several.
-pub(super) fn name_of(Violation { check, about, .. }: &Violation) -> String {
+pub(super) fn name_of(violation @ Violation { check, about, .. }: &Violation) -> String {
     let way = about.rule.as_deref().or(about.kind.as_deref()).or(about.symptom.as_deref());
     way.map_or_else(|| check.clone(), |way| report::in_one_line(&format!("{check} ({way})")))
+        + &report::after_known(violation)
 }
 
 impl Failure {

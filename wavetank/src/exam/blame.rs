@@ -1,6 +1,7 @@
 //! Decides which failed question to explain.
 //!
-//! One bug fails many questions. Some fail while they are still setting up; these are *stopped*. A bug
+//! One bug fails many questions. Only the simplest one whose own rule is broken has *failed*. The others are
+//! *stopped*: they were still setting up, another check has ended them, or they fail just like the simplest. A bug
 //! that stops many questions comes first, because it hides their results. Next come violations of
 //! safety, and then the rest. Among equals, the question whose own rule is broken comes first, and a
 //! simple question comes before one that builds on it.
@@ -8,15 +9,22 @@
 //! A question that is known to fail, and now fails in another way, comes after all others. Its old bug
 //! may still be the cause.
 
-use std::{cmp::Reverse, collections::BTreeMap};
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+};
 
 use wavetank_sim::{
     checking::{checks::Violation, names},
+    failure::story::Stall,
     script::Step,
     signature::Signature,
 };
 
-use super::grading::{Answer, is_same_failure};
+use super::{
+    earlier_checks,
+    grading::{Answer, is_same_failure},
+};
 
 /// Puts together what has failed in the same way. The order stays, within groups and of their first members.
 pub(crate) fn grouped<'v, T>(failed: impl IntoIterator<Item = (&'v Violation, T)>) -> Vec<Vec<T>> {
@@ -64,27 +72,15 @@ impl Directness {
 pub(super) struct Failure<'a> {
     pub(super) answer: &'a Answer,
     pub(super) violation: &'a Violation,
-    /// Whether it has failed by the bug that it asks for. Otherwise another bug has stopped it.
+    /// Whether its own rule was broken. Otherwise another bug has stopped it.
     pub(super) is_own: bool,
-}
-
-impl Failure<'_> {
-    /// Whether the rule of the question is the one that is broken. A check that the question does not expect
-    /// may have found any other bug in its decisive steps.
-    pub(super) fn breaks_its_rule(&self) -> bool {
-        self.is_own && fit(self.answer) != Fit::Unexpected
-    }
 }
 
 /// The questions that have failed, the most likely cause first.
 pub(super) fn failures(answers: &[Answer]) -> Vec<Failure<'_>> {
     let failed = answers.iter().filter_map(|answer| Some((answer, answer.violation()?)));
-    let mut failures = Vec::new();
-    for (answer, violation) in failed.clone() {
-        let alike = failed.clone().filter(|(_, other)| is_same_failure(violation, other));
-        let alike = alike.map(|(other, _)| other).collect::<Vec<_>>();
-        failures.push(Failure { answer, violation, is_own: has_own_bug(answer, &alike) });
-    }
+    let failure = |(answer, violation)| Failure { answer, violation, is_own: fits(answer, violation) };
+    let mut failures = Vec::from_iter(failed.clone().map(failure));
     let stopped_by = |violation: &Violation| {
         let stopped = failed.clone().filter(|(other, _)| !other.was_decisive);
         let count = stopped.filter(|(_, other)| is_same_failure(violation, other)).count();
@@ -97,9 +93,24 @@ pub(super) fn failures(answers: &[Answer]) -> Vec<Failure<'_>> {
         let steps = answer.question.steps().count();
         let check = &*violation.check;
         let importance = (Reverse(stopped_by(violation)), !names::is_about_safety(check));
-        (answer.is_listed, is_unfinished, importance, Directness::of(check), !is_own, is_explained, steps)
+        let fit = (!is_own, !answer.was_decisive, is_explained, steps);
+        (answer.is_listed, is_unfinished, importance, Directness::of(check), fit)
     });
+    // The simplest question shows the bug. In the others, it may have hidden whether their rules hold.
+    let mut blamed = BTreeSet::new();
+    for failure in failures.iter_mut().filter(|failure| failure.is_own) {
+        failure.is_own = failure.cause().is_none_or(|cause| blamed.insert(cause));
+    }
     failures
+}
+
+impl Failure<'_> {
+    /// What failures with one cause have in common. `None` for an expectation that only its question has.
+    fn cause(&self) -> Option<(Signature, Option<&'static str>)> {
+        let stall = Stall::of(self.violation, &self.answer.trace).map(|stall| stall.rule);
+        (self.violation.check != names::EXPECTATION || stall.is_some())
+            .then(|| (Signature::of(self.violation), stall))
+    }
 }
 
 /// A failure that stops this many questions is explained first.
@@ -115,74 +126,32 @@ fn builds_on(answer: &Answer, other: &Answer) -> bool {
     BUILT_ON.contains(&(answer.question.name(), other.question.name()))
 }
 
-/// Whether a question has failed at its decisive steps, and none of those that have failed `alike` explains
-/// the failure better.
-fn has_own_bug(answer: &Answer, alike: &[&Answer]) -> bool {
+/// Whether a question has failed at its decisive steps, in the way in which its rule is broken.
+fn fits(answer: &Answer, violation: &Violation) -> bool {
+    let breaks = answer.question.scenario.breaks();
     if !answer.was_decisive {
         return false;
     }
-    let mut decisive = alike.iter().filter(|other| other.was_decisive);
-    let is_nearby = |other: &Answer| other.question.chapter == answer.question.chapter;
-    match fit(answer) {
-        Fit::Exact => true,
-        Fit::Related => !decisive.any(|other| fit(other) == Fit::Exact && is_nearby(other)),
-        // What also stops questions before their decisive steps is a bug of something more basic.
-        Fit::Unexpected => alike.iter().all(|other| other.was_decisive && fit(other) == Fit::Unexpected),
-        Fit::OtherRule => false,
+    if earlier_checks::notices(answer.question.name(), violation) {
+        return true;
     }
+    if violation.check != names::EXPECTATION {
+        return breaks == Some(&*violation.check) && !is_beyond_question(answer, violation);
+    }
+    // A server that does nothing keeps a rule of safety, so there a wait only leads up to the violation.
+    let failed_step = answer.trace.iter().rev().find_map(|event| event.what.step());
+    let has_waited = matches!(failed_step, Some(Step::RunAmong { .. } | Step::RunUntil { .. }));
+    !(has_waited && breaks.is_some_and(names::is_about_safety))
 }
 
-/// How well the check that has failed fits a question.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Fit {
-    /// It is the check that the question names, or one of its own expectations.
-    Exact,
-    /// It is [related](RELATED_CHECKS) to that check.
-    Related,
-    Unexpected,
-    /// The violation itself shows that it is about another rule.
-    OtherRule,
-}
-
-/// Whether `recover` has found a fault that the question is not about. It demands more than any question does.
-fn is_beyond_question(answer: &Answer) -> bool {
-    let Some(violation) = answer.violation().filter(|it| it.check == names::LIVENESS) else { return false };
+/// Whether `recover` has found a fault that the question is not about. Once the cluster serves clients again, that step
+/// goes on to make its own requests, and to inject its own faults.
+fn is_beyond_question(answer: &Answer, violation: &Violation) -> bool {
     let has = |is_meant: fn(&Step) -> bool| answer.question.steps().any(is_meant);
-    let is_other_kind = match violation.about.kind.as_deref() {
-        Some(names::stuck::LEADERS_DEPOSED | names::stuck::REQUEST_DROPPED) => true,
-        Some(names::stuck::TRANSFER_FAILS) => !has(|step| matches!(step, Step::Transfer { .. })),
-        Some(names::stuck::CHANGE_UNFINISHED) => !has(|step| matches!(step, Step::Change(_))),
+    let is_of_question = match violation.about.kind.as_deref() {
+        Some(names::stuck::TRANSFER_FAILS) => has(|step| matches!(step, Step::Transfer { .. })),
+        Some(names::stuck::CHANGE_UNFINISHED) => has(|step| matches!(step, Step::Change(_))),
         _ => false,
     };
-    is_other_kind && has(|step| matches!(step, Step::Recover))
-}
-
-fn fit(answer: &Answer) -> Fit {
-    let check = answer.violation().map_or("", |violation| &violation.check);
-    match answer.question.scenario.breaks() {
-        _ if is_beyond_question(answer) => Fit::OtherRule,
-        _ if check == names::EXPECTATION && answer.question.expects_its_rule() => Fit::Exact,
-        Some(breaks) if breaks == check => Fit::Exact,
-        Some(breaks) if are_related(breaks, check) => Fit::Related,
-        Some(_) | None => Fit::Unexpected,
-    }
-}
-
-/// Checks that notice the same bugs. Which of them fires first depends on the design of a Raft, and
-/// on what it declares.
-const RELATED_CHECKS: [&[&str]; 4] = [
-    &[names::FRESH_ANSWERS, names::LINEARIZABILITY],
-    &[names::CATCH_UP, names::STEP_DOWN, names::LIVENESS, names::PROGRESS],
-    &[names::ELECTION_QUORUM, names::ELECTION_SAFETY, names::VOTES],
-    &[
-        names::COMMIT_DURABILITY,
-        names::COMMIT_TERM,
-        names::LEADER_COMPLETENESS,
-        names::LOG_MATCHING,
-        names::STATE_MACHINE_SAFETY,
-    ],
-];
-
-fn are_related(one: &str, other: &str) -> bool {
-    RELATED_CHECKS.iter().any(|checks| checks.contains(&one) && checks.contains(&other))
+    violation.about.has_recovered && !is_of_question
 }

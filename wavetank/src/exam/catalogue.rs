@@ -32,13 +32,10 @@
 //!   `tests/programs/timers.rs`, the result and the warnings must be the same with every timer seed.
 
 use wavetank_process::StateHasher;
-use wavetank_sim::{
-    checking::names,
-    script::{Condition, RoleName, Script, Step},
-};
+use wavetank_sim::script::{Condition, RoleName, Script, Step};
 
 use crate::{
-    files::scenario::{self, Refuser, Scenario},
+    files::scenario::{self, Scenario},
     known,
 };
 
@@ -103,15 +100,6 @@ impl Question {
         })
     }
 
-    /// Whether a condition of the decisive steps states the rule. If a check of safety finds the bug,
-    /// `run_among` only leads up to it.
-    pub(crate) fn expects_its_rule(&self) -> bool {
-        let is_expectation =
-            |step: &Step| step.condition().is_some() && !matches!(step, Step::RunAmong { .. });
-        self.scenario.then.iter().any(|scripted| is_expectation(&scripted.step))
-            || !self.scenario.breaks().is_some_and(names::is_about_safety)
-    }
-
     /// Whether a decisive step has to see if a server has begun to campaign.
     pub(crate) fn watches_campaigns(&self) -> bool {
         fn watches(condition: &Condition) -> bool {
@@ -124,17 +112,6 @@ impl Question {
             }
         }
         self.scenario.then.iter().filter_map(|scripted| scripted.step.condition()).any(watches)
-    }
-
-    /// Whether it is about a transfer that is requested of a server that is not the leader.
-    pub(crate) fn asks_a_non_leader(&self) -> bool {
-        self.scenario.may_refuse == Some(Refuser::NonLeader)
-    }
-
-    /// Whether it requests a membership change directly after another one.
-    pub(crate) fn overlaps_changes(&self) -> bool {
-        let changes = Vec::from_iter(self.steps().map(|step| matches!(step, Step::Change(_))));
-        changes.windows(2).any(|pair| pair == [true, true])
     }
 
     /// What a correct Raft does.
@@ -184,6 +161,7 @@ const QUESTIONS: &[QuestionFile] = questions! {
         "candidate-ignores-leader-of-own-term"
         "deposed-leader-ignores-its-successor"
         "leader-adopts-term-of-reply"
+        "campaigning-leader-beats-on"
         "lone-voter-waits-for-pre-votes"
         "pre-candidate-keeps-old-votes"
         "question-before-an-election-raises-the-term";
@@ -272,6 +250,7 @@ const QUESTIONS: &[QuestionFile] = questions! {
         "committed-believed-by-index"
         "acknowledgement-of-an-earlier-term-counted"
         "match-kept-from-earlier-term"
+        "former-leader-commits"
         "new-leader-assumes-equal-logs";
     "crashes and disks":
         "vote-before-durable"
@@ -320,6 +299,7 @@ const QUESTIONS: &[QuestionFile] = questions! {
         "removed-leader-counts-own-log"
         "removed-leader-stops-the-cluster"
         "removed-leader-never-campaigns"
+        "demoted-leader-leads-on"
         "joint-majority-of-both-halves-together"
         "lone-voter-commits-while-others-join"
         "new-leader-stays-joint"
@@ -409,6 +389,7 @@ const QUESTIONS: &[QuestionFile] = questions! {
         "deaf-follower-deposes-the-leader"
         "heartbeats-back-off-too-long"
         "entries-back-off-too-long"
+        "empty-log-searched-slowly"
         "leader-replaced-slowly"
         "timer-reset-by-a-granted-pre-vote"
         "own-leader-refused-a-pre-vote"
@@ -418,6 +399,7 @@ const QUESTIONS: &[QuestionFile] = questions! {
         "forwarded-reads-share-one-answer"
         "read-forwarded-twice-is-lost"
         "write-spoils-a-transfer"
+        "heartbeat-ends-a-transfer"
         "write-dropped-during-a-transfer"
         "transfer-to-a-promoted-learner-lost"
         "transfer-to-a-demoted-server-goes-on"

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use wavetank_sim::checking::{checks::Violation, invariants, names};
+use wavetank_sim::checking::{checks::Violation, names};
 
 use super::{
     blame::{Failure, grouped},
@@ -78,8 +78,9 @@ impl Ending<'_> {
         let mut last_row = self.runs.map(|runs| report::fitting(&runs.row)).unwrap_or_default();
         last_row.extend(self.legend());
         if self.table.failures.iter().any(|failure| !failure.is_own) {
-            last_row
-                .push(Line::plain("(stopped: another bug ended the test, so its own rule was not checked)"));
+            last_row.push(Line::plain(
+                "(stopped: another rule was broken, so the test shows nothing about its own)",
+            ));
         }
         last_row.extend(origin.map(Line::plain));
         let last_screen = self.last_screen();
@@ -154,14 +155,13 @@ impl Ending<'_> {
     }
 
     fn explanation(&self, failure: &Failure<'_>) -> Explanation {
-        let Failure { answer, violation, .. } = *failure;
-        let breaks_its_rule = failure.breaks_its_rule();
+        let Failure { answer, violation, is_own } = *failure;
         let question = &answer.question;
-        let title = match breaks_its_rule {
+        let title = match is_own {
             // Without these words, the rule reads like what has happened.
             true => format!("{}: broken rule: {}", question.title(), question.rule()),
             // The rule of the question would mislead.
-            false => match violation.about.rule.as_ref().and_then(|rule| invariants::find(rule).ok()) {
+            false => match violation.rule() {
                 Some(rule) => {
                     let text = rule.text.trim_end_matches('.');
                     format!("{}: broken rule: {text} (seen in question {})", rule.name, question.title())
@@ -170,8 +170,9 @@ impl Ending<'_> {
             },
         };
         // If several questions fit, it is not known whose bug this is.
+        let decisive = self.table.failures.iter().filter(|failure| failure.answer.was_decisive);
         let is_only =
-            breaks_its_rule && self.table.failures.iter().filter(|failure| failure.is_own).count() == 1;
+            is_own && decisive.filter(|other| other.violation.check == violation.check).count() == 1;
         let seen = question.scenario.seen().iter().filter(|_| is_only);
         let seen = seen.take(if self.table.detail == Detail::Verbose { usize::MAX } else { 1 });
         let seen = seen.flat_map(|seen| report::paragraph(&format!("a similar bug was found in {seen}")));

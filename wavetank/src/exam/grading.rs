@@ -82,7 +82,7 @@ pub(crate) struct Answer {
     pub(super) events: u64,
     hash: Fingerprint,
     /// Whether the run came to the decisive steps of the question.
-    pub(super) was_decisive: bool,
+    pub(crate) was_decisive: bool,
     /// Whether the question was asked twice, and the two runs differed.
     pub(crate) is_unrepeatable: bool,
     /// How they differed, if the first run had no violation to report.
@@ -582,10 +582,6 @@ fn left_out(question: &Question, model: &FaultModel, program: &dyn Implementatio
     {
         // Only a question about the protection from removed servers needs CheckQuorum.
         "it requires removed servers to be shut down"
-    } else if declared.is_asked_only_as_leader && question.asks_a_non_leader() {
-        "its program does not list \"any_role\" in `supports`"
-    } else if declared.is_program && question.overlaps_changes() {
-        "wavetank itself refuses a second change, so the program would never get it"
     } else if 0 < learners
         && (declared.setup.lacks_learners || declared.is_program && !declared.members_change)
     {

@@ -167,15 +167,11 @@ impl<'a> Table<'a> {
                     deviations.chain(answer.untested_cases()).map(|it| format!(" ({it})")).collect(),
                 )
             }
-            Grade::Failed(violation) if self.failure(answer).is_some_and(Failure::breaks_its_rule) => {
+            Grade::Failed(violation) if self.has_own_bug(answer) => {
                 (Tone::Failed, format!(" ({})", violation.message.lines().next().unwrap_or_default()))
             }
-            Grade::Failed(violation) if self.has_own_bug(answer) => (
-                Tone::Failed,
-                format!(" (a different check failed, so this rule may not be broken: {})", violation.check),
-            ),
             Grade::Failed(violation) => {
-                (Tone::Failed, format!(" (caused by a different bug: {})", violation.check))
+                (Tone::Failed, format!(" (ended by a violation of {})", violation.check))
             }
             Grade::Known(violation) => (Tone::Open, format!(" ({})", violation.check)),
             // The reason is the same for many questions, and is printed once.

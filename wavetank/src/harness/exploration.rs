@@ -66,7 +66,7 @@ impl Observer for Notes<'_> {
         // These runs come before shrinking, so that the test ends soon after its time for shrinking.
         for (place, group) in groups.iter_mut().enumerate() {
             if place == 0 || names::is_about_inaction(&group.violation().check) {
-                group.traced = Some(self.tested.run(group.seed(), Keep { trace: true, ..Keep::default() }));
+                group.traced = Some(group.traced_run(self.tested));
             }
         }
         if self.harness.expects_failure {
@@ -78,8 +78,9 @@ impl Observer for Notes<'_> {
             let share = format!("{} of {} seeds", group.outcomes.len(), summary.looked_at());
             let name = self.tested.name();
             lines.push(Line::plain(format!(
-                "{name}: {} fails in {share}, such as {}:",
+                "{name}: {} fails{} in {share}, such as {}:",
                 violation.check,
+                report::after_known(violation),
                 group.seed()
             )));
             let mut details =
@@ -159,6 +160,7 @@ impl Harness {
             groups.into_iter().next().map(|group| (group.outcomes[0].clone(), group.shrunk, group.traced));
         let unjudged = || Some((self.first_unjudged(&summary)?.clone(), None, None));
         if let Some((Outcome { seed, hash, verdict, .. }, shrunk, traced)) = cause.or_else(unjudged) {
+            let tested = &tested.as_in(&verdict);
             let report = traced.unwrap_or_else(|| tested.run(seed, Keep { trace: true, ..Keep::default() }));
             if report.hash != hash {
                 let again = || Some(tested.run(seed, Keep { trace: true, ..Keep::default() }));

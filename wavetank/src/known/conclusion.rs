@@ -157,7 +157,7 @@ impl Conclusion {
         let path = file.path.display();
 
         let mut warnings = Vec::from_iter(file.entries.iter().filter_map(|entry| breadth(entry, file, seen)));
-        let mut remarks = Vec::from_iter(ended_early(seen));
+        let mut remarks = Vec::from_iter(went_on(seen).into_iter().chain(ended_early(seen)));
         remarks.extend(file.entries.iter().filter_map(|entry| how_to_avoid(entry, seen)));
         remarks.extend(near_misses(file, seen));
         if let Some(change) = change {
@@ -207,15 +207,19 @@ fn statuses(file: &KnownFile, seen: &Seen, accepts: bool) -> Vec<EntryStatus> {
     file.entries.iter().chain(&unlisted).map(status).collect()
 }
 
+fn went_on(Seen { continued, runs, .. }: &Seen) -> Option<String> {
+    (0 < *continued).then(|| format!("{continued} of {runs} random runs went on after a known failure"))
+}
+
 fn ended_early(Seen { failures, runs, .. }: &Seen) -> Option<String> {
-    let ended = failures.values().map(|occurrences| occurrences.seeds).sum::<u64>();
+    let ended = failures.values().map(|occurrences| occurrences.ended).sum::<u64>();
     (0 < ended).then(|| {
         format!("known failures ended {ended} of {runs} random runs early ({}%)", 100 * ended / runs)
     })
 }
 
 fn how_to_avoid(entry: &Entry, seen: &Seen) -> Option<String> {
-    let hits = seen.occurrences(&entry.signature).seeds;
+    let hits = seen.occurrences(&entry.signature).ended;
     (!entry.needs.is_empty() && needs::ends_many(hits, seen.runs)).then(|| {
         format!(
             "{} needs {}: to get past it, also run with `--without {}`, or turn that off in a FaultModel",

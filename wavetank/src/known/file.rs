@@ -315,7 +315,18 @@ impl Entry {
 
     fn to_text(&self) -> String {
         let StableSignature {
-            check, rule, kind, at, message, caller, symptom, error, context, version, ..
+            check,
+            rule,
+            kind,
+            at,
+            message,
+            caller,
+            symptom,
+            error,
+            context,
+            after,
+            version,
+            ..
         } = &self.signature;
         let optional = [
             ("rule", rule),
@@ -329,6 +340,7 @@ impl Entry {
         let optional =
             optional.iter().filter_map(|(name, value)| Some(format!(", {name}: {:?}", value.as_ref()?)));
         let optional = optional.chain(context.iter().map(|items| format!(", context: {items:?}")));
+        let optional = optional.chain((!after.is_empty()).then(|| format!(", after: {after:?}")));
         let optional = optional.chain(version.map(|version| format!(", version: {version}")));
         let mut fields = vec![
             format!("signature: (check: {check:?}{}),", optional.collect::<String>()),

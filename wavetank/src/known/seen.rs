@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
-use wavetank_sim::signature::StableSignature;
+use wavetank_sim::{random::explore::Outcome, signature::StableSignature};
 
 use super::{
     file::{Case, Entry},
@@ -30,6 +30,8 @@ pub(super) struct Seen {
     pub(super) has_whole_exam: bool,
     pub(super) runs: u64,
     pub(super) inconclusive: u64,
+    /// The number of runs that went on after a known failure.
+    pub(super) continued: u64,
     /// The failures of random runs that no entry covers.
     pub(super) new_failures: BTreeSet<StableSignature>,
     /// The number of runs that a known failure has ended before their first successful operation.
@@ -46,6 +48,9 @@ pub(super) struct Occurrences {
     pub(super) cases: BTreeSet<Case>,
     pub(super) scenarios: BTreeSet<String>,
     pub(super) seeds: u64,
+    /// How many of those runs it has ended.
+    #[serde(skip)]
+    pub(super) ended: u64,
     #[serde(flatten, serialize_with = "crate::exact_seed::first_seed")]
     pub(super) first_seed: Option<u64>,
     #[serde(skip)]
@@ -67,6 +72,14 @@ pub(super) struct Absorbed {
 }
 
 impl Seen {
+    /// Notes that a known failure has ended its run.
+    pub(super) fn note_end(&mut self, outcome: &Outcome, is_unserved: bool) {
+        self.unserved += u64::from(is_unserved);
+        if let Some(violation) = outcome.verdict.violation() {
+            self.failures.entry(StableSignature::of(violation)).or_default().ended += 1;
+        }
+    }
+
     /// Returns the failures that an entry with this signature applies to.
     pub(super) fn covered_by(&self, signature: &StableSignature) -> Vec<(&StableSignature, &Occurrences)> {
         self.failures.iter().filter(|(failure, _)| self.applies(signature, failure)).collect()
@@ -90,6 +103,7 @@ impl Seen {
             sum.cases.extend(part.cases.iter().cloned());
             sum.scenarios.extend(part.scenarios.iter().cloned());
             sum.seeds += part.seeds;
+            sum.ended += part.ended;
             sum.first_seed = sum.first_seed.into_iter().chain(part.first_seed).min();
         }
         sum

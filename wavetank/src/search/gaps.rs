@@ -6,6 +6,7 @@
 use serde::Serialize;
 use wavetank_sim::{
     checking::invariants,
+    cluster::implementation::Capability,
     limits::cutoff::Cutoff,
     random::{
         explore::Summary,
@@ -28,6 +29,9 @@ pub(super) const PARTIAL_BATCH: &str = "partial_batch";
 /// The name of the gap for reads that all go through the log.
 const READ_INDEX: &str = "read_index";
 
+/// The name of the gap for members that are not compared with the log.
+const MEMBERS: &str = "members";
+
 /// A fault or a check that has tested nothing.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct Gap {
@@ -47,6 +51,8 @@ pub(crate) enum Reason {
     NoRuleApplied,
     /// The check cannot interpret the implementation's messages, which has its own warning.
     Blind,
+    /// The implementation does not report what a check compares.
+    Unreported,
     /// The user has turned off the fault, or the one that the check needs.
     TurnedOff,
     /// No run has planned the fault.
@@ -58,7 +64,7 @@ pub(crate) enum Reason {
 impl Gap {
     /// Whether more seeds or other settings would not close it.
     pub(crate) fn is_of_implementation(&self) -> bool {
-        matches!(self.reason, Reason::Refused(_) | Reason::NoRuleApplied)
+        matches!(self.reason, Reason::Refused(_) | Reason::NoRuleApplied | Reason::Unreported)
     }
 }
 
@@ -111,6 +117,10 @@ impl AlikeGaps<'_> {
                 format!("{names}: none of these rules applied, since they are for particular designs")
             }
             Reason::Blind => format!("{names}: the messages of the implementation could not be interpreted"),
+            Reason::Unreported => format!(
+                "{names}: the implementation changes them but does not report them, so they were not compared with \
+                 its log. Report `members`, or `configuration_in_force` in an `Adapter`"
+            ),
             Reason::TurnedOff if self.first.is_check => {
                 format!("checks that need a fault which you turned off: {names}")
             }
@@ -164,6 +174,7 @@ pub(super) fn of(summary: &Summary, tested: &Tested, blind_spots: &BlindSpots) -
         .map(explained)
         .chain(unsplit_batches(tested))
         .chain(logged_reads(tested))
+        .chain(unreported_members(summary, tested))
         .collect()
 }
 
@@ -176,6 +187,12 @@ pub(super) fn unsplit_batches(tested: &Tested) -> Option<Gap> {
 fn logged_reads(tested: &Tested) -> Option<Gap> {
     let is_plain_raft = tested.program.declaration().is_plain_raft;
     is_plain_raft.then(|| of_lacking(Feature::ReadsWithoutLog, READ_INDEX, tested))?
+}
+
+fn unreported_members(summary: &Summary, tested: &Tested) -> Option<Gap> {
+    let is_unreported = 0 < summary.changes && summary.changes == summary.unreported_changes;
+    let gap = Gap { name: MEMBERS.to_owned(), is_check: false, reason: Reason::Unreported };
+    (is_unreported && tested.program.offers(Capability::VisibleState)).then_some(gap)
 }
 
 fn of_lacking(feature: Feature, name: &str, tested: &Tested) -> Option<Gap> {

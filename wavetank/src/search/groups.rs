@@ -18,6 +18,7 @@ use super::{Observer, Search};
 use crate::{
     exam::{Directness, grouped_by},
     minimize::{self, Effort, Limit, ShrunkFailure},
+    tested::Tested,
 };
 
 /// How many failures of a group are tried, if the first ones cannot be shrunk.
@@ -61,6 +62,11 @@ pub(crate) struct Group {
 impl Group {
     pub(crate) fn seed(&self) -> u64 {
         self.outcomes[0].seed
+    }
+
+    /// Runs that seed again, with a trace.
+    pub(crate) fn traced_run(&self, tested: &Tested) -> Report {
+        tested.as_in(&self.outcomes[0].verdict).run(self.seed(), Keep { trace: true, ..Keep::default() })
     }
 
     /// The violation of that seed. Shrinking may change its circumstances.
@@ -133,7 +139,7 @@ impl Search<'_> {
             self.shrink(group, &limit, &end, observer);
             observer.shrunk(group);
             if group.shrunk.is_none() && place < traced && kept_events <= MAX_KEPT_EVENTS {
-                let run = || self.tested.run(group.seed(), Keep { trace: true, ..Keep::default() });
+                let run = || group.traced_run(self.tested);
                 let whole = limit.of_replay.as_ref().unwrap_or(&end).apply(run);
                 group.traced = whole.filter(|whole| whole.verdict.violation().is_some());
                 kept_events += group.traced.as_ref().map_or(0, |whole| whole.trace.len());
@@ -147,9 +153,10 @@ impl Search<'_> {
         for place in 0..group.outcomes.len().min(TRIED) {
             let outcome = &group.outcomes[place];
             let keep = Keep { recording: true, ..Keep::default() };
-            let Some(whole) = end.apply(|| self.tested.run(outcome.seed, keep)) else { return };
-            let options = &self.tested.options(outcome.seed);
-            let subject = &|| self.tested.subject();
+            let tested = self.tested.as_in(&outcome.verdict);
+            let Some(whole) = end.apply(|| tested.run(outcome.seed, keep)) else { return };
+            let options = &tested.options(outcome.seed);
+            let subject = &|| tested.subject();
             let show = &mut |progress: Progress<'_>| observer.shrinking(outcome, progress);
             group.shrunk =
                 minimize::of_report(&whole, options, subject, Some(outcome.seed), None, limit, show);

@@ -18,7 +18,7 @@ use super::{Observer, Search};
 use crate::{
     determinism::Divergence,
     hangs::{self, Hangs},
-    known::{self, Gate, Source},
+    known::{self, Gate, Source, WholeRun},
     tested::Tested,
 };
 
@@ -99,6 +99,8 @@ pub(crate) struct Unrepeatable {
 
 struct SeedRun {
     seed: u64,
+    /// The known failures after which the run went on.
+    earlier: Vec<Outcome>,
     /// `None` if the run was cut off.
     report: Option<Report>,
     time: Duration,
@@ -242,16 +244,16 @@ impl Runs {
         }
         self.unrepeatable = batch.iter_mut().find_map(|run| run.unrepeatable.take());
         let mut summary = Summary::default();
-        let mut reports = batch.into_iter().map(|run| Some((run.seed, run.report?)));
-        for (seed, mut report) in reports.by_ref().map_while(|run| run) {
+        let mut reports = batch.into_iter().map(|run| Some((run.seed, run.earlier, run.report?)));
+        for (seed, passed, mut report) in reports.by_ref().map_while(|run| run) {
             // A failure that was reported stands, even if the seed does not fail this time.
             if let Some(earlier) = self.ahead.remove(&seed).filter(|_| report.verdict.violation().is_none()) {
                 report.verdict = earlier.verdict;
             }
-            summary.add(seed, report);
+            summary.add_continued(seed, passed, report);
         }
         // A later seed may have failed meanwhile, which the user must be told. A known failure would distort its rate.
-        for (seed, Report { verdict, hash, events, .. }) in reports.flatten() {
+        for (seed, _, Report { verdict, hash, events, .. }) in reports.flatten() {
             if verdict.violation().is_some_and(|violation| !gate.excuses(violation, Source::Seed(seed))) {
                 self.ahead.insert(seed, Outcome { seed, verdict, hash, events });
             }
@@ -269,25 +271,28 @@ fn run_seed(
     hangs: &Hangs,
     observer: &dyn Observer,
 ) -> SeedRun {
-    let run = || cutoff.apply(|| tested.run(seed, Keep::default()));
-    let observed = || observer.run_seed(seed, &run);
+    let run = |tested: &Tested| cutoff.apply(|| tested.run(seed, Keep::default()));
+    let observed = || gate.run_past_known(tested, seed, &|tested| observer.run_seed(seed, &|| run(tested)));
     let stopwatch = Stopwatch::start();
-    let (mut report, has_hung) = match tested.program.declaration().shares_subprocess {
+    let (whole, has_hung) = match tested.program.declaration().shares_subprocess {
         // If a run has its own processes, a hang says nothing about other seeds.
         false => hangs::noticed(|| earlier_hangs::with_shortcut(observed)),
         true => hangs.watch(|| format!("seed {seed}"), observed),
     };
     let time = stopwatch.elapsed();
+    let Some(WholeRun { mut earlier, tested, mut report }) = whole else {
+        return SeedRun { seed, earlier: Vec::new(), report: None, time, unrepeatable: None };
+    };
     let mut unrepeatable = None;
-    if let Some(report) = report.as_mut().filter(|report| !has_hung && !is_disturbed(report)) {
+    if !has_hung && !is_disturbed(&report) {
         let is_new =
             report.verdict.violation().is_some_and(|violation| !gate.excuses(violation, Source::Seed(seed)));
         if is_repeated {
             // What a program draws when it starts differs only in another process.
             wavetank_built_in::end_programs();
         }
-        let again = (is_repeated || is_new).then(run).flatten().filter(|again| !is_disturbed(again));
-        if let Some(other) = again.filter(|again| again.hash != report.hash) {
+        let again = (is_repeated || is_new).then(|| run(&tested)).flatten();
+        if let Some(other) = again.filter(|again| !is_disturbed(again) && again.hash != report.hash) {
             let seen = report.verdict.violation().or(other.verdict.violation());
             let traced = || {
                 wavetank_built_in::end_programs();
@@ -296,10 +301,11 @@ fn run_seed(
             };
             let divergence = Divergence::find(seen, traced);
             report.verdict = Verdict::Fail(divergence.as_violation(&format!("seed {seed}")));
+            earlier.clear();
             unrepeatable = Some(Unrepeatable { seed, hashes: [report.hash, other.hash], divergence });
         }
     }
-    SeedRun { seed, report, time, unrepeatable }
+    SeedRun { seed, earlier, report: Some(report), time, unrepeatable }
 }
 
 /// How long the runs of this process have taken.

@@ -28,7 +28,7 @@ fn a_bug_counts_for_its_question_even_if_a_related_check_finds_it() {
     told.says("\n  FAILED         A new leader commits an entry before it serves reads (c2 ");
     told.says("\nFAILED  read-before-the-first-commit: broken rule: A new leader commits an entry")
         .says("invariant: all responses are consistent with a single order");
-    assert!(!told.stdout.contains("a different bug"), "{told:?}");
+    assert!(!told.stdout.contains("ended by a violation"), "{told:?}");
 }
 
 #[test]
@@ -40,10 +40,7 @@ fn an_unexpected_check_is_not_reported_as_the_rule_of_the_question() {
     let program = sandbox.raft("raft.py", &[(READS, &crashes)]);
     let told = sandbox.wavetank(&["exam", &program, "--only", "no-write"]).exited(1);
     told.says("\nFAILED  Panic in question no-write\n");
-    assert!(
-        told.unwrapped().contains("(a different check failed, so this rule may not be broken: Panic)"),
-        "{told:?}"
-    );
+    assert!(told.unwrapped().contains("(ended by a violation of Panic)"), "{told:?}");
 }
 
 #[test]
@@ -59,7 +56,7 @@ fn different_crashes_are_shown_each_and_their_questions_keep_their_rows() {
     let told = sandbox.wavetank(&[&["exam", &program, "--verbose"], &only[..]].concat()).exited(1);
     told.says(
         "  stopped        A server does not vote for a candidate whose log is longer but ends in an older term \
-         (caused by a different bug: Panic)",
+         (ended by a violation of Panic)",
     );
     assert_eq!(told.stdout.matches("\n    crashed at: ").count(), 2, "{told:?}");
 }

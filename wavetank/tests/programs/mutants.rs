@@ -36,7 +36,7 @@ pub(crate) fn patched(name: &str) -> String {
 
 /// The command line of `joint-raft.js` with the bug of this name, and without this part of its
 /// declarations.
-fn mutant(name: &str, undeclared: Option<&str>) -> String {
+pub(crate) fn mutant(name: &str, undeclared: Option<&str>) -> String {
     needs::program("node");
     let mut source = patched(name);
     if let Some(declaration) = undeclared {
@@ -123,7 +123,9 @@ fn a_bug_that_needs_a_repeated_read_is_found() {
 #[ignore = "needs node"]
 fn a_bug_that_needs_a_request_to_a_candidate_is_found() {
     let model = FaultModel { stray_requests: Amount::exactly(6), transfers: Amount::exactly(1), ..plain() };
-    assert_found_only_with("request-to-a-candidate-hangs", "any_role", &model, "an operator request");
+    let found = first_failure(&mutant("request-to-a-candidate-hangs", None), &model, 0..40);
+    let (seed, verdict) = found.expect("the bug is found");
+    assert!(verdict.contains("an operator request"), "seed {seed}: {verdict}");
 }
 
 #[test]

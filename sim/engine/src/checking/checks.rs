@@ -70,7 +70,11 @@ use wavetank_process::{
     raft_core::{LogIndex, LogSlice, NodeId, Term},
 };
 
-use crate::checking::{members::Members, names, rules::RULES};
+use crate::checking::{
+    members::Members,
+    names,
+    rules::{self, RULES, Rule},
+};
 
 pub use about::Overdue;
 pub use about::{About, Panicked};
@@ -132,6 +136,11 @@ pub(crate) fn leader(cluster: &[ObservedServer]) -> Option<&ObservedServer> {
         }
     }
     leader
+}
+
+/// Whether the descriptions of this sender's messages [may be guesses](ObservedServer::has_inferred_messages).
+pub(crate) fn has_inferred_messages(sender: NodeId, cluster: &[ObservedServer]) -> bool {
+    cluster.iter().any(|server| server.id == sender && server.has_inferred_messages)
 }
 
 /// The server that has led this term, if one is known.
@@ -570,6 +579,12 @@ impl Violation {
     /// Creates a violation that does not involve any particular server.
     pub fn new(check: &str, event: u64, message: String) -> Self {
         Self { check: check.to_owned(), event, message, about: About::default() }
+    }
+
+    /// Returns the broken rule, if it is one that can be allowed.
+    pub fn rule(&self) -> Option<&'static Rule> {
+        // The signature of a wrong refusal has no rule, so that is its detail.
+        rules::find(self.about.rule.as_deref().or(self.about.detail.as_deref())?).ok()
     }
 
     /// Attaches the peer message that violated the invariant.

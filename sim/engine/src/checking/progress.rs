@@ -10,9 +10,13 @@
 //! | [answer](requests) | a request reaches a leader | the end of the term, a lost message |
 //! | [campaign](elections) | a voter's election timer may have restarted | the next such event |
 //! | [step down](leader) | a leader has last heard from a quorum | the next contact, new members |
+//! | [resign](leader) | a leader has become a learner | new members |
+//! | [take over](transfers) | `TimeoutNow` reaches a voter with the whole log | a later term, a lost message |
+//! | [forward](leaderless) | a request reaches a server without a leader | the client's next request |
 //!
-//! A crash excuses all obligations of its server. Two rules need no waiting, and are checked here because they
-//! share the state: only voters campaign, and a leader's indexes for its followers are consistent.
+//! A crash excuses all obligations of its server. Three rules need no waiting, and are checked here because they
+//! share the state: only voters campaign, [only leaders commit](commits), and a leader's indexes for its followers
+//! are consistent.
 //!
 //! None of this state distinguishes the states of a [search](crate::exhaustive).
 
@@ -21,6 +25,9 @@ mod transit;
 mod leader;
 mod requests;
 mod elections;
+mod transfers;
+mod leaderless;
+mod commits;
 
 use std::mem;
 
@@ -31,8 +38,10 @@ use wavetank_process::{
 
 use self::{
     leader::Office,
+    leaderless::HeldRequest,
     obligations::{Duty, Moment, Obligation, Obligations},
     requests::Request,
+    transfers::Successor,
     transit::Transit,
 };
 use super::checks::{About, CheckCounters, Fact, ObservedServer, Overdue};
@@ -54,6 +63,8 @@ pub(crate) struct Step<'a> {
     pub(crate) is_idle: bool,
     /// Whether one of its threads is held, or has just been.
     pub(crate) may_be_late: bool,
+    /// Whether a leader that has lost its vote may continue to lead.
+    pub(crate) may_lead_without_vote: bool,
     /// What a leader reports about its followers.
     pub(crate) followers: &'a [FollowerProgress],
     pub(crate) tick: Span,
@@ -98,6 +109,12 @@ struct Watched {
     has_canvassed: bool,
     /// The last term in which a leader that counts it as a voter has told it to take over.
     transfer_target_in: Option<Term>,
+    /// How many messages all servers had sent when that last happened.
+    urged_at_message: u64,
+    successor: Option<Successor>,
+    held: Option<HeldRequest>,
+    /// Where its log ended when it last got a message as a leader.
+    last_when_heard: LogIndex,
     office: Option<Office>,
 }
 
@@ -108,6 +125,8 @@ pub(crate) struct Progress {
     servers: Vec<Watched>,
     obligations: Obligations,
     transit: Transit,
+    /// The highest index that any server has committed, or may have committed without showing it yet.
+    possible_commit: LogIndex,
     /// What the present step has found. It is empty between two steps.
     broken: Vec<Broken>,
 }
@@ -131,6 +150,9 @@ impl Progress {
                     |other: &ObservedServer| other.id == from && other.members().votes(server.id);
                 if message.is_named(MessageKind::TimeoutNow) && cluster.iter().any(has_chosen) {
                     watched.transfer_target_in = server.observation.map(|shown| shown.term.max(message.term));
+                    if watched.successor.is_none() {
+                        watched.urged_at_message = self.transit.sent();
+                    }
                 }
             }
             Fact::Sent { to, message } => {
@@ -138,6 +160,9 @@ impl Progress {
                 match &mut watched.office {
                     Some(office) => office.note_sent(message, server),
                     None => watched.has_canvassed |= elections::may_restart_timer_by_sending(message),
+                }
+                if watched.held.is_some() {
+                    watched.note_possible_forwarding(message);
                 }
                 self.note_forwarding(position, to, message, cluster);
                 if let Promise::Holds { index } = message.promise
@@ -200,13 +225,21 @@ impl Progress {
             self.obligations.excuse_all_of(id);
             self.servers[step.position].office =
                 (now.role == Role::Leader).then(|| Office::new(step, moment));
+            if now.role == Role::Leader {
+                let watched = &mut self.servers[step.position];
+                (watched.held, watched.successor) = (None, None);
+            } else if before.is_some_and(|before| before.role == Role::Leader) {
+                // It may have committed more just before it stepped down.
+                self.note_leaders_commit(step);
+            }
         }
 
         if now.role == Role::Leader {
             self.check_leader(step, before.unwrap_or(now));
             self.count_round(step);
+            self.note_leaders_commit(step);
         } else {
-            self.watch_election_timer(step, before);
+            self.check_non_leader(step, before);
         }
         let watched = &mut self.servers[step.position];
         // The target of a transfer may not have learned yet that it is a voter.
@@ -233,6 +266,30 @@ impl Progress {
             self.accuse_all(is_overdue, step, before);
         }
         (!self.broken.is_empty()).then(|| mem::take(&mut self.broken))
+    }
+
+    fn check_non_leader(&mut self, step: &Step<'_>, before: Option<&Observation>) {
+        self.watch_election_timer(step, before);
+        if self.is_first_commit(step.now.commit) {
+            self.check_first_commit(step, before);
+        }
+        let Some(before) = before else { return };
+        let watched = &mut self.servers[step.position];
+        if watched.transfer_target_in == Some(step.now.term)
+            && let Some((from, message)) = &watched.message
+            && message.is_named(MessageKind::TimeoutNow)
+        {
+            let (from, term) = (*from, message.term);
+            self.begin_succession(step, before, from, term);
+        } else if let Some(request) = watched.request.take() {
+            self.hold_request(step, before, request);
+        }
+        if let Some(successor) = self.servers[step.position].successor {
+            self.watch_succession(step, successor);
+        }
+        if self.servers[step.position].held.is_some() {
+            self.watch_held_request(step);
+        }
     }
 
     /// Adds the obligations of a server that are overdue for the first time to `broken`.
@@ -265,6 +322,7 @@ impl Progress {
             Duty::Commit(index, None) => self.late_commit(step, *index, obligation.began)?,
             Duty::Commit(index, Some(late)) => self.missing_commit(step, *index, late)?,
             Duty::StepDown => self.deaf_leader(step, obligation.began)?,
+            Duty::Resign => leader::leading_learner(step),
             Duty::Answer(request) => request.unanswered(step),
             Duty::Campaign => elections::silent_voter(step, before?),
         };

@@ -170,7 +170,7 @@ const fn warns(name: &'static str, check: &'static str, text: &'static str) -> R
 }
 
 /// All rules.
-pub const RULES: [Rule; 50] = [
+pub const RULES: [Rule; 54] = [
     fails("vote-kept", names::MONOTONIC, "A server keeps its vote until the term ends."),
     fails(
         "committed-kept",
@@ -239,6 +239,11 @@ pub const RULES: [Rule; 50] = [
         "own-term-committed",
         names::COMMIT_TERM,
         "A leader only commits entries by counting replicas if they are from its current term.",
+    ),
+    fails(
+        "committed-by-leader",
+        names::COMMIT_TERM,
+        "A former leader only commits entries that a leader has committed.",
     ),
     fails(
         "committed-on-majority",
@@ -341,6 +346,22 @@ pub const RULES: [Rule; 50] = [
          arrive.",
     ).costing(LOST_REQUESTS).broken_by(NO_ANSWER)
     .twin_of("request-answered"),
+    // Some designs leave this to the client's timeout.
+    warns(
+        "leaderless-answers",
+        names::PROGRESS,
+        "A server that knows no leader answers, refuses or later forwards a request.",
+    ).costing(LOST_REQUESTS).broken_by(NO_ANSWER)
+    .twin_of("request-answered"),
+    fails("learner-steps-down", names::PROGRESS, "A leader steps down once it has become a learner.")
+        .broken_by(NO_STEP_DOWN),
+    // The operator can ask again.
+    warns(
+        "successor-campaigns",
+        names::PROGRESS,
+        "The target of a leadership transfer starts an election, unless a fault prevents that.",
+    ).broken_by(NO_CAMPAIGN)
+    .twin_of("transfer-prompt"),
     // Witnesses never campaign, and voters of low priority wait.
     warns("voter-campaigns", names::PROGRESS, "A voter that hears from no leader campaigns.").broken_by(NO_CAMPAIGN)
         .only_with(PromptElections)

@@ -39,6 +39,9 @@ pub struct Tally {
     /// Whether the digest of a running server's state machine has changed.
     #[serde(skip)]
     pub has_state_changed: bool,
+    /// Whether a server has reported the members by which it counts.
+    #[serde(skip)]
+    pub has_reported_members: bool,
     /// Whether clients have had a successful operation. Only the report of a run has this.
     #[serde(skip)]
     pub has_served: bool,

@@ -63,7 +63,7 @@ impl Start {
 pub enum Input<M> {
     /// One tick has passed. If a Raft refuses this, wavetank runs its two timers instead.
     Tick,
-    /// Start an election. An operator may ask for this, and so may the election timer that wavetank runs.
+    /// Start an election. An operator may ask for this, even of a leader, and so may the election timer that wavetank runs.
     ElectionTimeout,
     /// A leader is to send its heartbeats. Only a Raft that refuses `Tick` gets this.
     HeartbeatTimeout,

@@ -512,7 +512,11 @@ impl Run {
     pub fn report(self) -> Report {
         let limit = self.event_limit();
         let verdict = match (self.cluster.violation(), self.excuse()) {
-            (Some(violation), _) => Verdict::Fail(violation.clone()),
+            (Some(violation), _) => {
+                let mut violation = violation.clone();
+                violation.about.has_recovered = STEPS_UNTIL_CLIENTS_ARE_SERVED < self.recovery.begun_steps;
+                Verdict::Fail(violation)
+            }
             // The answers that clients have received are checked nevertheless.
             (None, Some(excuse)) => match verdict_of(&self.cluster) {
                 failed @ Verdict::Fail(_) => failed,
@@ -561,7 +565,7 @@ pub fn check_history(cluster: &Cluster) -> Verdict {
             let Explanation { message, operations } = cluster.recorder().explain(&violation);
             let symptom = cluster.recorder().anomaly().map(Box::from);
             Verdict::Fail(Violation {
-                about: About { operations, symptom, ..About::default() },
+                about: About { operations, symptom, after: cluster.passed_rules(), ..About::default() },
                 ..Violation::new(names::LINEARIZABILITY, cluster.journal().shown_events(), message)
             })
         }

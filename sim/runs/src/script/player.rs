@@ -533,7 +533,10 @@ impl Player {
         let may_be_refused = matches!(step, Step::Change(change) if change.even_if_refused);
         match self.act(self.scene().action(step)?) {
             Err(Failure::Step(_)) if is_reached => {
-                self.skipped.push(self.number);
+                // A request that a server has refused was taken, and may be what the scenario tests.
+                if !self.was_refused {
+                    self.skipped.push(self.number);
+                }
                 Ok(())
             }
             Err(Failure::Step(_)) if may_be_refused && self.past.refusal.is_some() => Ok(()),

@@ -5,7 +5,7 @@ use wavetank_engine::{
     checking::names,
     cluster::{
         Entry, Keep,
-        action::{Action, Effect},
+        action::{Action, Demand, Effect},
         event::{Event, What},
     },
 };
@@ -29,6 +29,9 @@ const LATEST_END: usize = 3;
 /// How many recoveries are tried after each end.
 const RECOVERIES: u64 = 4;
 
+/// How many recoveries are tried without any faults before them, which makes them short.
+const BARE_RECOVERIES: u64 = 128;
+
 /// The recordings from which a search may begin, the run's own first.
 ///
 /// A run that is played again recovers with other random choices, and a violation of liveness may depend
@@ -39,11 +42,20 @@ pub(super) fn variants<'r>(recording: &'r [Entry], check: &str) -> Box<dyn Itera
     };
     let latest_end = recording.len().min(LATEST_END * own_end);
     let other_ends = (1..=OTHER_ENDS).map(move |nth| latest_end * nth / OTHER_ENDS);
-    let ends = [own_end].into_iter().chain(other_ends);
+    let after = |end| (0..RECOVERIES).map(move |seed| (end, seed));
+    let starts = recording.iter().take_while(|entry| matches!(entry.action, Action::Start(_))).count();
+    let bare_recoveries = if fails_at_request(recording) { BARE_RECOVERIES } else { 0 };
+    let bare = (1..=bare_recoveries).map(move |seed| (starts, seed));
     let stop = &recording[own_end];
-    Box::new(
-        ends.flat_map(move |end| (0..RECOVERIES).map(move |seed| recovering(recording, end, stop, seed))),
-    )
+    let all = after(own_end).chain(bare).chain(other_ends.flat_map(after));
+    Box::new(all.map(move |(end, seed)| recovering(recording, end, stop, seed)))
+}
+
+/// Whether the cluster had recovered, and has then failed at a request of the operator. That may depend on the
+/// timing alone, and not on any fault.
+fn fails_at_request(recording: &[Entry]) -> bool {
+    let last = recording.last().map(|entry| &entry.action);
+    matches!(last, Some(Action::Claim(Demand::Leadership(_) | Demand::Membership { .. })))
 }
 
 /// The first of the [`variants`].

@@ -235,6 +235,44 @@ fn last_exchange(about: &About, trace: &[Event]) -> Option<usize> {
     })
 }
 
+/// If a violation is about a client that was not served: the positions of the messages that belong to other requests
+/// than its last one. Beside that request, they would look like its effects.
+pub(super) fn of_other_requests(violation: &Violation, trace: &[Event]) -> BTreeSet<usize> {
+    let is_unserved = names::is_about_inaction(&violation.check);
+    let Some(client) = violation.about.client.filter(|_| is_unserved).map(Endpoint::from) else {
+        return BTreeSet::new();
+    };
+    // The events in which a server has got the client's request, directly or forwarded.
+    let mut arrivals = BTreeSet::new();
+    let mut forwarded = BTreeSet::new();
+    let mut others = BTreeSet::new();
+    for (place, event) in trace.iter().enumerate() {
+        let (What::Message(message) | What::Lost { message, .. }) = &event.what else { continue };
+        let is_own = match message.known_kind() {
+            MessageKind::Request if message.from == client => {
+                forwarded.clear();
+                arrivals.insert(event.event);
+                true
+            }
+            MessageKind::Request => false,
+            MessageKind::Reply => message.to == client,
+            MessageKind::ReadIndex if event.cause.is_some_and(|cause| arrivals.contains(&cause)) => {
+                arrivals.insert(event.event);
+                forwarded.insert([message.from, message.to]);
+                true
+            }
+            MessageKind::ReadIndex => false,
+            // Which read a reply is for is private to the Raft.
+            MessageKind::ReadIndexReply => forwarded.contains(&[message.to, message.from]),
+            _ => true,
+        };
+        if !is_own {
+            others.insert(place);
+        }
+    }
+    others
+}
+
 /// The last message of each kind that has arrived, and the last that was lost, on each link between the
 /// servers and the client of a violation.
 fn last_messages(violation: &Violation, trace: &[Event]) -> BTreeMap<usize, usize> {
@@ -243,8 +281,9 @@ fn last_messages(violation: &Violation, trace: &[Event]) -> BTreeMap<usize, usiz
     // If something does not happen, it matters what has happened instead, also with other servers.
     let is_idle = names::is_about_inaction(&violation.check);
     let counted = names::counted_reply(&violation.check);
+    let of_others = of_other_requests(violation, trace);
     let mut last = BTreeMap::new();
-    for (place, event) in trace.iter().enumerate() {
+    for (place, event) in trace.iter().enumerate().filter(|(place, _)| !of_others.contains(place)) {
         let (Message { from, to, message: kind, .. }, is_lost) = match &event.what {
             What::Message(message) => (message, false),
             What::Lost { message, .. } => (message, true),

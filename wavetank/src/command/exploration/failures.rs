@@ -51,7 +51,7 @@ pub(in crate::command) struct Reported<'g> {
 impl<'g> Reported<'g> {
     /// Writes the shrunk run of a group to a folder, if it has no file yet.
     pub(in crate::command) fn save(group: &'g Group, tested: &Tested, folder: &Path, effort: Effort) -> Self {
-        let target = Target::of_seed(tested, group.seed());
+        let target = Target::of_seed(&tested.as_in(&group.outcomes[0].verdict), group.seed());
         let files = match group {
             Group { earlier_file: Some(path), shrunk: Some(shrunk), .. } => {
                 let original =
@@ -113,11 +113,21 @@ impl<'g> Reported<'g> {
             "--trace"
         };
         let flag = implementations::flag(self.target.tested.name());
-        format!("{} {subcommand} {} {flag} {option}", invocation::command(), quoted(&self.run()))
+        let allow = if self.file.is_some() { String::new() } else { self.allow_flag() };
+        format!("{} {subcommand} {} {flag}{allow} {option}", invocation::command(), quoted(&self.run()))
+    }
+
+    /// The option with which the seed gets past its known failures. A file has them among its settings.
+    fn allow_flag(&self) -> String {
+        match &self.target.tested.passed_rules[..] {
+            [] => String::new(),
+            rules => format!(" --allow-deviation {}", rules.join(",")),
+        }
     }
 
     fn longer_command(&self) -> String {
-        shrink::longer_command(&self.run(), self.target.tested.name(), self.effort)
+        let allow = if self.file.is_some() { String::new() } else { self.allow_flag() };
+        shrink::longer_command(&self.run(), self.target.tested.name(), self.effort) + &allow
     }
 
     /// Returns the violation and the trace that the report shows.
@@ -175,7 +185,8 @@ impl<'g> Reported<'g> {
             }
             None => traced.as_ref().map(|whole| Drawing::of_run(&self.target.options, whole, self.command())),
         };
-        let seed_command = implementations::to_replay(self.group.seed(), self.target.tested.name());
+        let seed_command =
+            implementations::to_replay(self.group.seed(), self.target.tested.name()) + &self.allow_flag();
         Failure {
             // Shrinking may change the circumstances by which two groups differ.
             name: findings::name_of(self.group.violation()),
@@ -224,9 +235,10 @@ pub(super) fn print(implementation: &str, failures: &[Reported<'_>], output: &mu
         output.styled(FAILED, headline, "");
     }
     let check = &first.group.violation().check;
+    let after = report::after_known(first.group.violation());
     output.styled(
         FAILED,
-        format_args!("seed {} of {implementation} violates {check}", first.group.seed()),
+        format_args!("seed {} of {implementation} violates {check}{after}", first.group.seed()),
         alike,
     );
     first.notice_if_long().iter().for_each(|line| output.line(line));

@@ -2,10 +2,17 @@
 
 use std::process::Command;
 
+use wavetank::{Harness, internal, scenario};
+use wavetank_sim::{
+    failure::story::{self, Stall},
+    run::Subject,
+    swarm::{Amount, FaultModel},
+};
+
 use super::program::{Edit, command};
 
 /// Returns the output in one line.
-fn wavetank(arguments: &[&str]) -> String {
+pub(super) fn wavetank(arguments: &[&str]) -> String {
     let mut wavetank = Command::new(env!("CARGO_BIN_EXE_wavetank"));
     let output = wavetank.current_dir(env!("CARGO_TARGET_TMPDIR")).args(arguments).output();
     let text = String::from_utf8(output.expect("the command is there").stdout).expect("it is text");
@@ -13,7 +20,7 @@ fn wavetank(arguments: &[&str]) -> String {
 }
 
 /// As in Kafka, a follower only remembers its leader once it knows one.
-const DROPS_VOTE: Edit =
+pub(super) const DROPS_VOTE: Edit =
     ("    this.leader = leader;\n", "    this.leader = leader;\n    if (leader) this.vote = null;\n");
 
 #[test]
@@ -96,4 +103,98 @@ fn a_pass_lists_the_cases_that_were_not_reached() {
     let line = wavetank(&["exam", "--only", "older-term-committed-by-counting", "--json"]);
     assert!(line.contains(r#""result":"passed""#), "{line}");
     assert!(line.contains(r#""untested_cases":["with a follower that already has"#), "{line}");
+}
+
+#[test]
+#[ignore = "needs node"]
+fn one_bug_fails_one_question_and_stops_the_others() {
+    let half = (".length > voters.length / 2", ".length >= voters.length / 2");
+    let raft = command("half-is-enough", &[half], "");
+    let only = ["--only", "restart-ignores-changes-in-log", "--only", "quorum-off-by-one"];
+    let report = wavetank(&[&["exam", &raft][..], &only].concat());
+    assert!(report.contains("FAILED quorum-off-by-one: broken rule"), "{report}");
+    assert!(report.contains("stopped A restarted server restores its configuration"), "{report}");
+}
+
+#[test]
+#[ignore = "needs node"]
+fn a_question_is_not_blamed_for_another_rule_of_safety() {
+    let cuts_log = (
+        "    if (this.termAt(prev) !== request.prevTerm) return",
+        "    if (prev <= this.last() && this.termAt(prev) !== request.prevTerm) this.write(this.commit, []);\n    \
+         if (this.termAt(prev) !== request.prevTerm) return",
+    );
+    let raft = command("cuts-log", &[cuts_log], "");
+    let report = wavetank(&["exam", &raft, "--only", "heartbeat-replaces-own-commit"]);
+    assert!(report.contains("FAILED committed-on-majority: broken rule"), "{report}");
+}
+
+#[test]
+#[ignore = "needs node"]
+fn a_follower_that_refuses_everything_is_not_blamed_for_accepting() {
+    let names_end = ("retry: Math.min(prev, this.last() + 1)", "retry: this.last() + 1");
+    let raft = command("names-its-end", &[names_end], "");
+    let report = wavetank(&["exam", &raft, "--only", "previous-term-not-compared"]);
+    assert!(report.contains("FAILED Expectation in question previous-term-not-compared"), "{report}");
+}
+
+#[test]
+#[ignore = "needs node"]
+fn a_refused_campaign_is_not_called_skipped() {
+    let file = std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).join("refused-campaign.ron");
+    let scenario =
+        r#"Scenario(story: "A test.", script: [elect(n1), settle, campaign(n1), expect(leader(n1))])"#;
+    std::fs::write(&file, scenario).expect("there is room");
+    let report = wavetank(&["run", file.to_str().unwrap(), "--implementation", &command("refuses", &[], "")]);
+    assert!(report.contains("1 passed") && !report.contains("skipping"), "{report}");
+}
+
+#[test]
+#[ignore = "needs node"]
+fn a_stall_does_not_deny_a_pre_vote() {
+    let raft = crate::mutants::mutant("heartbeat-ends-a-transfer", None);
+    let text = r#"Scenario(story: "A test.", script: [
+        elect(n1), settle, transfer(to: n2), deliver(kind: TimeoutNow), wake(n1), deliver(kind: Heartbeat, to: n2),
+        run_until(condition: leader(n2), within: "200ms")])"#;
+    let scenario = scenario::parse("test.ron", text).unwrap();
+    let outcome = internal::play(&scenario, Subject::new(&[wavetank_built_in::piped(&raft)]));
+    let verdict = outcome.verdict.unwrap();
+    let stall = Stall::of(verdict.violation().expect("it fails"), &outcome.trace).expect("it is stuck");
+    assert!(stall.seen.ends_with("transfer target n2 begins a pre-vote, but no election"), "{stall:?}");
+}
+
+#[test]
+#[ignore = "needs node"]
+fn the_report_of_a_dropped_read_shows_no_read_of_another_client() {
+    let source = crate::examples::edited(
+        include_str!("../../../../quality/rafts/joint-raft.js"),
+        &[(
+            "  onRead(read, from) {\n",
+            "  onRead(read, from) {\n    if (from === this.id && (this.seen = !this.seen) === false) return;\n",
+        )],
+    );
+    let file = std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).join("drops-second-read.js");
+    std::fs::write(&file, source).expect("there is room");
+    let text = r#"Scenario(story: "A test.", cluster: (clients: 2), script: [
+        elect(n1), settle, get(to: n2, key: "x"), deliver(from: c1), get(client: c2, to: n2, key: "y"), settle,
+        run_until(condition: answer(c2, "nothing"), within: "100ms")])"#;
+    let scenario = scenario::parse("test.ron", text).unwrap();
+    let raft = wavetank_built_in::piped(&format!("node {}", file.display()));
+    let outcome = internal::play(&scenario, Subject::new(&[raft]));
+    let verdict = outcome.verdict.unwrap();
+    let lines = story::for_report(verdict.violation().expect("it fails"), &outcome.trace);
+    let shows = |words| lines.iter().any(|(_, line)| line.text.contains(words));
+    assert!(outcome.trace.iter().any(|event| event.what.to_string().contains("ReadIndex")));
+    assert!(shows("c2 → n2") && !shows("ReadIndex") && !shows("c1 → n2"), "{lines:?}");
+}
+
+#[test]
+#[ignore = "needs node"]
+fn a_transfer_that_fails_in_the_recovery_phase_shrinks_to_a_scenario() {
+    let raft = wavetank_built_in::piped(&crate::mutants::mutant("heartbeat-ends-a-transfer", None));
+    let model =
+        FaultModel { transfers: Amount::exactly(1), short_terms: Amount::NONE, ..FaultModel::default() };
+    let failure = Harness::implementation(raft).faults(model).seeds(0..400).try_run().expect_err("it fails");
+    let report = failure.to_string();
+    assert!(report.contains("begins a pre-vote") && report.contains("steps to reproduce"), "{report}");
 }

@@ -164,13 +164,10 @@ fn a_server_is_never_added_again_if_ids_are_not_reused() {
 #[test]
 #[ignore = "needs node"]
 fn a_follower_is_not_asked_to_add_a_voter_if_ids_are_not_reused() {
-    let objects = [
-        ("supports: ['read',", "supports: ['any_role', 'read',"),
-        (
-            "if ('change' in line)",
-            "if (line.change && this.role !== 'leader') throw new Error('stray change');\n    if ('change' in line)",
-        ),
-    ];
+    let objects = [(
+        "if ('change' in line)",
+        "if (line.change && this.role !== 'leader') throw new Error('stray change');\n    if ('change' in line)",
+    )];
     let model = FaultModel {
         voters: Amount::exactly(3),
         changes: Amount::exactly(1),

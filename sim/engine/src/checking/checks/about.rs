@@ -36,6 +36,9 @@ pub struct About {
     /// The message for a run that had no faults, if the usual one speaks of them.
     #[serde(skip)]
     pub message_without_faults: Option<Box<str>>,
+    /// Whether the cluster had served clients again in its recovery phase, so that a later step of that phase has failed.
+    #[serde(skip)]
+    pub has_recovered: bool,
     /// The calls that the check of a service has named.
     #[serde(skip)]
     pub calls: Box<[RequestId]>,
@@ -47,6 +50,10 @@ pub struct About {
     /// deliberately break.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rule: Option<String>,
+    /// The rules that this run [may break](crate::cluster::ClusterOptions::allow), and has broken before. The
+    /// violation may be a mere consequence of that.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub after: Vec<String>,
     /// What to change in the adapter, if that is the likely cause. Reports then do not offer to allow the rule.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub remedy: Option<Box<str>>,

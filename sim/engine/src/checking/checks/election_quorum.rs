@@ -54,10 +54,9 @@ impl ElectionQuorum {
         message: &Description,
         cluster: &[ObservedServer],
     ) {
-        let is_inferred = || cluster.iter().any(|server| server.id == from && server.has_inferred_messages);
         if let Some(shown) = candidate.observation.filter(|shown| shown.role == Role::Candidate)
             && shown.term < message.term
-            && is_inferred()
+            && super::has_inferred_messages(from, cluster)
         {
             self.late.insert((candidate.id, from), shown.term);
         }

@@ -69,6 +69,8 @@ pub struct ObservedServer {
     pub(crate) inputs: u64,
     /// What the server's clock showed when an operator last told the server to campaign.
     pub(crate) campaign_requested_at: Option<LocalTime>,
+    /// Whether that request is the last input of its process.
+    pub(crate) handles_campaign_request: bool,
     /// The last term in which an operator has told the server to transfer its leadership.
     pub(crate) transfer_requested_in: Option<Term>,
     /// Whether one of the server's timers is due, so that the process handles this timer together with
@@ -141,6 +143,19 @@ impl ObservedServer {
         before
     }
 
+    /// Whether the process has reported the members by which it counts. For a subprocess and for a `Raft`, the applied
+    /// configuration is wavetank's own.
+    pub(crate) fn reports_members(&self) -> bool {
+        let is_own = !self.declared.is_program && !self.declared.is_plain_raft;
+        let counts_by_applied = self.semantics.configuration == InForce::WhenApplied;
+        self.claimed_in_force.is_some() || is_own && counts_by_applied && self.claimed.is_some()
+    }
+
+    /// Whether an operator has asked the server to campaign so recently that it may be doing that now.
+    pub(super) fn was_asked_to_campaign(&self) -> bool {
+        self.campaign_requested_at.is_some_and(|asked| self.clock < asked.after(self.election_timeout.0 / 2))
+    }
+
     /// Returns what follows if this server breaks the rule. `has` tells the features of its implementation.
     pub(super) fn consequence(&self, rule: &str, has: impl Fn(Feature) -> Option<bool>) -> Consequence {
         let fails_with_chunks = || rules::find(rule).is_ok_and(|rule| rule.fails_with_chunks);
@@ -186,6 +201,8 @@ impl ObservedServer {
             // Only the difference between two inputs of the same event matters.
             inputs: _,
             campaign_requested_at,
+            // Each input sets this anew.
+            handles_campaign_request: _,
             // Only warnings and obligations depend on this, and neither tells states apart.
             transfer_requested_in: _,
             is_timer_due: _,
@@ -247,6 +264,7 @@ impl ObservedServer {
             hears: false,
             inputs: 0,
             campaign_requested_at: None,
+            handles_campaign_request: false,
             transfer_requested_in: None,
             is_timer_due: false,
             waits_for_disk: false,

@@ -109,7 +109,8 @@ impl PreVote {
     #[cold]
     fn count(&self, transition: Transition<'_>, grants_name_next_term: bool) -> Finding {
         let Transition { server, before, now, .. } = transition;
-        if !self.seen || self.term != now.term || self.transfer.is_some() {
+        // An operator's request may skip the pre-vote that is in progress.
+        if !self.seen || self.term != now.term || self.transfer.is_some() || server.handles_campaign_request {
             return Finding::Unconcerned;
         }
         let counts = |named: Term| !grants_name_next_term || named == self.term;
@@ -171,7 +172,7 @@ impl PreVoteQuorum {
     ) {
         let asking = cluster[position].observation.filter(|shown| shown.role == Role::PreCandidate);
         if let Some(shown) = asking
-            && cluster.iter().any(|server| server.id == from && server.has_inferred_messages)
+            && super::has_inferred_messages(from, cluster)
         {
             let pre_vote = &mut self.pre_votes[position];
             pre_vote.hears(from, Term(shown.term.0 + 1));

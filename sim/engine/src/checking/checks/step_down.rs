@@ -130,7 +130,7 @@ impl Follower {
     /// event.
     fn check_campaign(&self, Transition { server, before, now, cluster }: Transition<'_>) -> Finding {
         let lately = ago(server, server.election_timeout / 2);
-        let is_told = lately < self.told || server.campaign_requested_at.is_some_and(|told| lately < told);
+        let is_told = lately < self.told || server.was_asked_to_campaign();
         let has_had_leader = self.term != Term(0);
         if hears_late(server) || is_told || !has_had_leader {
             return Finding::Unconcerned;
@@ -212,6 +212,9 @@ impl Leader {
 
 impl StepDown {
     fn evaluate(&self, position: usize, Transition { server, before, now, .. }: Transition<'_>) -> Finding {
+        if server.was_asked_to_campaign() {
+            return Finding::Unconcerned;
+        }
         let leader = &self.leaders[position];
         let configurations = || server.in_force(before, now);
         let is_voter = configurations().all(|members| members.votes(server.id));

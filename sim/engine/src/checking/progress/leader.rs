@@ -17,7 +17,7 @@ use super::{
 };
 use crate::checking::{
     audit::DurableState,
-    checks::{About, ObservedServer},
+    checks::{About, ObservedServer, has_inferred_messages},
     members::{Members, listed},
 };
 
@@ -39,6 +39,8 @@ pub(super) struct Office {
     /// [`Acknowledgement::OwnLog`]. The leader may have a different entry there.
     foreign_entry: LogIndex,
     members: Arc<Members>,
+    /// Whether it is a learner among these members.
+    is_learner: bool,
     pub(super) followers: LiteMap<NodeId, Follower>,
     /// When its present [round](super::requests) began, and where its log ended then.
     pub(super) round: (Moment, LogIndex),
@@ -69,8 +71,10 @@ pub(super) struct Follower {
 
 impl Office {
     pub(super) fn new(step: &Step<'_>, now: Moment) -> Self {
+        let (id, members) = (step.server.id, step.server.members());
         Self {
             began: now.clock,
+            is_learner: members.contains(id) && !members.votes(id),
             is_superseded: false,
             own_entry: None,
             foreign_entry: LogIndex(0),
@@ -259,8 +263,17 @@ impl Progress {
                 let reported = if stays(*other) { follower.reported } else { Default::default() };
                 *follower = Follower { reported, ..Follower::default() };
             }
-            self.obligations
-                .excuse(|it| it.server == id && matches!(it.duty, Duty::Commit(..) | Duty::StepDown));
+            self.obligations.excuse(|it| {
+                it.server == id && matches!(it.duty, Duty::Commit(..) | Duty::StepDown | Duty::Resign)
+            });
+            office.is_learner = members.contains(id) && !members.votes(id);
+        }
+        if office.is_learner
+            && !step.may_lead_without_vote
+            && step.has_settled_members()
+            && !self.obligations.has(id, |duty| matches!(duty, Duty::Resign))
+        {
+            self.obligations.begin(id, Duty::Resign, watched.moment);
         }
 
         if step.is_idle
@@ -387,8 +400,7 @@ impl Progress {
         let office = self.servers[step.position].office.as_ref()?;
         let is_undisturbed = |other: &NodeId| {
             // An inferred acknowledgement may be a reply that is followed by the real one.
-            let is_inferred =
-                step.cluster.iter().any(|server| server.id == *other && server.has_inferred_messages);
+            let is_inferred = has_inferred_messages(*other, step.cluster);
             let (round, _) = office.round;
             let end = if is_inferred { round.messages.max(late.messages.end) } else { late.messages.end };
             self.transit.has_delivered([id, *other], &(late.messages.start..end))
@@ -396,6 +408,23 @@ impl Progress {
         let holders = BTreeSet::from_iter(late.holders.iter().copied().filter(is_undisturbed));
         let is_owed = office.members.is_quorum(|other| holders.contains(&other));
         is_owed.then(|| uncommitted(COMMITTED, step, index, &holders))
+    }
+}
+
+/// Describes a leader that has been demoted, and has not stepped down.
+pub(super) fn leading_learner(step: &Step<'_>) -> Broken {
+    let message = format!(
+        "{} is still the leader of {}, although it has applied the change that makes it a learner of {}",
+        step.server.id,
+        step.now.term,
+        step.server.members()
+    );
+    let remedy = "if the library leaves it to the application to stop such a leader, declare \
+                  `removed_leader_stays` in `semantics`";
+    Broken {
+        rule: "learner-steps-down",
+        message,
+        about: About { remedy: Some(remedy.into()), ..About::default() },
     }
 }
 

@@ -19,6 +19,10 @@ use crate::{checking::checks::CheckCounters, environment::time::Span};
 /// timeouts until it steps down. One more timeout is allowed.
 pub(super) const DEAF_TIMEOUTS: u64 = 5;
 
+/// The most election timeouts for which a learner may continue to lead. It may first try to transfer its leadership,
+/// and give that up after two timeouts.
+const DEMOTED_TIMEOUTS: u64 = 5;
+
 /// The most election timeouts for which a voter may stay silent. Its timer runs for up to two, and some Rafts then
 /// start it again if they have heard from the leader in the last one. Slower designs get no warning, because
 /// a trial recognises them.
@@ -73,6 +77,7 @@ pub(super) enum Duty {
     Answer(Request),
     Campaign,
     StepDown,
+    Resign,
 }
 
 #[derive(Clone)]
@@ -110,6 +115,7 @@ impl Obligation {
             }
             Duty::Campaign => timeout * SILENT_TIMEOUTS + step.tick * LATE_TICKS < waited,
             Duty::StepDown => timeout * DEAF_TIMEOUTS < waited,
+            Duty::Resign => timeout * DEMOTED_TIMEOUTS < waited,
         }
     }
 

@@ -27,6 +27,23 @@ pub(super) struct Request {
 }
 
 impl Request {
+    pub(super) fn client(&self) -> ClientId {
+        self.id.client
+    }
+
+    /// Describes this request as one that a server has dropped because it knew no leader.
+    pub(super) fn dropped_without_leader(&self, step: &Step<'_>) -> Broken {
+        let Self { id, server, event, .. } = *self;
+        let command = step.recorder.request(&self.bytes).unwrap_or_default();
+        let message = format!(
+            "{server} knew no leader when {} #{} `{command}` arrived at event {event}. It has neither answered, \
+             refused nor forwarded that request, although it has long had a leader again",
+            id.client, id.sequence
+        );
+        let about = About { client: Some(id.client), operations: [id].into(), ..About::default() };
+        Broken { rule: "leaderless-answers", message, about }
+    }
+
     /// Describes this request as one that was not answered in time.
     pub(super) fn unanswered(&self, step: &Step<'_>) -> Broken {
         let Self { id, server, .. } = *self;
@@ -63,6 +80,7 @@ impl Progress {
         cluster: &[ObservedServer],
     ) {
         let server = cluster[position].id;
+        self.servers[position].release_request_of(id.client);
         let is_of_client = |request: &&Request| request.server == server && request.id.client == id.client;
         // A server may keep only the latest request of each client, and answer all its attempts together.
         if self.obligations.iter().filter_map(request_of).filter(is_of_client).any(|open| id <= open.id) {
@@ -121,7 +139,10 @@ impl Progress {
     }
 
     /// A server answers or refuses a request.
-    pub(crate) fn note_reply(&mut self, server: NodeId, id: RequestId) {
+    pub(crate) fn note_reply(&mut self, server: NodeId, position: usize, id: RequestId) {
+        let watched = &mut self.servers[position];
+        watched.release_request_of(id.client);
+        watched.request.take_if(|request| request.id == id);
         self.obligations
             .fulfil(|it| request_of(it).is_some_and(|open| (open.server, open.id) == (server, id)));
     }

@@ -99,7 +99,10 @@ impl SimulatedServer {
 
     /// The state of the process or its log on the disk has changed.
     fn note_change(&mut self, world: &mut World, before: Option<Observation>, now: Observation) {
-        world.observed[self.id].claimed_in_force = self.inspect(|process| process.configuration_in_force());
+        let observed = &mut world.observed[self.id];
+        observed.claimed_in_force = self.inspect(|process| process.configuration_in_force());
+        let tally = &mut world.statistics.tally;
+        tally.has_reported_members = tally.has_reported_members || observed.reports_members();
         let mut new_members = None;
         let is_restored = |shown: Observation| shown.machine_digest != Observation::NOT_RESTORED;
         let has_applied =

@@ -45,6 +45,8 @@ impl SimulatedServer {
             deadline,
             is_idle: !is_waiting && !has_fault,
             may_be_late: self.may_be_late(clock),
+            may_lead_without_vote: server.semantics.removed_leader_stays
+                || world.options.raft.tuning.removed_leader_stays,
             followers: &followers,
             tick: world.options.tick,
             heartbeat: world.options.tick * world.options.raft.heartbeat_ticks,

@@ -144,6 +144,12 @@ pub(super) fn transfer_fails(period: &Period<'_>) -> Option<Stall> {
             "during a leadership transfer, voters reply even if they have an active leader (dissertation, \
              §4.2.3)",
         )
+    } else if has_role(Role::PreCandidate) {
+        (
+            "begins a pre-vote, but no election",
+            "a server that receives TimeoutNow starts an election immediately, without a pre-vote that a \
+             heartbeat could end (dissertation, §3.10)",
+        )
     } else if gets(MessageKind::TimeoutNow) {
         (
             "receives TimeoutNow but does not campaign",
