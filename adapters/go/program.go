@@ -120,8 +120,7 @@ type Program struct {
 	Reads bool `json:"-"`
 	// MembersChange declares that the Raft implements [Changer].
 	MembersChange bool `json:"members_change,omitempty"`
-	// AnyRole declares that Transfer and Change may be called on a server that is not the leader. Such
-	// a call must return within two election timeouts.
+	// AnyRole has no effect. Transfer and Change are called in every role.
 	AnyRole bool `json:"-"`
 	// FoundingEntry makes wavetank start the founding members in term 1, with a no-op entry of term 1 at
 	// index 1. Do not bootstrap the library; give it this entry as its initial configuration instead.
@@ -271,9 +270,6 @@ func (p *Program) declare(a *answer, from *start) *declaration {
 	}
 	if p.Reads {
 		d.Supports = append(d.Supports, "read")
-	}
-	if p.AnyRole {
-		d.Supports = append(d.Supports, "any_role")
 	}
 	if p.ElectionTimeout != 0 {
 		d.ElectionTicks = fixedElectionTicks

@@ -90,15 +90,12 @@ func TestAnswers(t *testing.T) {
 }
 
 func TestARequestThatHasReturnedIsNotPending(t *testing.T) {
-	p := Program{Start: func(s *Server) (Raft, error) { return puppet{s}, nil }, AnyRole: true}
+	p := Program{Start: func(s *Server) (Raft, error) { return puppet{s}, nil }}
 	answers := answersOf(t, p, `"start":{"id":1}`, []string{`"transfer":2`, `"ticks":9`, `"ticks":1`})
 	for i, want := range []bool{false, true, true, false} {
 		if strings.Contains(answers[i], `"pending"`) != want {
 			t.Errorf("answer %d is %s", i, answers[i])
 		}
-	}
-	if !strings.Contains(answers[0], `"any_role"`) {
-		t.Errorf("the declaration is %s", answers[0])
 	}
 }
 

@@ -148,11 +148,12 @@ func must(err error) {
 func declare() *declaration {
 	d := &declaration{
 		MembersChange: true,
-		Supports:      []string{"limits", "read", "repeated_read", "any_role", "apply_later", "update", "unreachable"},
+		Supports:      []string{"limits", "read", "repeated_read", "apply_later", "update", "unreachable"},
 		Endures:       []string{"slow_disk", "deaf", "mute", "bad_link", "pauses", "load"},
 		Semantics: map[string]any{
-			"confirms_answers": !*leases,
-			"deviations":       map[string]string{"timer-kept": "the library restarts the timer in each new term"},
+			"confirms_answers":     !*leases,
+			"removed_leader_stays": !hasNewerFeatures,
+			"deviations":           map[string]string{"timer-kept": "the library restarts the timer in each new term"},
 		},
 	}
 	if hasNewerFeatures {

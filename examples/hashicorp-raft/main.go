@@ -49,7 +49,6 @@ func main() {
 		Start:         start,
 		Reads:         *reads,
 		MembersChange: *members,
-		AnyRole:       true,
 		FoundingEntry: true,
 		Moments:       []string{momentPipeline, momentSnapshotTaken, momentSnapshotReceived},
 		Semantics: wavetank.Semantics{

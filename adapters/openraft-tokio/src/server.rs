@@ -165,7 +165,13 @@ impl<A: Application> wavetank_tokio::Application for Server<A> {
     fn semantics() -> Semantics {
         let why = "the target of a leadership transfer campaigns only once it has the leader's whole log";
         let deviations = [("heard-leader-followed".to_owned(), why.to_owned())].into();
-        Semantics { configuration: InForce::WhenAppended, deviations, ..Semantics::default() }
+        Semantics {
+            configuration: InForce::WhenAppended,
+            // A leader that becomes a learner continues to lead.
+            removed_leader_stays: true,
+            deviations,
+            ..Semantics::default()
+        }
     }
 
     /// By default, a leader that hears no other server does not step down.

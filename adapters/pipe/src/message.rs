@@ -7,7 +7,7 @@ use raft_types::{LogIndex, NodeId, Term};
 use serde::Deserialize;
 use serde_json::Value;
 use wavetank_process::{
-    Description, Promise,
+    Description, MessageKind, Promise,
     message::{self, Recent},
 };
 
@@ -16,8 +16,8 @@ use wavetank_process::{
 pub(crate) struct ProgramMessage {
     pub(crate) bytes: Bytes,
     pub(crate) description: Description,
-    /// The last entry that is covered by the snapshot which must be sent with the message.
-    pub(crate) snapshot: Option<u64>,
+    /// The field of that name.
+    snapshot: Option<Value>,
 }
 
 /// The fields of a message that the simulator reads. All others are the program's own.
@@ -31,7 +31,7 @@ struct MessageHead<'a> {
     /// The last index up to which the sender holds the receiver's log.
     holds: Option<u64>,
     /// See [`ProgramMessage::snapshot`].
-    snapshot: Option<u64>,
+    snapshot: Option<Value>,
 }
 
 thread_local! {
@@ -51,6 +51,23 @@ impl ProgramMessage {
         };
         MESSAGES.with(|messages| messages.read(bytes, read))
     }
+
+    /// The last index of the snapshot that wavetank has to send with the message.
+    ///
+    /// # Errors
+    /// When the field `snapshot` cannot have that meaning.
+    pub(crate) fn snapshot(&self) -> Result<Option<u64>, String> {
+        let Some(value) = &self.snapshot else { return Ok(None) };
+        let kind = self.description.known_kind();
+        let may_carry_snapshot = kind.has_snapshot() || kind == MessageKind::Other;
+        value.as_u64().filter(|_| may_carry_snapshot).map(Some).ok_or_else(|| {
+            format!(
+                "a message of the type {} has the field `snapshot` with the value {value}. That field attaches one of \
+                 wavetank's snapshots, by its last index, to an `InstallSnapshot`. If it means something else, rename it",
+                self.description.kind
+            )
+        })
+    }
 }
 
 impl<'a> MessageHead<'a> {
@@ -65,7 +82,7 @@ impl<'a> MessageHead<'a> {
     /// Names the first of these fields that is no number, since the error of the parser does not.
     fn wrong_number(message: &str) -> Option<String> {
         let fields = message.parse::<Value>().ok()?;
-        ["term", "votes_for", "holds", "snapshot"].iter().find_map(|name| {
+        ["term", "votes_for", "holds"].iter().find_map(|name| {
             let value = fields.get(name).filter(|value| !value.is_null() && !value.is_u64())?;
             Some(format!("`{name}` must be a non-negative integer, found {value}"))
         })

@@ -249,7 +249,9 @@ impl Mirror {
         let read = ProgramMessage::read(message.as_bytes())?;
         let message = read.bytes.clone();
         let outputs = &mut self.undrained.outputs;
-        let Some(index) = read.snapshot else {
+        // Without wavetank's snapshots, the field is the program's own.
+        let snapshot = if self.declaration.takes_snapshots() { read.snapshot()? } else { None };
+        let Some(index) = snapshot else {
             let messages = if early { &mut outputs.sends } else { &mut outputs.promises };
             messages.push((to, message));
             return Ok(());
@@ -273,13 +275,6 @@ impl Mirror {
         let undeclared = || format!("`reached` contains {moment:?}, which is not declared in `moments`");
         self.undrained.reached.push(declared.ok_or_else(undeclared)?);
         Ok(())
-    }
-
-    /// Whether the log contains a change of members that is not in force yet.
-    pub(crate) fn is_changing(&self) -> bool {
-        let is_late = self.declaration.supports(Extra::ApplyLater);
-        let applied = if is_late { self.applied.index } else { self.applied.handed_out };
-        self.log.has_change(applied, self.log.last_index())
     }
 
     /// The oldest write has become durable. Returns whether the program is to be told.

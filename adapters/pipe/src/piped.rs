@@ -5,12 +5,12 @@ use std::{collections::BTreeSet, mem};
 
 use bytes::Bytes;
 use raft_types::{
-    ConfChange, Configuration, EntryId, LogIndex, LogSlice, MemberChange, NodeId, SnapshotMeta,
+    ConfChange, Configuration, EntryId, LogIndex, LogSlice, MemberChange, NodeId, Rejection, SnapshotMeta,
     SnapshotOutcome,
 };
 use wavetank_process::{
     Abort, Adapter, Boot, Declaration, Description, FollowerProgress, Internals, LastingFault, Observation,
-    Outputs, Recovered, Refusal, RequestId, Role, Semantics, Setup, Threads, Values,
+    Outputs, Recovered, Refusal, RequestId, Semantics, Setup, Threads, Values,
     preemption::{Preemption, PreemptionOrder},
     service::Thread,
 };
@@ -86,16 +86,6 @@ impl Piped {
 
     fn do_or_refuse(&mut self, question: &ProgramInput<'_>) -> Result<(), Refusal> {
         self.ask(question).map_or(Ok(()), |reason| Err(Refusal::Other(reason)))
-    }
-
-    /// Refuses in the place of a server that is not the leader, unless its program does that itself.
-    fn require_leadership(&mut self) -> Result<(), Refusal> {
-        self.tell_ticks();
-        if self.mirror.state.role == Role::Leader || self.supports(Extra::AnyRole) {
-            Ok(())
-        } else {
-            Err(self.not_leader())
-        }
     }
 
     /// Refuses what an older program may not understand.
@@ -224,14 +214,13 @@ impl Adapter for Piped {
         else {
             return Err(Refusal::Other("its members never change".to_owned()));
         };
-        self.require_leadership()?;
         if change.changes.iter().any(|step| matches!(step, MemberChange::Update(_))) {
             self.require_support(Extra::Update)?;
         }
-        if self.mirror.is_changing() {
-            return Err(Refusal::ChangePending);
+        // Libraries leave this guard to the application.
+        if let Err(rejection @ Rejection::NoVotersAfter) = change.apply_to(&members) {
+            return Err(Refusal::Other(rejection.to_string()));
         }
-        change.apply_to(&members).map_err(|rejection| Refusal::Other(rejection.to_string()))?;
         self.do_or_refuse(&ProgramInput::Change((&change).into()))
     }
 
@@ -249,13 +238,11 @@ impl Adapter for Piped {
     }
 
     fn transfer(&mut self, to: NodeId) -> Result<(), Refusal> {
-        self.require_leadership()?;
         self.do_or_refuse(&ProgramInput::Transfer(to))
     }
 
     fn report_unreachable(&mut self, peer: NodeId) -> Result<(), Refusal> {
         self.require_support(Extra::Unreachable)?;
-        self.require_leadership()?;
         self.do_or_refuse(&ProgramInput::Unreachable(peer))
     }
 
@@ -371,10 +358,6 @@ impl Internals for Piped {
     fn forget_leader(&mut self) -> Option<Result<(), Refusal>> {
         if let Err(refusal) = self.require_support(Extra::ForgetLeader) {
             return Some(Err(refusal));
-        }
-        // A program may rely on this request meaning that another server has failed.
-        if self.mirror.state.role == Role::Leader && !self.supports(Extra::AnyRole) {
-            return Some(Err(Refusal::Other("it is the leader itself".into())));
         }
         Some(self.do_or_refuse(&ProgramInput::ForgetLeader(true)))
     }

@@ -35,6 +35,19 @@ pub struct RaftRs {
 }
 
 impl RaftRs {
+    /// Passes an operator's request to the crate. A follower forwards it, and this adapter does not send that message.
+    fn without_forwarding<T>(
+        &mut self,
+        request: impl FnOnce(&mut RawNode<MemoryStorage>) -> T,
+    ) -> Result<T, Refusal> {
+        let result = request(&mut self.node);
+        let is_forwarded = |message: &raft::eraftpb::Message| {
+            matches!(message.msg_type, MessageType::MsgPropose | MessageType::MsgTransferLeader)
+        };
+        self.node.raft.msgs.retain(|message| !is_forwarded(message));
+        self.require_leadership().map(|()| result)
+    }
+
     fn require_leadership(&self) -> Result<(), Refusal> {
         let leader = NodeId::new(self.node.raft.leader_id);
         let leads = self.node.raft.state == StateRole::Leader;
@@ -167,8 +180,7 @@ impl Adapter for RaftRs {
     }
 
     fn transfer(&mut self, to: NodeId) -> Result<(), Refusal> {
-        self.require_leadership()?;
-        self.node.transfer_leader(to.number());
+        self.without_forwarding(|node| node.transfer_leader(to.number()))?;
         let has_begun = self.node.raft.lead_transferee == Some(to.number());
         if has_begun { Ok(()) } else { Err(Refusal::Other(format!("{to} is no other voter"))) }
     }
@@ -179,11 +191,10 @@ impl Adapter for RaftRs {
     }
 
     fn propose_change(&mut self, change: ConfChange) -> Result<(), Refusal> {
-        self.require_leadership()?;
-        if self.validates_changes {
+        if self.validates_changes && self.require_leadership().is_ok() {
             changes::validate(&self.node, &change)?;
         }
-        changes::propose(&mut self.node, &change)
+        self.without_forwarding(|node| changes::propose(node, &change))?
     }
 
     fn apply_change(&mut self, id: EntryId) -> Result<bool, String> {

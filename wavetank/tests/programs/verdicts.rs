@@ -10,3 +10,5 @@ mod declared;
 mod short_terms;
 mod moments;
 mod reports;
+mod requests;
+mod continued;

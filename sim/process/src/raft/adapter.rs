@@ -185,10 +185,13 @@ impl<R: Raft> RaftAdapter<R> {
             if self.context.messages.is_empty() && 1 < left {
                 continue;
             }
+            let before = self.tracked.shown.observation;
             self.observe_turn(None);
+            let now = self.tracked.shown.observation;
             // After a pause, a server starts one election. Otherwise it gets all ticks, since a lease depends on
             // them. So a leader may send many heartbeats at once.
-            if matches!(self.tracked.shown.observation.role, Role::PreCandidate | Role::Candidate) {
+            let campaigns = matches!(now.role, Role::PreCandidate | Role::Candidate);
+            if campaigns && (before.role, before.term) != (now.role, now.term) {
                 break;
             }
         }
@@ -322,8 +325,11 @@ impl<R: Raft> Adapter for RaftAdapter<R> {
         let is_pending = latest.is_joint() || latest != configurations.at(self.tracked.handed_out);
         let (steps, target) =
             requested_members(latest, &change).map_err(|why| Refusal::Other(why.to_owned()))?;
-        let is_accepted = matches!(steps[..], [step] if self.give(Input::Change(step)))
-            || self.give(Input::ChangeTo(target));
+        let is_accepted_as_step = match steps[..] {
+            [step] => self.give(Input::Change(step)),
+            _ => false,
+        };
+        let is_accepted = is_accepted_as_step || self.give(Input::ChangeTo(target));
         let refusal = || if is_pending { Refusal::ChangePending } else { Self::refusal("the change") };
         self.tracked.outcome(is_accepted, refusal)
     }

@@ -180,6 +180,7 @@ fn choose_step(leader: NodeId, cluster: &Cluster, choices: &mut Choices) -> Opti
         4 => (&learner, MemberChange::Remove),
         5 => (&voter, MemberChange::AddLearner),
         6 => (&voter, MemberChange::Remove),
+        _ if choices.chance(SITE, 1, 3) => return Some(MemberChange::AddLearner(leader)),
         _ => return Some(MemberChange::Remove(leader)),
     };
     let eligible = Vec::from_iter(cluster.ids().filter(|id| is_eligible(*id)));

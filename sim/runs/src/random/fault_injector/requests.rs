@@ -10,6 +10,9 @@
 //! counted separately. In addition, stray requests go to servers in any role, and some
 //! campaigns cross a message that is meant for a follower.
 //!
+//! A request is never held back because a correct Raft would refuse it. Only two are left out, since Raft relies on the
+//! operator for them: a follower is not told to forget a leader that works, and no change removes the last voter.
+//!
 //! Random runs must exercise every operation that an implementation supports. When you add an
 //! operation, add a request for it here unless something else already triggers it. Then add a line
 //! to `quality/simulation/support/mod.rs` or `wavetank/tests/programs/any_language.rs` that verifies
@@ -40,16 +43,14 @@ pub(super) fn choose(turn: &mut Turn<'_>, kind: FaultKind, server: NodeId, strik
     }
     let site = Site::of(labels::FAULT_REQUEST, kind as u64);
     let others = || cluster.ids().filter(move |id| *id != server);
-    // Only followers are asked to campaign. An implementation may skip the pre-vote after such a
-    // request. If a pre-vote were already in progress, this would look like a violation.
-    let follows = |id: &NodeId| cluster.shown(*id).is_some_and(|shown| shown.role == Role::Follower);
+    let runs = |id: &NodeId| cluster.shown(*id).is_some();
     let order = |server, control| Action::Order { server, control };
     match kind {
         FaultKind::Crash | FaultKind::PowerLoss | FaultKind::Pause if is_leader => {
             match choices.choose(site, 4) {
                 0 | 1 => Vec::new(),
                 2 => others().map(|id| order(id, Control::ForgetLeader)).collect(),
-                _ => others().find(follows).map(|id| order(id, Control::Campaign)).into_iter().collect(),
+                _ => others().find(runs).map(|id| order(id, Control::Campaign)).into_iter().collect(),
             }
         }
         FaultKind::Partition | FaultKind::OneWayCut if choices.chance(site, 1, 2) => {
@@ -66,8 +67,7 @@ pub(super) fn choose(turn: &mut Turn<'_>, kind: FaultKind, server: NodeId, strik
     }
 }
 
-/// A request to a server, whatever its role. A leader gets neither a transfer nor a change, since
-/// other faults ask for those.
+/// A request to a server, whatever its role. Other faults ask the leader for changes, and for transfers to others.
 pub(super) fn stray(turn: &mut Turn<'_>, server: NodeId, _: Phase) -> Option<Strike> {
     let cluster = &*turn.cluster;
     let role = cluster.shown(server).filter(|_| cluster.takes_requests())?.role;
@@ -75,8 +75,14 @@ pub(super) fn stray(turn: &mut Turn<'_>, server: NodeId, _: Phase) -> Option<Str
     let voters = cluster.latest_members().incoming.iter().copied().filter(|id| *id != server);
     let voters = voters.collect::<Vec<_>>();
     let other = *turn.choices.pick_if_any(site, &voters)?;
-    let mut requests = vec![Control::Unreachable(other)];
-    if role != Role::Leader && 0 < turn.budget.transfers {
+    let mut requests = vec![Control::Unreachable(other), Control::Campaign];
+    if 0 < turn.budget.transfers {
+        requests.push(Control::Transfer(server));
+    }
+    if role == Role::Leader {
+        // Nothing else asks a leader for this.
+        requests.extend([Control::Campaign, Control::Campaign]);
+    } else if 0 < turn.budget.transfers {
         requests.extend([Control::Transfer(other), Control::Transfer(other)]);
     }
     // A forwarded change may reach the leader after `other` was removed, and then adds it again.
