@@ -27,6 +27,9 @@ func Fail(ctx context.Context, kind, format string, details ...any) {
 // Values are compared by their content, including unexported fields and what pointers lead to, whatever a
 // String method prints. Their types do not count, apart from the name of a struct in a nested interface, but 1
 // differs from "1". A [time.Time] is compared by its instant, and an error also by its message.
+// Numbers, also those of math/big, are compared by their value, network addresses by their text, and protobuf
+// messages by the fields that are set. A mutex is ignored. The content of your own or a third party's error
+// includes any stack trace.
 // A value that contains a function, a channel or itself cannot be compared, which also fails the run.
 //
 // Two indexes are the same if [fmt.Sprint] prints them alike. Pointers are followed, and times are in UTC.

@@ -25,6 +25,9 @@ import (
 // Each request runs in its own goroutine, on the server that the simulated client has chosen. Its
 // context ends after two election timeouts. An error other than [ErrRefused] means that the outcome
 // is unknown.
+//
+// After SIGTERM, no more functions are called in that process, since they could reach a server that
+// no longer accepts real clients. The panics and reads of a call that is still in progress are ignored.
 type Service struct {
 	// Args returns the command-line arguments of a server, without the name of the program. It is
 	// called after all init functions and before main. It may also set package variables and
@@ -77,7 +80,8 @@ type Service struct {
 
 	// Status is optional. It is called regularly while all other goroutines are blocked. If it waits
 	// for another server or a timer, its result is discarded. It should return an error while the
-	// service is starting.
+	// service is starting. A State that might be half updated is ignored: one that is reported while
+	// a goroutine waits for a sync, or to write to a full buffer.
 	Status func(ctx context.Context) (Status, error)
 
 	// AddMember and RemoveMember ask this server for a membership change, and return nil once it is
@@ -100,6 +104,7 @@ type Service struct {
 	//
 	// The line must be in one of the last five messages. The exit must follow within a minute if its
 	// code is 0, within 100 ms if it comes from a function such as log.Fatal, and otherwise within 10 s.
+	// If a thread panics along with the line, the limit is 10 s for any code.
 	ExpectedExits []string
 	// SnapshotLogs and RestoreLogs list parts of the log lines by which the service says that it has
 	// taken a snapshot, and that it has restored one. They are optional, but without them wavetank

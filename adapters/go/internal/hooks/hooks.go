@@ -2,6 +2,9 @@
 //
 // It adds one file to the library's package, and inserts calls into existing lines, so that no line number
 // changes. It only returns the new texts, and writes nothing.
+//
+// The hooks work with vendor folders, go.work, replace, -modfile and the user's -overlay, unless that replaces
+// a hooked file. With -cover, the library must come from the module cache.
 package hooks
 
 import (

@@ -1,6 +1,17 @@
 //! Takes one server from a service that has recovered, to test that the others serve without it.
 //!
 //! A step `abandon` cannot be undone. This loss can, because the cluster may turn out to be still forming.
+//!
+//! The loss follows the recovery and the user's `Check`. The others must then accept writes, and return the
+//! earlier ones. In half of the runs, the victim is the leader, or the first member if the service reports no
+//! status. In the others, it is a random member. If the status has shown a change of leaders, some runs lose a
+//! server before the recovery instead.
+//!
+//! Some clusters serve before all their members vote. So if the others do not serve, the victim is restarted.
+//! Its return may move the leadership, so each member is then lost in turn, the leader first. Before each loss,
+//! the whole cluster runs for the time limit of a recovery step. A second outage fails the run, as `Liveness` of
+//! the kind `no-failover`. If some member cannot be lost, because another has lost its data, the run does not
+//! count as a test of failover.
 
 use wavetank_process::{raft_core::NodeId, service_branches};
 
