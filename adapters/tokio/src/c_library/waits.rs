@@ -1,6 +1,5 @@
-//! The C functions that start threads or block. In a server with several threads, a thread that
-//! blocks [yields to the next thread](crate::threads), and its timeout is measured on the server's
-//! clock.
+//! The C functions that start threads or block. A thread of a server that blocks [yields to the next
+//! thread](crate::threads) or to the simulator, and its timeout is measured on the server's clock.
 
 use std::{
     cell::Cell,
@@ -72,13 +71,19 @@ unsafe fn start_member(thread: *mut pthread_t, attributes: *const pthread_attr_t
     error
 }
 
-/// Waits in turns. `None` if no other thread could use the turn: then the caller really waits.
+/// Waits in turns. `None` if neither another thread of the server nor its clock could end the wait. The
+/// caller then really waits, since it may need a lock that another simulation holds.
 pub(super) fn wait(deadline: Option<u64>, condition: impl Fn() -> bool + Send + 'static) -> Option<()> {
     // A thread that has caught an unwind and goes on has not ended by it.
     if !std::thread::panicking() {
         panics::set_unwound(false);
     }
-    threads::with_current(|thread| thread.is_one_of_several().then(|| thread.wait(deadline, condition)))?
+    let now = system::now()?;
+    let needs_clock = deadline.is_some_and(|deadline| now < deadline);
+    threads::with_current(|thread| {
+        let needs_turns = needs_clock || thread.is_one_of_several();
+        needs_turns.then(|| thread.wait(deadline, condition))
+    })?
 }
 
 /// When a timeout ends on the server's clock. `None` on other threads, and without a timeout.

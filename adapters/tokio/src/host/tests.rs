@@ -135,6 +135,37 @@ fn threads_wait_on_the_clock_of_their_server() {
     }
 }
 
+#[test]
+fn a_server_without_threads_waits_on_its_clock() {
+    const TEN: Duration = Duration::from_millis(10);
+    let waits: [fn(); 3] = [
+        || thread::sleep(TEN),
+        || drop(Condvar::new().wait_timeout(Mutex::new(()).lock().unwrap(), TEN)),
+        || {
+            let (_sender, receiver) = mpsc::channel::<()>();
+            receiver.recv_timeout(TEN).unwrap_err();
+        },
+    ];
+    for (number, wait) in waits.into_iter().enumerate() {
+        let host = start(1);
+        let said = Said::default();
+        let says = Arc::clone(&said);
+        host.run(LocalTime(0), move || {
+            tokio::spawn(async move {
+                wait();
+                says.lock().unwrap().push("waited");
+            });
+        });
+        // The task blocks the only thread, so this input has to wait for it.
+        let says = Arc::clone(&said);
+        host.run(LocalTime(9 * MILLISECOND), move || says.lock().unwrap().push("input"));
+        assert!(said.lock().unwrap().is_empty(), "wait {number}");
+
+        host.run(host.deadline().unwrap(), || ());
+        assert_eq!(*said.lock().unwrap(), ["waited", "input"], "wait {number}");
+    }
+}
+
 /// Runs a server with an input every 10 ms and at each of its deadlines, as the simulator does. Returns
 /// the lateness of each wait, which `start` adds to the list that it gets.
 fn lateness(flavor: Flavor, start: impl FnOnce(Said<Duration>) + Send + 'static) -> Vec<Duration> {
