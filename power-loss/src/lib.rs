@@ -55,8 +55,9 @@
 //!   if it is written again.
 //! - Changes to a memory map count as written once `msync` is called or the map is closed. Linux
 //!   may write such pages earlier, but this is not tested.
-//! - `sync`, `syncfs` and `sync_file_range` have no effect on these disks. A store that relies on
-//!   them will appear never to have synced.
+//! - `sync_file_range` makes nothing durable.
+//! - `sync` and `syncfs` are not supported. If a store's process calls one of them and data is lost,
+//!   the test reports that the store could not be tested.
 //!
 //! The test requires Linux with FUSE. On other systems, it reports that nothing was tested.
 
@@ -81,6 +82,7 @@ mod storage;
 mod cargo;
 mod shell;
 mod place;
+mod global_sync;
 mod process;
 mod recording;
 mod story;

@@ -19,6 +19,7 @@ use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, getpid, kill_process, 
 use serde::{Deserialize, Serialize};
 
 use crate::{
+    global_sync,
     implementation::{Implementation, Recorder},
     items::ReadError,
     notes::{self, Note, note_call},
@@ -51,6 +52,7 @@ pub(crate) fn runs_tests(implementation: &dyn Implementation, place: &Place) -> 
 
 fn work(implementation: &dyn Implementation, task: Task) -> ! {
     end_with_the_test();
+    global_sync::forbid_if_asked();
     let folder = env::current_dir().expect("the test has chosen a folder");
     let mut notes = folder.clone().into_os_string();
     notes.push(NOTES_NAME);

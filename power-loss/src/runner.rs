@@ -5,7 +5,7 @@ use std::{
     num::NonZero,
     sync::{
         Mutex, MutexGuard, PoisonError,
-        atomic::{AtomicU64, Ordering},
+        atomic::{AtomicBool, AtomicU64, Ordering},
     },
     thread,
 };
@@ -15,6 +15,7 @@ use crate::{
     disk::Disk,
     disks::Disks,
     fate::Fate,
+    global_sync,
     items::{Expected, Items, ReadError},
     mounted::{Effects, Event, Schedule},
     notes::Note,
@@ -31,6 +32,8 @@ pub(crate) struct Runner {
     again: Again,
     last: AtomicU64,
     report: Mutex<Report>,
+    forbids_global_sync: AtomicBool,
+    has_seen_global_sync: AtomicBool,
 }
 
 /// What a process of the store did.
@@ -82,7 +85,23 @@ impl Ran {
 
 impl Runner {
     pub(crate) fn new(disks: Disks, again: Again) -> Self {
-        Self { disks, again, last: AtomicU64::new(0), report: Mutex::default() }
+        Self {
+            disks,
+            again,
+            last: AtomicU64::new(0),
+            report: Mutex::default(),
+            forbids_global_sync: AtomicBool::new(false),
+            has_seen_global_sync: AtomicBool::new(false),
+        }
+    }
+
+    /// Whether a process that `work` runs [syncs a whole file system](global_sync). Such a process is killed.
+    pub(crate) fn sees_global_sync(&self, work: impl FnOnce()) -> bool {
+        self.has_seen_global_sync.store(false, Ordering::Relaxed);
+        self.forbids_global_sync.store(true, Ordering::Relaxed);
+        work();
+        self.forbids_global_sync.store(false, Ordering::Relaxed);
+        self.has_seen_global_sync.load(Ordering::Relaxed)
     }
 
     /// What was done so far.
@@ -95,8 +114,12 @@ impl Runner {
         let name = format!("disk-{}", self.last.fetch_add(1, Ordering::Relaxed));
         let folder = self.disks.insert(&name, disk, faults);
         let stopwatch = Stopwatch::start();
-        let process = self.again.command(task).current_dir(folder).spawn()?;
-        let (status, errors) = process::wait(process)?;
+        let mut command = self.again.command(task);
+        if self.forbids_global_sync.load(Ordering::Relaxed) {
+            global_sync::ask_to_forbid(&mut command);
+        }
+        let (status, errors) = process::wait(command.current_dir(folder).spawn()?)?;
+        self.has_seen_global_sync.fetch_or(global_sync::has_killed(status), Ordering::Relaxed);
         let (events, effects) = self.disks.take(&name);
         self.report().failed_syncs += effects.failed_syncs;
         self.report().refused += effects.refused;

@@ -7,6 +7,7 @@
 
 use crate::{
     failure::{Damaged, Failure},
+    global_sync,
     implementation::Recorder,
     mounted::Schedule,
     place::Place,
@@ -48,16 +49,22 @@ pub(crate) fn search(
         // one seed, others follow in each round.
         let (seed, round) = plan.seed.map_or((report.seeds, 0), |seed| (seed, report.seeds));
         let stages = plan::stages(plan, seed);
-        let mut random = Random::new(seed, u64::MAX - 1 - round);
-        let found = play(plan, runner, &stages, &mut random, |stage, recording, random| {
+        let choose_trials = |stage: usize, recording: &Recording, random: &mut Random| {
             let moments = moments(plan, recording);
             if plan::is_systematic(seed) {
                 every_moment(&moments, recording, TRIALS, random)
             } else {
                 some_moments(&moments, recording, TRIALS / stages.len(), stages[stage].kills, random)
             }
-        })?;
-        if let Some(found) = found {
+        };
+        let play_seed = || {
+            let mut random = Random::new(seed, u64::MAX - 1 - round);
+            play(plan, runner, &stages, &mut random, choose_trials)
+        };
+        if let Some(found) = play_seed()? {
+            if runner.sees_global_sync(|| drop(play_seed())) {
+                return Err(Failure::Unusable(global_sync::UNSUPPORTED.to_owned()));
+            }
             let damage = reduce(plan, runner, seed, stages, found);
             return Err(Failure::Damaged(Box::new(Damaged::new(seed, &damage, place, &plan.variables))));
         }

@@ -45,6 +45,27 @@ fn a_broken_store_is_not_reported_as_data_loss() {
 
 #[test]
 #[ignore = "needs FUSE"]
+fn syncfs_is_unsupported_only_for_a_store_that_relies_on_it() {
+    let syncfs = || io::Result::Ok(rustix::fs::syncfs(fs::File::open(".")?)?);
+    let relies = move |_: &mut Files, key: &str, value: &[u8]| {
+        fs::write("new", value)?;
+        syncfs()?;
+        fs::rename("new", key)?;
+        syncfs()
+    };
+    let only_calls = move |store: &mut Files, key: &str, value: &[u8]| {
+        store.replace_and_sync(key, value)?;
+        syncfs()
+    };
+    let relying = PowerLoss::new(Files::open, relies, Files::read).try_run();
+    let calling = PowerLoss::new(Files::open, only_calls, Files::read).power_losses(5).try_run();
+    let told = mistake(relying);
+    assert!(told.contains("calls sync(2) or syncfs(2)"), "{told}");
+    assert!(calling.is_ok(), "{calling:?}");
+}
+
+#[test]
+#[ignore = "needs FUSE"]
 fn a_test_on_another_thread_is_refused() {
     let run = || PowerLoss::new(Files::open, Files::replace_and_sync, Files::read).try_run();
     let unnamed = thread::spawn(run).join().unwrap();
