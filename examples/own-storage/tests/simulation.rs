@@ -5,7 +5,7 @@ use std::io;
 use own_storage::LogStore;
 use power_loss::{Failure, FileSystem, PowerLoss};
 use wavetank::{
-    Amount, FaultModel, Harness, Storage,
+    Harness, Storage,
     process::{
         Persist, Recovered, message,
         raft_core::{Entry, EntryId, HardState, LogIndex, LogSlice, NodeId, Term},
@@ -46,10 +46,8 @@ impl Storage for Store {
     }
 }
 
-/// Runs without changes of members: those need the commit index, which the store does not keep.
 fn harness() -> Harness {
-    let model = FaultModel { changes: Amount::NONE, ..FaultModel::default() };
-    Harness::storage::<Store>().faults(model).allow_idle("ConfigurationSafety").seeds(0..200)
+    Harness::storage::<Store>().seeds(0..200)
 }
 
 /// With the bug, the test below would fail. The repository's own tests have to pass, so this one

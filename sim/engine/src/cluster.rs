@@ -24,13 +24,13 @@
 //!
 //! See `ARCHITECTURE.md` for an end-to-end walkthrough of a single write.
 
+mod panics;
 pub mod implementation;
 pub mod action;
 pub mod backdrop;
 pub mod event;
 pub mod dump;
 mod causes;
-mod panics;
 mod self_audit;
 mod per_server;
 mod options;

@@ -14,7 +14,7 @@ use crate::{
 /// files through [`fs`](crate::fs).
 ///
 /// The simulator tests the store with a known-correct Raft implementation and with snapshots
-/// disabled.
+/// disabled. It changes the members only if the store keeps each write's [commit index](Persist::commit).
 ///
 /// # Example
 ///

@@ -2,6 +2,7 @@
 //! disk.
 
 mod capability;
+mod commit_index;
 mod evidence;
 mod past;
 mod derived;
@@ -291,9 +292,12 @@ pub fn custom_replica<A: Adapter, L: LogStore, S: StateMachine>(
 }
 
 /// Creates an implementation for testing a log store, using the correct Raft `A` and the built-in
-/// key-value store.
+/// key-value store. It supports membership changes only if the store keeps the commit index.
 pub fn storage<A: Adapter, S: Storage>() -> Arc<dyn Implementation> {
-    Arc::new(ReplicaImplementation::<A, Blocking<S>, Kv>::new(S::NAME, || Audit::ByItself))
+    let replica = ReplicaImplementation::<A, Blocking<S>, Kv>::new(S::NAME, || Audit::ByItself);
+    let mut declaration = replica.declaration().clone();
+    declaration.members_change &= !commit_index::is_dropped_by::<S>();
+    Arc::new(ReplicaImplementation { declaration: declaration.into(), ..replica })
 }
 
 /// Creates an implementation for testing an on-disk state machine, using the correct Raft `A` and
