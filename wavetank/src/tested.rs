@@ -78,7 +78,17 @@ impl Tested {
         let mut options = RunOptions::choose_from(&self.model, &*self.program, choices);
         options.cluster.disk.strict = self.has_strict_disks.then(Default::default);
         options.cluster.allow.clone_from(&self.passed_rules);
+        if self.omits_drift() {
+            options.cluster.drift_ppm.fill(0);
+        }
         options
+    }
+
+    /// Whether the implementation seems to use leases that tolerate no drift, and the test has not asked for any.
+    pub(crate) fn omits_drift(&self) -> bool {
+        self.program.declaration().leases_assume_no_drift
+            && self.model.drift_ppm == FaultModel::default().drift_ppm
+            && self.subject().has(Feature::LocalAnswers) == Some(true)
     }
 
     pub(crate) fn run(&self, seed: u64, keep: Keep) -> Report {

@@ -183,6 +183,8 @@ impl<A: Application> wavetank_tokio::Application for Server<A> {
     fn declare(declaration: &mut Declaration) {
         declaration.setup.founding_entry = true;
         declaration.vocabulary.first_index_is_zero = true;
+        // `ReadPolicy::LeaseRead` "assumes clock drift between nodes is negligible".
+        declaration.leases_assume_no_drift = true;
     }
 
     fn open(boot: &Boot) -> io::Result<Storage> {

@@ -50,6 +50,9 @@ pub struct Declaration {
     /// Whether one subprocess serves all servers and many runs, as with the pipe protocol.
     #[doc(hidden)] // Internal.
     pub shares_subprocess: bool,
+    /// Whether the library's leases, which an application may choose to use, assume that clocks do not drift.
+    #[doc(hidden)] // Internal.
+    pub leases_assume_no_drift: bool,
     /// Whether the implementation's threads can be preempted between critical sections.
     pub is_preemptible: bool,
     /// Whether the implementation has said that it takes a snapshot on request, so that it must not refuse all.
@@ -103,6 +106,7 @@ impl Default for Declaration {
             is_program: false,
             is_plain_raft: false,
             shares_subprocess: false,
+            leases_assume_no_drift: false,
             is_preemptible: false,
             claims_snapshots: false,
             untold_settings: Vec::new(),
@@ -179,6 +183,7 @@ impl Declaration {
             is_program: _,
             is_plain_raft: _,
             shares_subprocess: _,
+            leases_assume_no_drift: _,
             is_preemptible: _,
             claims_snapshots: _,
             untold_settings: _,

@@ -150,6 +150,7 @@ pub(super) fn of(summary: &Summary, tested: &Tested, blind_spots: &BlindSpots) -
             Some(false) => Reason::NotOffered,
             Some(true) if turned_off.contains(&name) => Reason::TurnedOff,
             Some(true) if name == FORGOTTEN_WRITE && syncs_never_fail => Reason::NotOffered,
+            Some(true) if name == RateKind::ClockDrift.name() && tested.omits_drift() => Reason::NotOffered,
             Some(true) if name == SLOW_MESSAGE => return None,
             Some(true) => Reason::NotDrawn,
             None => return None,

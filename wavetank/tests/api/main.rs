@@ -11,6 +11,7 @@ mod harness;
 mod input_files;
 mod language;
 mod late_refusals;
+mod leases;
 mod log_stores;
 #[cfg(feature = "slog")]
 mod logs;

@@ -31,6 +31,9 @@ pub enum Feature {
     SmallBatches,
     /// The leader serves reads without appending them to its log (§6.4).
     ReadsWithoutLog,
+    /// The leader answers some requests without contacting other servers. In contrast to
+    /// [`Leases`](Self::Leases), this can be tried with any workload, but the requests need not be reads.
+    LocalAnswers,
 }
 
 impl Feature {
@@ -59,6 +62,7 @@ impl fmt::Display for Feature {
             Self::PromptElections => "prompt elections",
             Self::SmallBatches => "a limit on the entries in one message",
             Self::ReadsWithoutLog => "reads that bypass the log",
+            Self::LocalAnswers => "answers without a quorum",
         })
     }
 }

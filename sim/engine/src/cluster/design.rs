@@ -31,6 +31,11 @@ struct Tried {
 static TRIED: Mutex<Vec<Tried>> = Mutex::new(Vec::new());
 
 impl Subject<'_> {
+    /// Whether a trial shows a feature. It runs once for each implementation, so this is cheap to repeat.
+    pub fn has(&self, feature: Feature) -> Option<bool> {
+        self.design()(feature)
+    }
+
     /// A feature is only known to be present or missing if all implementations and their versions agree.
     pub(super) fn design(&self) -> Design {
         let programs = self.programs.to_vec();

@@ -64,6 +64,7 @@ impl Feature {
             Self::PromptElections => trial.campaigns_promptly()?,
             Self::SmallBatches => trial.splits_entries()?,
             Self::ReadsWithoutLog => trial.reads_without_log()?,
+            Self::LocalAnswers => trial.answers_alone()?,
         };
         trial.cluster.violation().is_none().then_some(is_there)
     }
@@ -171,6 +172,9 @@ const PATIENCE: u64 = 60;
 /// After how many election timeouts in office a leader has a lease, if it ever has one.
 const SETTLED_TIMEOUTS: u64 = 5;
 
+/// How many random requests it takes to meet a kind that makes up a tenth of a workload, almost certainly.
+const SAMPLED_REQUESTS: u64 = 64;
+
 /// How many writes a follower misses, to see whether they are sent in several messages.
 const MISSED_WRITES: u64 = 8;
 
@@ -240,6 +244,11 @@ impl Trial {
 
     /// Whether the leader answers one operation in time, which is a read in this many of 100 cases.
     fn is_answered(&mut self, read_percent: u64, within: Span) -> bool {
+        self.is_any_answered(1, read_percent, within)
+    }
+
+    /// Like [`is_answered`](Self::is_answered), for any of several concurrent operations.
+    fn is_any_answered(&mut self, operations: u64, read_percent: u64, within: Span) -> bool {
         let client = ClientOptions {
             operations: 1,
             read_percent,
@@ -250,9 +259,11 @@ impl Trial {
             only: Some(self.leader),
             ..ClientOptions::default()
         };
-        let place = self.cluster.clients();
-        self.cluster.apply(Action::AddClient(client)).is_ok()
-            && self.pass(within, |cluster| 0 < cluster.client(place).counts().acknowledged)
+        let earlier = self.cluster.clients();
+        let has_answer =
+            |cluster: &Cluster| cluster.all_clients().skip(earlier).any(|it| 0 < it.counts().acknowledged);
+        (0..operations).all(|_| self.cluster.apply(Action::AddClient(client.clone())).is_ok())
+            && self.pass(within, has_answer)
     }
 
     /// Whether the leader has committed an entry of its term, so that a follower has acknowledged it.
@@ -324,6 +335,15 @@ impl Trial {
         }
         self.cut_off(self.leader);
         Some(self.is_answered(100, self.election_timeout() / 2))
+    }
+
+    /// Whether the leader answers any request just after it was cut off. `None` if it has stopped leading.
+    fn answers_alone(&mut self) -> Option<bool> {
+        self.pass(self.election_timeout() * SETTLED_TIMEOUTS, |_| false);
+        leads(&self.cluster, self.leader).then_some(())?;
+        self.cut_off(self.leader);
+        // An application's clients cannot be told to read, and each write keeps its client waiting.
+        Some(self.is_any_answered(SAMPLED_REQUESTS, 100, self.election_timeout() / 2))
     }
 
     /// Whether the leader's log stays as it is while it answers a read.
