@@ -10,7 +10,12 @@ use std::{
 };
 
 use linearizability::printable::printable;
-use wavetank_sim::limits::cutoff::Cutoff;
+use wavetank_process::waiting::earlier_hangs;
+use wavetank_sim::{
+    checking::{checks::Violation, names},
+    limits::cutoff::Cutoff,
+    random::run::{Inconclusive, Report, Verdict},
+};
 
 /// After this many hangs, the work ends.
 pub(crate) const MAX_HANGS: u64 = 3;
@@ -20,6 +25,31 @@ pub(crate) fn noticed<T>(run: impl FnOnce() -> T) -> (T, bool) {
     let before = wavetank_process::waiting::hangs();
     let result = run();
     (result, before < wavetank_process::waiting::hangs())
+}
+
+/// Does a run that [may end early](earlier_hangs) where its service has hung before. It is then inconclusive.
+///
+/// A known hang stays as it is. It fails nothing, and otherwise no search could pass until it is fixed.
+pub(crate) fn with_shortcut(
+    run: impl FnOnce() -> Option<Report>,
+    is_known: impl Fn(&Violation) -> bool,
+) -> Option<Report> {
+    let report = earlier_hangs::with_shortcut(run);
+    let has_ended_early = earlier_hangs::take_early_end();
+    let mut report = report?;
+    let is_new_hang = report.verdict.violation().is_some_and(|it| may_be_hang(it) && !is_known(it));
+    if has_ended_early && is_new_hang {
+        report.verdict = Verdict::Inconclusive(Inconclusive::SuspectedHang.because(
+            "a server was busy where it has hung before, so wavetank stopped it early. It may only be slow: \
+             replay this seed to give it the whole time limit",
+        ));
+    }
+    Some(report)
+}
+
+/// A loop in a binary is reported as unsupported if it keeps another thread from running.
+fn may_be_hang(violation: &Violation) -> bool {
+    violation.about.kind.as_deref() == Some(names::HUNG) || violation.check == names::UNSUPPORTED
 }
 
 /// Counts the runs in which a program has hung.

@@ -4,7 +4,6 @@
 use std::{collections::BTreeMap, mem, ops::RangeInclusive, time::Duration};
 
 use rayon::prelude::*;
-use wavetank_process::waiting::earlier_hangs;
 use wavetank_sim::{
     cluster::{Keep, event::Fingerprint, implementation::Capability},
     limits::{cutoff::Cutoff, stopwatch::Stopwatch},
@@ -272,11 +271,14 @@ fn run_seed(
     observer: &dyn Observer,
 ) -> SeedRun {
     let run = |tested: &Tested| cutoff.apply(|| tested.run(seed, Keep::default()));
-    let observed = || gate.run_past_known(tested, seed, &|tested| observer.run_seed(seed, &|| run(tested)));
+    let short_run =
+        |tested: &Tested| hangs::with_shortcut(|| run(tested), |hang| gate.excuses(hang, Source::Seed(seed)));
+    let observed =
+        || gate.run_past_known(tested, seed, &|tested| observer.run_seed(seed, &|| short_run(tested)));
     let stopwatch = Stopwatch::start();
     let (whole, has_hung) = match tested.program.declaration().shares_subprocess {
         // If a run has its own processes, a hang says nothing about other seeds.
-        false => hangs::noticed(|| earlier_hangs::with_shortcut(observed)),
+        false => hangs::noticed(observed),
         true => hangs.watch(|| format!("seed {seed}"), observed),
     };
     let time = stopwatch.elapsed();

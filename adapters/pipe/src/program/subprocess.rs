@@ -205,6 +205,7 @@ impl Subprocess {
         }
         let samples = sample_go_stack(&self.group, &mut self.pipes);
         if self.earlier_hangs.contains(&samples.names()) {
+            earlier_hangs::note_early_end();
             self.repeated_hang = Some(samples);
             return false;
         }

@@ -14,7 +14,7 @@ use wavetank_loader::{
     mounts::is_system_file,
     protocol::{self as loader, Ending, Launch},
 };
-use wavetank_process::waiting::earlier_hangs;
+use wavetank_process::waiting::{count_hang, earlier_hangs};
 use wavetank_process::{
     Context, CrashInfo,
     counter::{self, Caveat, Gap},
@@ -362,6 +362,9 @@ impl Programs {
         if end.crash.has_hung && end.stack.names_own_code() {
             let functions = Vec::from_iter(stack.iter().map(|function| function.name.clone()));
             if earlier_hangs::of(&self.recipe.folder).contains(&functions) {
+                earlier_hangs::note_early_end();
+                // This keeps the search from repeating the run: with the whole limit, it might differ.
+                count_hang();
                 end.crash.report +=
                     "\n  this is where it has hung before, so wavetank has not waited as long";
             }

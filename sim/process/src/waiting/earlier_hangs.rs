@@ -1,8 +1,8 @@
 //! Remembers where executables have hung, so that a bug which hangs many seeds costs the whole time limit only once.
 //!
-//! A later run counts as hung after a part of the limit, but only if its stack has the same functions. That is a
-//! presumption, since the function may be slow for this seed, and endless for the other. So only the seeds of a search
-//! [use it](with_shortcut), which has already met this failure. Replays and the shrinker have the whole limit.
+//! A later run ends after a part of the limit, but only if its stack has the same functions. That proves nothing,
+//! since the function may be slow for this seed, and endless for the other. So only the seeds of a search [use
+//! it](with_shortcut), and the search [learns of it](take_early_end). Replays and the shrinker have the whole limit.
 
 use std::{
     cell::Cell,
@@ -20,6 +20,7 @@ static BY_EXECUTABLE: Mutex<BTreeMap<String, BTreeSet<Loop>>> = Mutex::new(BTree
 
 thread_local! {
     static HAS_SHORTCUT: Cell<bool> = const { Cell::new(false) };
+    static HAS_ENDED_EARLY: Cell<bool> = const { Cell::new(false) };
 }
 
 /// Records a hang that has used the whole limit.
@@ -34,6 +35,16 @@ pub fn with_shortcut<T>(run: impl FnOnce() -> T) -> T {
     let result = run();
     HAS_SHORTCUT.set(before);
     result
+}
+
+/// Records that the run on this thread has not had the whole limit.
+pub fn note_early_end() {
+    HAS_ENDED_EARLY.set(true);
+}
+
+/// Whether a run on this thread has ended early since the last call.
+pub fn take_early_end() -> bool {
+    HAS_ENDED_EARLY.take()
 }
 
 /// Returns the loops in which a run of this executable may end early.

@@ -169,7 +169,16 @@ fn a_repeated_hang_has_the_signature_of_the_first() {
     let report = subject.explore_with(3, &[KNOWN, "--accept", "--threads=1"]);
     let entries = report.field("known_failures").as_array().unwrap();
     assert_eq!((entries.len(), &entries[0]["seeds"]), (1, &3.into()), "{report}");
-    assert_contains(&subject.explore_with(2, &["--threads=1"]).to_string(), &["where it has hung before"]);
+}
+
+#[test]
+fn a_seed_that_is_stopped_early_is_inconclusive() {
+    let subject =
+        program("volatile long z; void compact(void) { for (;;) z++; } void run(void) { compact(); }");
+    let report = subject.prefixed("WAVETANK_ANSWER_SECONDS=1").explore_with(3, &["--threads=1"]);
+    let summary = report.violates("Panic", &[]).summary();
+    assert_eq!((&summary["failed"], &summary["inconclusive"]), (&1.into(), &2.into()), "{report}");
+    assert_contains(&report.to_string(), &["where it has hung before", "replay this seed"]);
 }
 
 #[test]

@@ -214,11 +214,11 @@ fn the_memory_limit_fails_each_seed_and_can_be_accepted() {
 }
 
 #[test]
-fn an_endless_loop_fails_each_seed() {
+fn an_endless_loop_fails_the_first_seed_that_meets_it() {
     let report = store("spins").prefixed("WAVETANK_ANSWER_SECONDS=1").explore_with(2, &["--threads=1"]);
     assert!(report.to_string().contains("where it has hung before"), "{report}");
     let parts = ["after 1 s", "WAVETANK_ANSWER_SECONDS", "the running goroutine", "store/main.go:"];
-    assert_eq!(report.violates("Panic", &parts).summary()["failed"], 2);
+    assert_eq!(report.violates("Panic", &parts).summary()["failed"], 1);
     assert_eq!(
         store("prints").explore(1).violates("Panic", &["endless loop"]).about()["detail"],
         "endless-output"

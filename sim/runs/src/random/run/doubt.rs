@@ -12,6 +12,8 @@ pub enum Inconclusive {
     EventLimit,
     /// A service has exceeded its budget of log lines, file operations or facts.
     WorkBudget,
+    /// A service was stopped early in a loop in which it has hung before, and may only have been slow.
+    SuspectedHang,
     /// The linearizability checker has used up its budget.
     CheckerBudget,
     /// The linearizability checker has no verdict for another reason.
