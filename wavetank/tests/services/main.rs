@@ -5,5 +5,6 @@ mod child;
 #[path = "../common/conditions.rs"]
 mod conditions;
 mod anomalies;
+mod keys;
 mod search;
 mod verdicts;

@@ -86,7 +86,10 @@ impl Cluster {
         journal: Journal,
     ) -> Self {
         let design = subject.design();
-        let Subject { programs, recorder, mut checks } = subject;
+        let Subject { programs, mut recorder, mut checks } = subject;
+        if options.prefixed_keys {
+            recorder.prefix_keys();
+        }
         assert!(
             !programs.is_empty() && 0 < options.voters,
             "a cluster needs at least one implementation and one voter"

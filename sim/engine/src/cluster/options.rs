@@ -35,6 +35,10 @@ pub struct ClusterOptions {
     /// Whether some TCP segments of a service arrive in two parts.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub short_reads: bool,
+    /// Whether the keys that wavetank chooses for a service begin with `wt`, so that the service's own
+    /// operations do not meet them.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub prefixed_keys: bool,
     /// Whether the recovery phase of a service restarts all members before its final reads.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub final_restart: bool,
@@ -79,6 +83,7 @@ impl Default for ClusterOptions {
             tick: Span::from_millis(10),
             drift_ppm: Vec::new(),
             short_reads: false,
+            prefixed_keys: false,
             final_restart: false,
             final_loss: None,
             settings: BTreeMap::new(),

@@ -22,7 +22,7 @@ const BEFORE_CODES: &str = "code errno error err status signal rc";
 const MAX_CODE_DIGITS: usize = 5;
 
 /// The keys of wavetank's clients begin with these words or with a single letter. A bug may strike any key.
-const KEY_STEMS: &str = "once probe";
+const KEY_STEMS: &str = "once probe wtk wtonce wtprobe";
 
 /// Loggers add these fields to every line, or only with some settings.
 const ORIGIN_FIELDS: &str = "pid tid goroutine line lineno";

@@ -38,6 +38,7 @@ fn values_do_not_change_a_template() {
         ("index 4 is not in [1, 2]", "index -1 is not in []"),
         ("member 1b4e28ba-2fa1-11d2-883f-0016d3cca427", "member 6fa459ea-eefa-3ca4-894e-db77e160355e"),
         ("Thu Jan 1 00:00:01 lost k1", "Fri Feb 2 10:00:01 lost once12"),
+        ("lost k1, once2 and probe3", "lost wtk1, wtonce2 and wtprobe3"),
         ("at /my/checkout/log.c:12: torn", "at /other/log.c:40: torn"),
         ("source=/my/checkout/main.go:4 torn", "source=/other/main.go:9 torn"),
         (

@@ -31,11 +31,18 @@ use wavetank_engine::environment::{
     time::{Span, Time},
 };
 
-/// A key with this prefix is written only once, so no later write can hide its loss.
-const ONCE: &str = "once";
+/// The beginning of each kind of key. A number follows it. The keys have only letters and digits, since some
+/// services allow nothing else. Templates of log lines mask them, by their `KEY_STEMS`.
+struct KeyStems {
+    ordinary: &'static str,
+    /// Such a key is written only once, so no later write can hide its loss.
+    once: &'static str,
+    /// Each prober has one such key.
+    probe: &'static str,
+}
 
-/// The keys of probers begin with this.
-const PROBE: &str = "probe";
+const PLAIN: KeyStems = KeyStems { ordinary: "k", once: "once", probe: "probe" };
+const PREFIXED: KeyStems = KeyStems { ordinary: "wtk", once: "wtonce", probe: "wtprobe" };
 
 /// After more than this many repeated answers, a prober backs off for an election timeout.
 const REPEATS_BEFORE_BACK_OFF: u64 = 20;
@@ -46,6 +53,7 @@ const AWAITED_DIVISOR: u64 = 4;
 /// See the [module documentation](self).
 pub(crate) struct Clients {
     declared: &'static Service,
+    stems: KeyStems,
     history: Box<dyn Recorder>,
     /// The number of invocations and answers so far.
     events: u64,
@@ -116,10 +124,6 @@ fn new_value(turn: &Turn<'_>) -> String {
     format!("c{}.{}", turn.client.0, turn.sequence)
 }
 
-fn probe_key(client: ClientId) -> String {
-    format!("{PROBE}{}", client.0)
-}
-
 fn shown(value: Option<&str>) -> String {
     value.map_or("no value".to_owned(), |value| format!("`{value}`"))
 }
@@ -128,6 +132,7 @@ impl Clients {
     pub(crate) fn new(declared: &'static Service) -> Self {
         Self {
             declared,
+            stems: PLAIN,
             history: recorder(KvWorkload::default()),
             events: 0,
             open: LiteMap::new(),
@@ -139,7 +144,7 @@ impl Clients {
             probers: Vec::new(),
             has_retired_probers: false,
             once_keys: 0,
-            injected_key: ONCE.to_owned(),
+            injected_key: PLAIN.once.to_owned(),
             invented: None,
             has_read_garbage: false,
             successes: LiteMap::new(),
@@ -148,7 +153,11 @@ impl Clients {
 
     fn new_key(&mut self) -> String {
         self.once_keys += 1;
-        format!("{ONCE}{}", self.once_keys)
+        format!("{}{}", self.stems.once, self.once_keys)
+    }
+
+    fn probe_key(&self, client: ClientId) -> String {
+        format!("{}{}", self.stems.probe, client.0)
     }
 
     /// The fault injector writes new keys, and reads the last one.
@@ -164,7 +173,7 @@ impl Clients {
         let odds = self.mix.odds(turn);
         let is_quiet = turn.choose(labels::CLIENT_KEY, 100) < odds.quiet_key.0;
         let keys = if is_quiet { odds.quiet_keys } else { turn.options.keys };
-        let key = format!("k{}", 1 + turn.choose(labels::CLIENT_KEY, keys));
+        let key = format!("{}{}", self.stems.ordinary, 1 + turn.choose(labels::CLIENT_KEY, keys));
         if turn.choose(labels::CLIENT_OPERATION, 100) < turn.options.read_percent {
             return Command::Get { key };
         }
@@ -186,7 +195,7 @@ impl Clients {
     }
 
     fn probing_command(&mut self, Turn { client, sequence, .. }: &Turn<'_>) -> Command {
-        let key = probe_key(*client);
+        let key = self.probe_key(*client);
         if !self.is_served(*client) {
             // A service that acknowledges early may lose the write, so the prober alternates writes
             // and reads until it reads its own value.
@@ -201,7 +210,7 @@ impl Clients {
 
     /// The keys that other clients than probers have written.
     fn keys(&self) -> impl Iterator<Item = &str> {
-        self.writes.keys().map(String::as_str).filter(|key| !key.starts_with(PROBE))
+        self.writes.keys().map(String::as_str).filter(|key| !key.starts_with(self.stems.probe))
     }
 
     /// The result of a client's last read of a key, if it has read the key.
@@ -243,13 +252,13 @@ impl Clients {
         if !self.declared.has(Function::Get) {
             return self.seen.get(&prober).is_some_and(|seen| seen.has_called);
         }
-        self.last_read(prober, &probe_key(prober)).flatten().is_some()
+        self.last_read(prober, &self.probe_key(prober)).flatten().is_some()
     }
 
     /// Whether one prober reads this key on behalf of all. There are many write-once keys, and in a
     /// linearizable service all members must give the same answer.
     fn is_shared(&self, key: &str) -> bool {
-        key.starts_with(ONCE) && self.declared.is_linearizable()
+        key.starts_with(self.stems.once) && self.declared.is_linearizable()
     }
 
     /// Whether a prober has to read a key. The probers have consecutive numbers.
@@ -405,6 +414,11 @@ impl Recorder for Clients {
 
     fn blank(&self) -> Option<Box<dyn Recorder>> {
         Some(Box::new(Self::new(self.declared)))
+    }
+
+    fn prefix_keys(&mut self) {
+        self.stems = PREFIXED;
+        self.injected_key = PREFIXED.once.to_owned();
     }
 
     fn be_brief(&mut self) {

@@ -153,6 +153,7 @@ impl RunOptions {
                 raft: raft(chosen),
                 tick: Span::from_millis(10),
                 short_reads: 0 < chosen.short_reads,
+                prefixed_keys: false,
                 final_restart: 0 < chosen.final_restart,
                 final_loss: None,
                 settings: std::collections::BTreeMap::new(),

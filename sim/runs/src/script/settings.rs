@@ -108,6 +108,10 @@ pub struct Environment {
     /// Whether some TCP segments of a service arrive in two parts.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub short_reads: bool,
+    /// Whether the keys that wavetank chooses for a service begin with `wt`, so that the service's own
+    /// operations do not meet them.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub prefixed_keys: bool,
     /// Whether the recovery phase of a service restarts all members before its final reads.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub final_restart: bool,
@@ -206,6 +210,7 @@ impl ScenarioCluster {
             allow: self.allow.clone(),
             drift_ppm: self.environment.drift_ppm.clone(),
             short_reads: self.environment.short_reads,
+            prefixed_keys: self.environment.prefixed_keys,
             final_restart: self.environment.final_restart,
             final_loss: self.environment.final_loss,
             settings: self.settings.clone(),

@@ -74,6 +74,9 @@ pub trait Recorder {
     /// soon as it detects a violation.
     fn be_brief(&mut self) {}
 
+    /// Keeps the keys that a service's clients choose apart from those of the service's own operations.
+    fn prefix_keys(&mut self) {}
+
     /// Returns a copy with the same recorded history, or `None` if copying is not supported.
     fn fork(&self) -> Option<Box<dyn Recorder>> {
         None

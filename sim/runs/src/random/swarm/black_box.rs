@@ -74,6 +74,8 @@ pub(super) fn choose(
         options.cluster.final_loss = Some(choose_victim(options.cluster.voters, choices));
     }
     options.cluster.final_restart &= model.crashes.bounds() != Some((0, 0));
+    // If one of its own operations wrote such a key, a read would return a value that no client has written.
+    options.cluster.prefixed_keys = service.has(Function::Get) && !service.own_operations.is_empty();
     for (name, values) in &service.settings {
         // A new setting leaves the choices for the others unchanged.
         let site = Site::of(labels::SERVICE_SETTING, xxh3_64(name.as_bytes()) >> u32::BITS);

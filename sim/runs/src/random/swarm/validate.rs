@@ -113,6 +113,7 @@ impl Validate for ClusterOptions {
             tick,
             drift_ppm,
             short_reads: _,
+            prefixed_keys: _,
             final_restart: _,
             final_loss: _,
             settings: _,

@@ -68,6 +68,7 @@ fn cluster_of(RunOptions { cluster: options, .. }: &RunOptions, seed: u64) -> Sc
     environment.loss_permille = options.network.loss_permille;
     environment.disk_latency = options.disk.latency_mean;
     environment.short_reads = options.short_reads;
+    environment.prefixed_keys = options.prefixed_keys;
     environment.final_restart = options.final_restart;
     environment.final_loss = options.final_loss;
     if options.drift_ppm.iter().any(|drift| *drift != 0) {
