@@ -177,7 +177,7 @@ fn the_report_of_a_dropped_read_shows_no_read_of_another_client() {
     std::fs::write(&file, source).expect("there is room");
     let text = r#"Scenario(story: "A test.", cluster: (clients: 2), script: [
         elect(n1), settle, get(to: n2, key: "x"), deliver(from: c1), get(client: c2, to: n2, key: "y"), settle,
-        run_until(condition: answer(c2, "nothing"), within: "100ms")])"#;
+        run_until(condition: answer(c2, "<none>"), within: "100ms")])"#;
     let scenario = scenario::parse("test.ron", text).unwrap();
     let raft = wavetank_built_in::piped(&format!("node {}", file.display()));
     let outcome = internal::play(&scenario, Subject::new(&[raft]));
