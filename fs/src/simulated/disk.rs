@@ -104,6 +104,12 @@ impl Files {
         self.failures.write_back = write_back;
     }
 
+    /// Makes the next operations fail that would fail in `other`.
+    pub fn copy_faults(&mut self, other: &Self) {
+        self.set_failing(other.failures.sync, other.failures.write_back);
+        self.is_full = other.is_full;
+    }
+
     /// Returns `true` if a sync failure has been reported to the process, in which case it is
     /// allowed to exit.
     pub fn has_failed(&self) -> bool {

@@ -31,6 +31,7 @@ pub mod backdrop;
 pub mod event;
 pub mod dump;
 mod causes;
+pub mod launcher;
 mod self_audit;
 mod per_server;
 mod options;

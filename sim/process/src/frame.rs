@@ -81,6 +81,12 @@ pub(crate) fn format_of(frame: &[u8]) -> u8 {
     frame.first().map_or(1, |first| 1 + first / KINDS)
 }
 
+/// Returns the implementation's own message, if the frame has nothing else.
+pub fn message_in(frame: &[u8]) -> Option<&[u8]> {
+    let (first, message) = frame.split_first()?;
+    (first % KINDS == MESSAGE).then_some(message)
+}
+
 /// Marks a frame of format 1 as a frame of another format.
 #[inline]
 pub(crate) fn in_format(frame: Bytes, format: u8) -> Bytes {

@@ -93,6 +93,7 @@ pub use wavetank_fs as fs;
 pub use {
     adapter::Internals,
     declaration::{DeclaredFields, Integration},
+    frame::message_in,
     server::BlackBox,
     service::{LastError, Service, ServiceProcess},
     threads::Threads,

@@ -325,6 +325,12 @@ impl<'a> Context<'a> {
         }
     }
 
+    /// Returns the outputs so far and the source of choices, for a process that wraps another one.
+    #[doc(hidden)] // For the comparison of two builds.
+    pub fn parts(&mut self) -> (&mut Vec<Output>, &mut dyn Choose) {
+        (self.outputs, self.choices)
+    }
+
     /// See [`Choose::choose`].
     pub fn choose(&mut self, label: Label, bound: u64) -> u64 {
         self.choices.choose(label, bound)

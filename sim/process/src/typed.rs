@@ -54,6 +54,18 @@ impl TypedMessage {
         (&self.0.value as &dyn Any).downcast_ref()
     }
 
+    /// Returns `true` if both values have the same type.
+    #[doc(hidden)] // For the comparison of two builds.
+    pub fn has_type_of(&self, other: &Self) -> bool {
+        (&self.0.value as &dyn Any).type_id() == (&other.0.value as &dyn Any).type_id()
+    }
+
+    /// Returns a number that this message shares only with its clones, as long as one of them exists.
+    #[doc(hidden)] // For the comparison of two builds.
+    pub fn address(&self) -> usize {
+        Rc::as_ptr(&self.0).addr()
+    }
+
     /// Returns a number for the hash of a run. It leaves out the value, which is slow to format.
     pub fn fingerprint(&self) -> u64 {
         let Description { kind, term, promise } = self.description();

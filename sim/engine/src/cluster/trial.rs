@@ -25,7 +25,7 @@ use super::{
     Cluster, ClusterOptions, Keep, Subject,
     action::{Action, Effect},
     implementation::Capability,
-    position,
+    launcher, position,
 };
 pub use crate::checking::design::Feature;
 use crate::{
@@ -216,6 +216,7 @@ impl Trial {
             allow: RULES.iter().map(|rule| rule.name.to_owned()).collect(),
             ..ClusterOptions::default()
         };
+        let _launcher = launcher::suspend();
         let watched = WatchedRun::new(SEED);
         let keep = Keep { messages: true, ..Keep::default() };
         let choices = Choices::new(Random::new(SEED));

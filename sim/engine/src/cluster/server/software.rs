@@ -15,6 +15,7 @@ use crate::{
         ClusterOptions,
         action::{Impossible, possible},
         implementation::{Audit, Implementation},
+        launcher,
         self_audit::SelfAudit,
     },
     environment::time::Span,
@@ -80,7 +81,7 @@ impl Software {
     }
 
     pub(super) fn start(&mut self) -> Box<dyn Process> {
-        let process = self.current.boot(self.boot.clone(), self.tick);
+        let process = launcher::launch(&*self.current, self.boot.clone(), self.tick);
         self.boot.incarnation += 1;
         process
     }
