@@ -141,7 +141,7 @@ enum Subcommands {
     Export(export::Arguments),
     /// Check every possible run within a small scope
     ModelCheck(model_check::Arguments),
-    /// Show where two runs differ
+    /// Show how two builds or two runs differ
     Diff(diff::Arguments),
     /// Check whether recorded histories are linearizable
     Check(check::Arguments),

@@ -189,6 +189,7 @@ mod cluster;
 mod exhaustive;
 mod subcommands;
 mod exam;
+mod diff;
 mod application;
 
 use std::{

@@ -69,6 +69,7 @@ mod hangs;
 mod exam;
 mod exit;
 mod search;
+mod comparison;
 #[cfg(feature = "cli")]
 mod export;
 pub mod scenario;

@@ -61,6 +61,11 @@ pub(crate) struct Search<'a> {
 
 /// Is told what a search finds while it runs. The methods with `&self` are called on any thread.
 pub(crate) trait Observer: Sync {
+    /// Makes the first run of a question's case. `None` if it is cut off.
+    fn run_question(&self, _case: &Question, run: &dyn Fn() -> Option<Answer>) -> Option<Answer> {
+        run()
+    }
+
     fn question_ended(&self, _question: &Question) {}
 
     /// Returns `Break` if the seeds are not wanted after these answers.
@@ -168,7 +173,9 @@ impl Search<'_> {
     fn ask(&self, found: &mut Findings, observer: &dyn Observer) {
         let under_test = UnderTest { tested: self.tested, gate: self.gate };
         let progress = &|question: &Question| observer.question_ended(question);
-        let limits = ExamLimits { cutoff: self.interrupt.clone(), hangs: Hangs::default(), progress };
+        let first_run = &|case: &Question, run: &dyn Fn() -> Option<Answer>| observer.run_question(case, run);
+        let cutoff = self.interrupt.clone();
+        let limits = ExamLimits { cutoff, hangs: Hangs::default(), progress, first_run };
         let answers = under_test.answer(self.questions, &limits);
         let warnings = Answer::warnings(&answers, &*self.tested.program);
         found.blind_spots = limits.end().apply(|| under_test.blind_spots(&answers)).unwrap_or_default();

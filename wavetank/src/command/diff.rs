@@ -1,5 +1,6 @@
-//! `wavetank diff`: shows where two runs diverge.
+//! `wavetank diff`: shows where two runs diverge, or how two [builds] differ.
 
+mod builds;
 mod committed;
 mod ending;
 mod settings;
@@ -16,7 +17,7 @@ use crate::{
     },
     warning::Warning,
 };
-use clap::Args;
+use clap::{ArgGroup, Args};
 use committed::Committed;
 use ending::Ending;
 use serde::Serialize;
@@ -40,35 +41,42 @@ use super::{
     target::Target,
 };
 
-/// Show where two runs differ
+/// Show how two builds or two runs differ
 ///
-/// Scenarios are compared step by step. After each step, this command compares the server states,
+/// Without RUN, this command gives the old build (--implementation) and the new build (--with) the same
+/// inputs, in the exam and in random runs. It groups what they do differently by role and input.
+///
+/// With RUN, it shows the first difference. Scenarios are compared step by step. After each step, this command compares the server states,
 /// the committed entries and the responses to clients. This lets you compare a buggy implementation
 /// against a correct one even if they send different messages. Other runs are compared event by
 /// event. Runs with different verdicts are always reported as different.
 #[derive(Debug, Args)]
+#[command(group(ArgGroup::new("other").args(["second", "with"]).multiple(true)))]
 #[command(after_help = "\
 Examples:
+  wavetank diff --implementation ./old --with ./new
+                                             Show what a change does to the behaviour of your Raft
   wavetank diff bug.ron --with raft-core     Show where raft-core handles the same steps differently
   wavetank replay 17 --trace --json > before
   wavetank diff before 17                    Show the effect of a code change
   wavetank diff before 17 --html both.html   Write an HTML trace with both runs side by side
 
 Exit codes:
-  0  the runs match
-  1  the runs differ
-  2  invalid input or usage")]
+  0  no difference
+  1  the builds or the runs differ
+  2  invalid input or usage
+  3  inconclusive: a build is not deterministic, or the comparison ended early")]
 pub(super) struct Arguments {
     /// First run: a seed, a scenario, a saved run, or the output of --trace --json
-    #[arg(value_name = "RUN")]
-    first: String,
+    #[arg(value_name = "RUN", requires = "other")]
+    first: Option<String>,
     /// Second run [default: the first run, using the implementation given by --with]
-    #[arg(value_name = "OTHER", required_unless_present = "with")]
+    #[arg(value_name = "OTHER")]
     second: Option<String>,
-    /// Implementation to run [default: the one named in the file, or raft-core]
+    /// Implementation to run, or the old build [default: the one named in the file, or raft-core]
     #[arg(long, value_name = "NAME", value_parser = implementation_parser())]
     implementation: Option<String>,
-    /// Implementation to use for the second run [default: same as --implementation]
+    /// Implementation to use for the second run, or the new build [default: same as --implementation]
     #[arg(long, value_name = "NAME", value_parser = implementation_parser())]
     with: Option<String>,
     /// Print the result as one line of JSON
@@ -77,14 +85,18 @@ pub(super) struct Arguments {
     /// Write an HTML trace that shows both runs side by side, starting at the first difference
     #[arg(long, value_name = "FILE", value_parser = files::written_file(OutputKind::Page))]
     html: Option<PathBuf>,
+    #[command(flatten)]
+    builds: builds::Options,
 }
 
-/// Compares two runs.
+/// Compares two runs, or two builds.
 ///
 /// # Errors
 /// When a run cannot be loaded or repeated.
 pub(super) fn diff(arguments: &Arguments, output: &mut Output) -> Result<Exit, Mistake> {
-    let Arguments { first, second, implementation, with, json, html } = arguments;
+    let Arguments { first: Some(first), second, implementation, with, json, html, .. } = arguments else {
+        return builds::diff(arguments, output);
+    };
     let is_one = second.is_none();
     let (second, with) = (second.as_ref().unwrap_or(first), with.as_deref().or(implementation.as_deref()));
     files::assert_kept(&[first, second], &[html])?;

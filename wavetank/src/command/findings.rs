@@ -9,6 +9,7 @@ mod report_files;
 
 use std::collections::BTreeSet;
 
+pub(super) use markdown::escaped;
 pub(super) use report_files::ReportFiles;
 use serde::Serialize;
 use serde_json::value::RawValue;

@@ -40,6 +40,8 @@ pub(crate) struct Implementations {
     pub(crate) effort: Effort,
     /// The rules that the command line allows and enforces.
     pub(crate) rules: RuleFlags,
+    /// The default for `diff --with`, which a test can set.
+    pub(crate) new_build: Option<Arc<dyn Implementation>>,
     /// Whether this process is the command itself, and not a test that runs a subcommand.
     pub(crate) is_program: bool,
 }
@@ -59,6 +61,7 @@ thread_local! {
         known_failures: None,
         effort: Effort::Usual,
         rules: RuleFlags::default(),
+        new_build: None,
         is_program: true,
     });
 }

@@ -80,7 +80,7 @@ pub(crate) struct Answer {
     pub(super) grade: Grade,
     pub(crate) trace: Vec<Event>,
     pub(super) events: u64,
-    hash: Fingerprint,
+    pub(crate) hash: Fingerprint,
     /// Whether the run came to the decisive steps of the question.
     pub(crate) was_decisive: bool,
     /// Whether the question was asked twice, and the two runs differed.
@@ -302,7 +302,11 @@ pub(crate) struct ExamLimits<'s> {
     pub(crate) hangs: Hangs,
     /// Is called after each question.
     pub(crate) progress: &'s (dyn Fn(&Question) + Sync),
+    pub(crate) first_run: &'s FirstRun<'s>,
 }
+
+/// Makes the first run of a case, by calling its second argument.
+type FirstRun<'s> = dyn Fn(&Question, &dyn Fn() -> Option<Answer>) -> Option<Answer> + Sync + 's;
 
 impl ExamLimits<'_> {
     /// Due when no more questions are asked.
@@ -457,7 +461,8 @@ impl UnderTest<'_> {
     ) -> Option<Answer> {
         let end = limits.end();
         let play = || end.apply(|| self.answer_once(question));
-        let (answer, has_hung) = limits.hangs.watch(|| format!("question {}", question.name()), play);
+        let first_run = || (limits.first_run)(question, &play);
+        let (answer, has_hung) = limits.hangs.watch(|| format!("question {}", question.name()), first_run);
         let mut answer = answer?;
         answer.has_hung = has_hung;
         let fails = answer.violation().is_some();
@@ -483,7 +488,7 @@ impl UnderTest<'_> {
         Some(answer)
     }
 
-    fn answer_once(&self, question: &Question) -> Answer {
+    pub(crate) fn answer_once(&self, question: &Question) -> Answer {
         let subject = self.tested.subject();
         if let Some(why) = left_out(question, &self.tested.model, &*subject.programs[0]) {
             return Answer::unplayed(question, Open::NotSupported, &why);

@@ -119,6 +119,14 @@ pub enum Failure {
         /// The subcommand and its arguments.
         words: String,
     },
+    /// Two versions [behave differently](super::Harness::diff), or their comparison was inconclusive.
+    #[error("{report}")]
+    Diff {
+        /// The whole report.
+        report: String,
+        /// A sentence for each change, in the order of the report. It is empty if the comparison was inconclusive.
+        changes: Vec<String>,
+    },
     /// The same seed produced two different runs.
     #[error(
         "seed {seed} is not deterministic: two runs produced the fingerprints {first} and {second}.\n\
@@ -224,6 +232,8 @@ impl Failure {
             Self::Scenario(_) | Self::NotRepeatable { .. } | Self::Objection { .. } => Exit::Violation,
             // The subcommand may have found a violation, which must not be hidden.
             Self::Command { .. } => Exit::Violation,
+            Self::Diff { changes, .. } if changes.is_empty() => Exit::Inconclusive,
+            Self::Diff { .. } => Exit::Violation,
             Self::Unjudged { .. }
             | Self::Idle { .. }
             | Self::NothingJudged { .. }

@@ -1,5 +1,9 @@
 //! Runs `wavetank` subcommands on the implementation that a [`Harness`] tests.
 
+use std::sync::Arc;
+
+use wavetank_sim::cluster::implementation::Implementation;
+
 use super::{Failure, Harness, Place, Summary};
 
 impl Harness {
@@ -26,23 +30,35 @@ impl Harness {
             usual: self.supported(),
             known_failures: self.known_failures.clone(),
             effort: super::directions::shrink_effort().ok().filter(|_| !is_program).unwrap_or_default(),
+            new_build: None,
             is_program,
         }
     }
 
     /// Runs a subcommand of `wavetank` on the tested implementation.
     pub(super) fn run_subcommand(&self, words: String, place: &Place) -> Result<Summary, Failure> {
+        self.run_subcommand_with(None, words, place)
+    }
+
+    /// The same, with a version that `diff` compares it with.
+    pub(super) fn run_subcommand_with(
+        &self,
+        new_build: Option<Arc<dyn Implementation>>,
+        words: String,
+        place: &Place,
+    ) -> Result<Summary, Failure> {
         #[cfg(feature = "cli")]
         return {
             eprintln!("in the output below, `wavetank VERB` means: {}", place.subcommand("VERB"));
-            match crate::command::run_words(self.implementations(false), &words) {
+            let known = crate::command::Implementations { new_build, ..self.implementations(false) };
+            match crate::command::run_words(known, &words) {
                 true => Ok(Summary::default()),
                 false => Err(Failure::Command { words }),
             }
         };
         #[cfg(not(feature = "cli"))]
         {
-            let _ = place;
+            let _ = (new_build, place);
             Err(Failure::NoCommand { words })
         }
     }

@@ -50,7 +50,7 @@ fn omitted(items: usize) -> Option<String> {
 }
 
 /// Returns a text on one line, in which nothing is markup or a link.
-fn escaped(text: &str) -> String {
+pub(in crate::command) fn escaped(text: &str) -> String {
     let mut escaped = String::new();
     for letter in printable(&report::cut(text, 2 * report::MAX_SENTENCE)).chars() {
         if letter.is_ascii_punctuation() && !",;()/%".contains(letter) {

@@ -1,0 +1,202 @@
+//! What a process does in response to one input.
+
+use wavetank_process::{
+    Description, FollowerProgress, Observation, Outcome, Output, Process, RequestId, Role,
+    raft_core::{Configuration, EntryId, LogIndex, LogSlice, NodeId, SnapshotMeta},
+};
+use wavetank_sim::cluster::{implementation::Implementation, launcher::catch_crash};
+
+use super::{change::Area, fields};
+
+/// The kind of a message that its build cannot describe.
+pub(super) const UNDESCRIBED: &str = "a message";
+
+/// What a process shows between two inputs, apart from its timer.
+#[derive(Clone, Default, PartialEq, Eq)]
+pub(super) struct State {
+    /// `None` while it recovers, and after it has halted.
+    pub(super) observation: Option<Observation>,
+    pub(super) members: Option<Configuration>,
+    /// This is a leader's bookkeeping and no behaviour, so it is never reported. But checks read it.
+    progress: Vec<FollowerProgress>,
+}
+
+impl State {
+    pub(super) fn of(process: &dyn Process) -> Self {
+        let observation = process.observe();
+        let is_leader = matches!(observation, Some(Observation { role: Role::Leader, .. }));
+        Self {
+            observation,
+            members: process.configuration_in_force().or_else(|| process.configuration()),
+            progress: if is_leader { process.progress() } else { Vec::new() },
+        }
+    }
+
+    pub(super) fn role(&self) -> Option<Role> {
+        self.observation.map(|observation| observation.role)
+    }
+}
+
+/// What a process has stored, or is about to store.
+#[derive(Default)]
+pub(super) struct Stored {
+    pub(super) snapshot: Option<SnapshotMeta>,
+    /// The entry before its log, and the log.
+    pub(super) log: Option<(EntryId, LogSlice)>,
+}
+
+impl Stored {
+    pub(super) fn of(process: &dyn Process) -> Self {
+        Self { snapshot: process.snapshot(), log: process.log_behind(LogIndex(0)) }
+    }
+}
+
+/// The reaction of one build.
+#[derive(Clone, Copy)]
+pub(super) struct Reaction<'a> {
+    pub(super) program: &'a dyn Implementation,
+    pub(super) outputs: &'a [Output],
+    pub(super) before: &'a State,
+    pub(super) after: &'a State,
+}
+
+/// The kind of an output that others can notice.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Act {
+    Send(&'static str),
+    Answer,
+    RefuseClient,
+    RefuseOperator,
+    RejectMessage,
+    Halt,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Receiver {
+    Server(NodeId),
+    Client(RequestId),
+    Operator,
+}
+
+/// Such an output.
+#[derive(Clone, Copy)]
+pub(super) struct Item<'a> {
+    pub(super) act: Act,
+    receiver: Receiver,
+    pub(super) output: &'a Output,
+}
+
+/// The items in which two reactions differ.
+pub(super) struct Mismatch<'a> {
+    /// The items of the old build that the new one lacks, and the reverse.
+    pub(super) only: [Vec<Item<'a>>; 2],
+    /// The items that have the same kind and receiver in both, but not the same content.
+    pub(super) altered: Vec<[Item<'a>; 2]>,
+    /// Whether the common items have another order.
+    pub(super) is_reordered: bool,
+}
+
+/// Describes a message, which may be the other build's and therefore crash this one.
+pub(super) fn describe(program: &dyn Implementation, bytes: &[u8]) -> Option<Description> {
+    catch_crash(|| program.describe(bytes)).ok().flatten()
+}
+
+impl Act {
+    pub(super) fn area(self) -> Area {
+        match self {
+            Self::Send(_) | Self::RejectMessage => Area::Message,
+            Self::Answer | Self::RefuseClient | Self::RefuseOperator => Area::Reply,
+            Self::Halt => Area::Crash,
+        }
+    }
+
+    pub(super) fn words(self) -> String {
+        match self {
+            Self::Send(kind) => format!("sends {kind}"),
+            Self::Answer => "answers a client".to_owned(),
+            Self::RefuseClient => "refuses a client's request".to_owned(),
+            Self::RefuseOperator => "refuses the operator's request".to_owned(),
+            Self::RejectMessage => "rejects the message".to_owned(),
+            Self::Halt => "halts".to_owned(),
+        }
+    }
+}
+
+impl<'a> Reaction<'a> {
+    pub(super) fn items(&self) -> Vec<Item<'a>> {
+        self.outputs.iter().filter_map(|output| self.item(output)).collect()
+    }
+
+    fn item(&self, output: &'a Output) -> Option<Item<'a>> {
+        let (act, receiver) = match output {
+            Output::Send { to, bytes } => {
+                let kind = describe(self.program, bytes).map_or(UNDESCRIBED, |description| description.kind);
+                (Act::Send(kind), Receiver::Server(*to))
+            }
+            Output::SendTyped { to, message } => {
+                (Act::Send(message.description().kind), Receiver::Server(*to))
+            }
+            Output::Reply { id, outcome: Outcome::Done(_) } => (Act::Answer, Receiver::Client(*id)),
+            Output::Reply { id, outcome: Outcome::Refused { .. } } => {
+                (Act::RefuseClient, Receiver::Client(*id))
+            }
+            Output::ControlRefused { .. } => (Act::RefuseOperator, Receiver::Operator),
+            Output::MessageRefused { from, .. } => (Act::RejectMessage, Receiver::Server(*from)),
+            Output::Halt { .. } => (Act::Halt, Receiver::Operator),
+            Output::Disk { .. } | Output::File(_) | Output::Reached { .. } => return None,
+        };
+        Some(Item { act, receiver, output })
+    }
+
+    /// Its requests to the disk, and its file operations.
+    pub(super) fn disk_outputs(&self) -> Vec<&'a Output> {
+        self.outputs.iter().filter(|output| matches!(output, Output::Disk { .. } | Output::File(_))).collect()
+    }
+
+    pub(super) fn is_idle(&self) -> bool {
+        self.before == self.after
+            && self.outputs.iter().all(|output| matches!(output, Output::Reached { .. }))
+    }
+}
+
+impl Item<'_> {
+    fn is_like(&self, other: &Self) -> bool {
+        self.act == other.act && self.receiver == other.receiver
+    }
+
+    fn is_same(&self, other: &Self) -> bool {
+        // The wording of a reason is no behaviour.
+        let has_only_reason = matches!(self.act, Act::RefuseOperator | Act::RejectMessage | Act::Halt);
+        let has_same_fields =
+            || fields::differing(self.output, other.output).is_some_and(|all| all.is_empty());
+        self.is_like(other) && (has_only_reason || self.output == other.output || has_same_fields())
+    }
+}
+
+impl<'a> Mismatch<'a> {
+    pub(super) fn between([old, new]: [Reaction<'a>; 2]) -> Self {
+        let mut only_new = new.items();
+        let mut unequal = Vec::new();
+        let mut last_place = 0;
+        let mut is_reordered = false;
+        for item in old.items() {
+            let Some(place) = only_new.iter().position(|other| item.is_same(other)) else {
+                unequal.push(item);
+                continue;
+            };
+            only_new.remove(place);
+            is_reordered |= place < last_place;
+            last_place = place;
+        }
+
+        let mut only_old = Vec::new();
+        let mut altered = Vec::new();
+        for item in unequal {
+            match only_new.iter().position(|other| item.is_like(other)) {
+                Some(place) => altered.push([item, only_new.remove(place)]),
+                None => only_old.push(item),
+            }
+        }
+        Self { only: [only_old, only_new], altered, is_reordered }
+    }
+}
