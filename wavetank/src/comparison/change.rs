@@ -60,6 +60,7 @@ pub(crate) struct Example {
     pub(crate) run: RunName,
     /// The number of the input among those of all servers in the run.
     pub(crate) input: u64,
+    #[cfg_attr(not(feature = "cli"), expect(dead_code, reason = "only JSON and HTML name it separately"))]
     pub(crate) server: NodeId,
     /// The server's state before the input, and the input.
     pub(crate) situation: String,

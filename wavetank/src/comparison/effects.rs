@@ -8,7 +8,7 @@ use wavetank_sim::cluster::implementation::Implementation;
 use super::{
     change::{Area, Effect},
     fields,
-    reaction::{Act, Item, Mismatch, Reaction, State, Stored, UNDESCRIBED, describe},
+    reaction::{Act, Altered, Item, Mismatch, Reaction, State, Stored, UNDESCRIBED, describe},
 };
 
 /// The most fields that an effect names. Otherwise a new format would make an effect of each combination.
@@ -149,7 +149,7 @@ pub(super) fn of_items(reactions: [Reaction<'_>; 2]) -> Vec<Effect> {
         };
         effects.insert(Effect::new(act.area(), words));
     }
-    effects.extend(altered.into_iter().map(|items| of_content(items, old)));
+    effects.extend(altered.into_iter().map(|altered| of_content(altered, old)));
     if is_reordered && effects.is_empty() {
         effects.insert(Effect::new(Area::Message, "sends its messages in another order"));
     }
@@ -160,7 +160,7 @@ fn other_receiver(act: Act) -> &'static str {
     if matches!(act, Act::Send(_)) { " to another server" } else { ", but a different one" }
 }
 
-fn of_content([old, new]: [Item<'_>; 2], old_build: Reaction<'_>) -> Effect {
+fn of_content(Altered { items: [old, new], fields }: Altered<'_>, old_build: Reaction<'_>) -> Effect {
     let Act::Send(kind) = old.act else {
         let words = match old.act {
             Act::RefuseClient => "refers a client to another leader",
@@ -174,7 +174,7 @@ fn of_content([old, new]: [Item<'_>; 2], old_build: Reaction<'_>) -> Effect {
     {
         return Effect::new(Area::Format, format!("sends {kind} in a form that the old build cannot read"));
     }
-    let fields = fields::differing(old.output, new.output).unwrap_or_default();
+    let fields = fields.unwrap_or_default();
     if let Some([old_name, new_name]) = fields::renamed(&fields) {
         return Effect::new(Area::Format, format!("sends {kind} with `{old_name}` renamed to `{new_name}`"));
     }

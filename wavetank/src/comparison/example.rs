@@ -9,8 +9,8 @@ use wavetank_sim::{
 };
 
 use super::{
-    fields::{self, Field},
-    reaction::{Item, Mismatch, Reaction, State, UNDESCRIBED, describe},
+    fields::Field,
+    reaction::{Altered, Item, Mismatch, Reaction, State, UNDESCRIBED, describe},
 };
 
 /// Two long texts are shown from this many characters before their first difference.
@@ -36,26 +36,37 @@ pub(super) fn kind_of(input: &Input, program: &dyn Implementation) -> &'static s
     }
 }
 
-/// The state of a server, and the input that it gets.
+/// The state of a server, and the input that it gets. `last_writer` is the last input that has begun a write.
 pub(super) fn situation(
     server: NodeId,
     state: &State,
     input: &Input,
+    last_writer: Option<&Input>,
     program: &dyn Implementation,
 ) -> String {
     let Some(Observation { role, term, last, commit, .. }) = state.observation else {
         return format!("{server} starts, and recovers from its disk");
     };
+    // A reply often waits for a write, and says little without its request.
+    let received = match (input, last_writer) {
+        (Input::Disk { result: Ok(_), .. }, Some(writer)) => {
+            format!("completes a write, after it got {}", input_words(writer, program))
+        }
+        _ => format!("gets {}", input_words(input, program)),
+    };
+    format!("{server} ({} {term}, last {last}, commit {commit}) {received}", role.name())
+}
+
+fn input_words(input: &Input, program: &dyn Implementation) -> String {
     let kind = kind_of(input, program);
-    let received = match input {
+    match input {
         Input::Message { from, bytes } => format!("from {from}: {}", render(program, bytes)),
         Input::Typed { from, message } => format!("from {from}: {}", render_typed(program, message)),
         Input::Control(Control::Transfer(to)) => format!("{kind} to {to}"),
         Input::Control(Control::Change(change)) => format!("{kind}: {change}"),
         Input::Control(Control::Unreachable(peer)) => format!("{kind}: {peer}"),
         _ => kind.to_owned(),
-    };
-    format!("{server} ({} {term}, last {last}, commit {commit}) gets {received}", role.name())
+    }
 }
 
 fn render(program: &dyn Implementation, bytes: &[u8]) -> String {
@@ -70,7 +81,7 @@ fn render_typed(program: &dyn Implementation, message: &TypedMessage) -> String 
 pub(super) fn sides(reactions: [Reaction<'_>; 2]) -> [Vec<String>; 2] {
     let Mismatch { only, altered, is_reordered } = Mismatch::between(reactions);
     let programs = reactions.map(|reaction| reaction.program);
-    let altered = Vec::from_iter(altered.into_iter().map(|items| contrast(items, programs)));
+    let altered = Vec::from_iter(altered.into_iter().map(|altered| contrast(altered, programs)));
     let states = reactions.map(|reaction| state_parts(reaction.after));
     let disks = reactions.map(|reaction| reaction.disk_outputs());
     [0, 1].map(|side| {
@@ -126,10 +137,9 @@ fn words_of(Item { act, output, .. }: &Item<'_>, program: &dyn Implementation) -
 }
 
 /// Describes two similar items so that their difference fits on a line.
-fn contrast(items: [Item<'_>; 2], programs: [&dyn Implementation; 2]) -> [String; 2] {
-    let [old, new] = items;
-    let (Some(fields), Output::Send { to, .. }) = (fields::differing(old.output, new.output), old.output)
-    else {
+fn contrast(Altered { items, fields }: Altered<'_>, programs: [&dyn Implementation; 2]) -> [String; 2] {
+    let [old, _] = items;
+    let (Some(fields), Output::Send { to, .. }) = (fields, old.output) else {
         return from_difference([0, 1].map(|side| words_of(&items[side], programs[side])));
     };
     from_difference([0, 1].map(|side| {

@@ -6,7 +6,10 @@ use wavetank_process::{
 };
 use wavetank_sim::cluster::{implementation::Implementation, launcher::catch_crash};
 
-use super::{change::Area, fields};
+use super::{
+    change::Area,
+    fields::{self, Field},
+};
 
 /// The kind of a message that its build cannot describe.
 pub(super) const UNDESCRIBED: &str = "a message";
@@ -91,9 +94,15 @@ pub(super) struct Mismatch<'a> {
     /// The items of the old build that the new one lacks, and the reverse.
     pub(super) only: [Vec<Item<'a>>; 2],
     /// The items that have the same kind and receiver in both, but not the same content.
-    pub(super) altered: Vec<[Item<'a>; 2]>,
+    pub(super) altered: Vec<Altered<'a>>,
     /// Whether the common items have another order.
     pub(super) is_reordered: bool,
+}
+
+pub(super) struct Altered<'a> {
+    pub(super) items: [Item<'a>; 2],
+    /// The fields that differ, if they are known.
+    pub(super) fields: Option<Vec<Field<'a>>>,
 }
 
 /// Describes a message, which may be the other build's and therefore crash this one.
@@ -167,9 +176,7 @@ impl Item<'_> {
     fn is_same(&self, other: &Self) -> bool {
         // The wording of a reason is no behaviour.
         let has_only_reason = matches!(self.act, Act::RefuseOperator | Act::RejectMessage | Act::Halt);
-        let has_same_fields =
-            || fields::differing(self.output, other.output).is_some_and(|all| all.is_empty());
-        self.is_like(other) && (has_only_reason || self.output == other.output || has_same_fields())
+        self.is_like(other) && (has_only_reason || self.output == other.output)
     }
 }
 
@@ -192,9 +199,15 @@ impl<'a> Mismatch<'a> {
         let mut only_old = Vec::new();
         let mut altered = Vec::new();
         for item in unequal {
-            match only_new.iter().position(|other| item.is_like(other)) {
-                Some(place) => altered.push([item, only_new.remove(place)]),
-                None => only_old.push(item),
+            let Some(place) = only_new.iter().position(|other| item.is_like(other)) else {
+                only_old.push(item);
+                continue;
+            };
+            let other = only_new.remove(place);
+            let fields = fields::differing(item.output, other.output);
+            // Otherwise only the spelling of the JSON differs.
+            if fields.as_ref().is_none_or(|fields| !fields.is_empty()) {
+                altered.push(Altered { items: [item, other], fields });
             }
         }
         Self { only: [only_old, only_new], altered, is_reordered }

@@ -6,9 +6,13 @@ use wavetank_process::{Input, Output, TypedMessage};
 
 use super::{
     change::{Change, Example, Occurrences},
-    reaction::{Mismatch, Reaction},
+    reaction::{Altered, Mismatch, Reaction},
     run_name::RunName,
 };
+
+/// A run with a difference is made three times: by the old build, by its shadows, and by the new build alone. To save
+/// most of the second, only one in this many seeds is [thorough](Record::is_thorough).
+const THOROUGH_SEEDS_APART: u64 = 4;
 
 pub(super) struct Record {
     pub(super) run: RunName,
@@ -16,6 +20,8 @@ pub(super) struct Record {
     pub(super) inputs: u64,
     /// Those of them at which the builds were compared.
     pub(super) compared_inputs: u64,
+    /// The last input at which a change was noted, or 0.
+    pub(super) noted_at: u64,
     pub(super) changes: BTreeMap<Change, Occurrences>,
     /// Whether nothing at all has differed, not even what is too small to report.
     pub(super) is_identical: bool,
@@ -38,6 +44,7 @@ impl Record {
             run,
             inputs: 0,
             compared_inputs: 0,
+            noted_at: 0,
             changes: BTreeMap::new(),
             is_identical: true,
             has_lost_program: false,
@@ -46,8 +53,17 @@ impl Record {
         }
     }
 
+    /// Whether shadows continue for as long as they can, however much they have differed.
+    pub(super) fn is_thorough(&self) -> bool {
+        match self.run {
+            RunName::Question { .. } => true,
+            RunName::Seed(seed) => seed.is_multiple_of(THOROUGH_SEEDS_APART),
+        }
+    }
+
     /// Counts a change at the present input. It `is_first` if nothing earlier in its process can have caused it.
     pub(super) fn note(&mut self, change: Change, is_first: bool, example: &dyn Fn() -> Example) {
+        self.noted_at = self.inputs;
         if let Some(switch) = self.switch.as_mut().filter(|switch| switch.input == self.inputs) {
             switch.example.get_or_insert_with(example);
         }
@@ -101,7 +117,7 @@ impl Twins {
         if old.is_empty() {
             return;
         }
-        for [old, new] in Mismatch::between(reactions).altered {
+        for Altered { items: [old, new], .. } in Mismatch::between(reactions).altered {
             self.note_pair(old.output, new.output, true);
         }
         for old in old {

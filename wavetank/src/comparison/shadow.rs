@@ -80,6 +80,8 @@ struct Shadow {
     judge: Judge,
     /// Those of the old build and of the new build, after the last input.
     states: [State; 2],
+    /// The last input for which the old build has begun a write.
+    last_writer: Option<Input>,
     /// Its outputs and log lines for the last input.
     outputs: Vec<Output>,
     logged: Vec<Line>,
@@ -111,6 +113,7 @@ impl Shadow {
             clock: ShadowClock::new(tick.0),
             judge: Judge::default(),
             states: Default::default(),
+            last_writer: None,
             outputs: Vec::new(),
             logged: Vec::new(),
         }
@@ -185,6 +188,13 @@ impl Shadow {
             }
         }
         self.states = after;
+        if !record.is_thorough() {
+            self.judge.end_soon_after_change(record.noted_at == record.inputs);
+        }
+        let uses_disk = turn.outputs.iter().any(|output| matches!(output, Output::Disk { .. }));
+        if uses_disk && !matches!(turn.input, Input::Start | Input::Disk { .. }) {
+            self.last_writer = Some(turn.input.clone());
+        }
     }
 
     fn compare(&mut self, turn: &Turn<'_>, after: &[State; 2], record: &mut Record) {
@@ -251,7 +261,7 @@ impl Shadow {
             run: run.clone(),
             input: number,
             server: self.server,
-            situation: example::situation(self.server, before, turn.input, old),
+            situation: example::situation(self.server, before, turn.input, self.last_writer.as_ref(), old),
             sides: sides(),
         };
         record.note(Change { effect, role, input }, is_first, &example);

@@ -158,18 +158,23 @@ impl Summary {
             lines.extend(report::paragraph(note));
             lines.push(Line::EMPTY);
         }
-        let listed = self.listed(if is_verbose { usize::MAX } else { MAX_LISTED });
+        let mut listed = self.listed(if is_verbose { usize::MAX } else { MAX_LISTED });
+        // A single line would only be repeated above its example.
+        let is_single = matches!(listed[..], [only] if only.parts.is_empty());
+        if is_single {
+            listed.clear();
+        }
         let width = listed.iter().map(|group| group.count.len()).max().unwrap_or_default();
         for Group { count, words, parts, .. } in &listed {
             lines.push(Line::new(Tone::Strong, format!("{count:>width$}"), format!(", {words}")));
             lines.extend(parts.iter().map(|part| Line::plain(format!("{:width$}    {part}", ""))));
         }
-        if listed.len() < self.groups.len() {
+        if !is_single && listed.len() < self.groups.len() {
             lines.push(Line::plain(format!("and {} more", self.groups.len() - listed.len())));
         }
         let examples = if is_verbose { usize::MAX } else { MAX_EXAMPLES };
         for group in self.listed(examples) {
-            lines.push(Line::EMPTY);
+            lines.extend((!is_single).then_some(Line::EMPTY));
             lines.push(Line::strong(group.title()));
             lines.extend(group.example.iter().map(|line| Line::plain(format!("  {line}"))));
             lines.extend(report::command(&format!("  to see both builds: {}", group.command)));
@@ -189,12 +194,12 @@ fn verdict(results: &Results) -> Line {
     let Amount { cases, seeds, inputs, compared_inputs, .. } = results.amount;
     let share =
         if compared_inputs < inputs { format!("{} of ", number(compared_inputs)) } else { String::new() };
-    let amount = format!(
-        "compared {share}{} in {} of the exam and {}",
-        count(inputs, "input"),
-        count(cases, "case"),
-        count(seeds, "seed")
-    );
+    let runs = match (cases, seeds) {
+        (0, _) => count(seeds, "seed"),
+        (_, 0) => format!("{} of the exam", count(cases, "case")),
+        _ => format!("{} of the exam and {}", count(cases, "case"), count(seeds, "seed")),
+    };
+    let amount = format!("compared {share}{} in {runs}", count(inputs, "input"));
     match results.conclusion() {
         Conclusion::Same => Line::new(Tone::Passed, "no difference", format!(": {amount}")),
         Conclusion::Changed => {

@@ -20,6 +20,9 @@ use crate::comparison::{
 /// A shadow ends if its state has differed for this many inputs, since it will hardly agree again.
 const MAX_INPUTS_APART: u64 = 20;
 
+/// Unless its run is thorough, a shadow ends this many inputs after its first change.
+const INPUTS_AFTER_CHANGE: u64 = 20;
+
 #[derive(Default)]
 pub(super) struct Judge {
     /// Whether an earlier difference may be the cause of the next one.
@@ -28,6 +31,8 @@ pub(super) struct Judge {
     has_other_data: bool,
     /// For how many inputs the state has differed.
     inputs_apart: u64,
+    /// The inputs since the first change, including that one.
+    inputs_since_change: u64,
     pub(super) has_ended: bool,
 }
 
@@ -50,6 +55,12 @@ impl Judge {
     /// Notes that the shadow's inputs, or the times of them, are no longer those of the old build.
     pub(super) fn note_other_input(&mut self) {
         self.has_differed = true;
+    }
+
+    /// Counts an input, which may have shown a change.
+    pub(super) fn end_soon_after_change(&mut self, has_changed: bool) {
+        self.inputs_since_change += u64::from(has_changed || 0 < self.inputs_since_change);
+        self.has_ended |= INPUTS_AFTER_CHANGE < self.inputs_since_change;
     }
 
     pub(super) fn note_agreement(&mut self) {
