@@ -7,6 +7,7 @@ mod background;
 mod child;
 #[path = "../common/conditions.rs"]
 mod conditions;
+mod diff;
 mod harness;
 mod input_files;
 mod language;

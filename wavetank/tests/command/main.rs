@@ -13,6 +13,7 @@ mod installed;
 mod resuming;
 mod builds;
 mod contracts;
+mod diff;
 mod known;
 mod limits;
 #[cfg(feature = "raft-rs")]
