@@ -44,6 +44,23 @@ jobs:
             report.html
             found
             target/wavetank
+  # Shows what a pull request changes in the behaviour of your Raft (see diff.md). Remove it for a service.
+  diff:
+    if: github.event_name == 'pull_request'
+    runs-on: ubuntu-latest
+    steps:
+      - uses: actions/checkout@v6
+      # In Rust, your test `behaviour` has the old version as the dependency `old-raft`. This moves it to the
+      # latest commit of its branch. Replace `my-raft` by the name of your package.
+      - run: cargo update "git+$GITHUB_SERVER_URL/$GITHUB_REPOSITORY?branch=main#my-raft"
+      # For another language, replace that step and the next one. Install wavetank, check out the base branch with
+      # `git fetch origin "$GITHUB_BASE_REF" && git worktree add ../base FETCH_HEAD`, build both programs, and run
+      # ./wavetank diff --implementation ../base/my-raft --with ./my-raft --markdown summary.md
+      - run: WAVETANK="diff --markdown $PWD/summary.md" cargo test --release behaviour -- --ignored
+        # A change is no bug, so it must not block a merge.
+        continue-on-error: true
+      - if: hashFiles('summary.md') != ''
+        run: cat summary.md >> "$GITHUB_STEP_SUMMARY"
   explore:
     needs: build
     if: github.event_name != 'pull_request'

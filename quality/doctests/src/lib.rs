@@ -64,6 +64,9 @@ struct PowerLoss;
 #[doc = include_str!("../../../docs/any-language.md")]
 struct AnyLanguage;
 
+#[doc = include_str!("../../../docs/diff.md")]
+struct Diff;
+
 #[doc = include_str!("../../../raft-core/README.md")]
 struct Core;
 
