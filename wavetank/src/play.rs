@@ -152,6 +152,8 @@ pub(crate) struct Asked {
     pub(crate) was_decisive: bool,
     /// Whether an `elect` was lost, although a correct Raft can win it.
     pub(crate) is_unsteered: bool,
+    /// See [`Tally::has_recovered`].
+    pub(crate) has_recovered: bool,
 }
 
 /// Plays a question of the exam. Its `script` sets the scene, as in [`examine`], and `then` has the
@@ -231,6 +233,7 @@ pub(crate) fn ask(question: &Scenario, subject: Subject<'_>) -> Asked {
         deviations: watched.deviations,
         was_decisive: situation.has_begun(),
         is_unsteered,
+        has_recovered: watched.tally.has_recovered,
     }
 }
 

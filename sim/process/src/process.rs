@@ -454,6 +454,11 @@ pub trait Process {
         Vec::new()
     }
 
+    /// Returns the last read that the Raft has confirmed, with its read index. Only a comparison of two builds uses this.
+    fn last_read(&self) -> Option<(RequestId, LogIndex)> {
+        None
+    }
+
     /// Returns the snapshot that covers the entries removed from the [log](Self::log), if there is
     /// one.
     fn snapshot(&self) -> Option<SnapshotMeta> {

@@ -123,6 +123,8 @@ struct Running<A, S> {
     commands: BTreeSet<RequestId>,
     /// Reads that wait for an index, and then for the state machine to reach it.
     reads: BTreeMap<RequestId, Read>,
+    /// See [`Process::last_read`].
+    last_read: Option<(RequestId, LogIndex)>,
 }
 
 /// What a running replica writes to: its log store with the disk, and the outputs of the present input.
@@ -275,6 +277,7 @@ impl<A: Adapter, L: LogStore, S: StateMachine> Replica<A, L, S> {
             ticked_to: context.now(),
             commands: BTreeSet::new(),
             reads: BTreeMap::new(),
+            last_read: None,
         })
     }
 
@@ -466,6 +469,10 @@ impl<A: Adapter, L: LogStore, S: StateMachine> Process for Replica<A, L, S> {
         self.running().map(|running| running.raft.progress()).unwrap_or_default()
     }
 
+    fn last_read(&self) -> Option<(RequestId, LogIndex)> {
+        self.running()?.last_read
+    }
+
     fn threads(&mut self) -> Option<&mut dyn Threads> {
         let Phase::Running(running) = &mut self.phase else { return None };
         running.raft.internals_mut().threads()
@@ -637,6 +644,7 @@ impl<A: Adapter, S: StateMachine> Running<A, S> {
         for (id, outcome) in reads.drain(..) {
             match outcome {
                 ReadOutcome::At(index) => {
+                    self.last_read = Some((id, index));
                     self.reads.entry(id).and_modify(|read| read.index = Some(index));
                 }
                 ReadOutcome::Lost => {

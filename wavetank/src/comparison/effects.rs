@@ -78,7 +78,10 @@ fn core_words(before: Option<Observation>, old: &Observation, new: &Observation)
 pub(super) fn of_other_state([old, new]: [Reaction<'_>; 2]) -> Vec<Effect> {
     let differences = |old: &State, new: &State| {
         let [one, other] = [old, new].map(|state| state.observation.unwrap_or_default());
+        let reads = old.last_read.zip(new.last_read);
+        let has_other_index = reads.is_some_and(|((one, old), (other, new))| one == other && old != new);
         [
+            has_other_index.then_some("confirms a read at another index"),
             (old.members != new.members).then_some("has other members"),
             (one.leader != other.leader).then_some("names another leader"),
             (one.machine_digest != other.machine_digest).then_some("has other data in its state machine"),

@@ -100,7 +100,7 @@ pub(super) fn sides(reactions: [Reaction<'_>; 2]) -> [Vec<String>; 2] {
     })
 }
 
-fn state_parts(State { observation, members, .. }: &State) -> Vec<String> {
+fn state_parts(State { observation, members, last_read, .. }: &State) -> Vec<String> {
     let Some(Observation { role, term, vote, leader, last, commit, applied, .. }) = observation else {
         return Vec::new();
     };
@@ -114,6 +114,9 @@ fn state_parts(State { observation, members, .. }: &State) -> Vec<String> {
         format!("commit {commit}"),
         format!("applied {applied}"),
     ];
+    parts.extend(
+        last_read.map(|(id, index)| format!("read of {} #{} at index {index}", id.client, id.sequence)),
+    );
     parts.extend(members.as_ref().map(|members| Members::from(members).to_string()));
     parts
 }

@@ -20,6 +20,7 @@ pub(super) struct State {
     /// `None` while it recovers, and after it has halted.
     pub(super) observation: Option<Observation>,
     pub(super) members: Option<Configuration>,
+    pub(super) last_read: Option<(RequestId, LogIndex)>,
     /// This is a leader's bookkeeping and no behaviour, so it is never reported. But checks read it.
     progress: Vec<FollowerProgress>,
 }
@@ -31,6 +32,7 @@ impl State {
         Self {
             observation,
             members: process.configuration_in_force().or_else(|| process.configuration()),
+            last_read: process.last_read(),
             progress: if is_leader { process.progress() } else { Vec::new() },
         }
     }

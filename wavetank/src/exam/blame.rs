@@ -153,5 +153,5 @@ fn is_beyond_question(answer: &Answer, violation: &Violation) -> bool {
         Some(names::stuck::CHANGE_UNFINISHED) => has(|step| matches!(step, Step::Change(_))),
         _ => false,
     };
-    violation.about.has_recovered && !is_of_question
+    violation.check == names::LIVENESS && answer.has_recovered && !is_of_question
 }

@@ -83,6 +83,8 @@ pub(crate) struct Answer {
     pub(crate) hash: Fingerprint,
     /// Whether the run came to the decisive steps of the question.
     pub(crate) was_decisive: bool,
+    /// Whether its step `recover` came so far that clients were served again.
+    pub(super) has_recovered: bool,
     /// Whether the question was asked twice, and the two runs differed.
     pub(crate) is_unrepeatable: bool,
     /// How they differed, if the first run had no violation to report.
@@ -134,6 +136,7 @@ impl Answer {
             events: 0,
             hash: Fingerprint::default(),
             was_decisive: false,
+            has_recovered: false,
             is_unrepeatable: false,
             divergence: None,
             is_listed: false,
@@ -493,7 +496,7 @@ impl UnderTest<'_> {
         if let Some(why) = left_out(question, &self.tested.model, &*subject.programs[0]) {
             return Answer::unplayed(question, Open::NotSupported, &why);
         }
-        let Asked { outcome, warnings, deviations, was_decisive, is_unsteered } =
+        let Asked { outcome, warnings, deviations, was_decisive, is_unsteered, has_recovered } =
             play::ask(&question.scenario, subject);
         let play::Outcome { verdict, trace, events, hash, .. } = outcome;
         let grade = match verdict {
@@ -526,6 +529,7 @@ impl UnderTest<'_> {
             events,
             hash,
             was_decisive,
+            has_recovered,
             is_unsteered,
             warnings,
             deviations,

@@ -423,10 +423,11 @@ fn client_steps_send_their_requests() {
 fn a_step_whose_goal_is_reached_is_passed_over_and_named() {
     for (script, named) in [
         (r#"campaign(n1), settle, run_until(condition: leader(n1), within: "1s")"#, None),
-        ("campaign(n1), settle, campaign(n1)", Some("campaign(n1)")),
-        ("campaign(n1), settle, transfer(to: n1)", Some("transfer(to: n1)")),
+        // A server has got these requests, and has refused them.
+        ("campaign(n1), settle, campaign(n1)", None),
+        ("campaign(n1), settle, transfer(to: n1)", None),
+        ("campaign(n1), settle, snapshot(n1), snapshot(n1)", None),
         (r#"campaign(n1), settle, put(key: "x", value: "1"), settle, retry()"#, Some("retry()")),
-        ("campaign(n1), settle, snapshot(n1), snapshot(n1)", Some("snapshot(n1)")),
         ("fail(n2, sync), campaign(n1), settle, mend_disk(n2)", Some("mend_disk(n2)")),
         // What the step was called before.
         ("fill(n2), campaign(n1), settle, make_room(n2)", None),

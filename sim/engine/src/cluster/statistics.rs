@@ -42,6 +42,10 @@ pub struct Tally {
     /// Whether a server has reported the members by which it counts.
     #[serde(skip)]
     pub has_reported_members: bool,
+    /// Whether the cluster has served clients again in its recovery phase, which then goes on with other steps. Only the
+    /// report of a run has this.
+    #[serde(skip)]
+    pub has_recovered: bool,
     /// Whether clients have had a successful operation. Only the report of a run has this.
     #[serde(skip)]
     pub has_served: bool,

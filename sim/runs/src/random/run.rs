@@ -512,11 +512,7 @@ impl Run {
     pub fn report(self) -> Report {
         let limit = self.event_limit();
         let verdict = match (self.cluster.violation(), self.excuse()) {
-            (Some(violation), _) => {
-                let mut violation = violation.clone();
-                violation.about.has_recovered = STEPS_UNTIL_CLIENTS_ARE_SERVED < self.recovery.begun_steps;
-                Verdict::Fail(violation)
-            }
+            (Some(violation), _) => Verdict::Fail(violation.clone()),
             // The answers that clients have received are checked nevertheless.
             (None, Some(excuse)) => match verdict_of(&self.cluster) {
                 failed @ Verdict::Fail(_) => failed,
@@ -536,7 +532,9 @@ impl Run {
         };
         let mut faults = self.injector.counters(&self.cluster);
         faults.extend(self.lasting.iter().filter_map(|lasting| lasting.counter(&self.cluster)));
-        report(verdict, is_checked, self.cluster, faults)
+        let mut report = report(verdict, is_checked, self.cluster, faults);
+        report.tally.has_recovered = STEPS_UNTIL_CLIENTS_ARE_SERVED < self.recovery.begun_steps;
+        report
     }
 }
 

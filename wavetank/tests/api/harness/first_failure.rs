@@ -93,6 +93,6 @@ fn the_exam_writes_all_reports_and_reasons_to_a_file() {
     let (_, told) = this_test_with(name, &[("WAVETANK_SHRINK", "0")]);
     let path = told.lines().find_map(|line| line.strip_prefix("all results")).expect(&told);
     let file = fs::read_to_string(Path::new(path.trim())).unwrap();
-    assert_says(&file, &["FAILED  vote-forgotten-at-restart", "FAILED  term-forgotten-at-restart"]);
+    assert_says(&file, &["FAILED  vote-forgotten-at-restart", "stopped        A server remembers its term"]);
     assert!(file.lines().any(|line| line.starts_with("  not reached") && line.ends_with(')')), "{file}");
 }

@@ -36,9 +36,6 @@ pub struct About {
     /// The message for a run that had no faults, if the usual one speaks of them.
     #[serde(skip)]
     pub message_without_faults: Option<Box<str>>,
-    /// Whether the cluster had served clients again in its recovery phase, so that a later step of that phase has failed.
-    #[serde(skip)]
-    pub has_recovered: bool,
     /// The calls that the check of a service has named.
     #[serde(skip)]
     pub calls: Box<[RequestId]>,
