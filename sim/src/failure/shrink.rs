@@ -128,7 +128,7 @@ pub fn reduce_run(
     work: Work,
     go_on: &mut dyn FnMut(Progress<'_>) -> ControlFlow<()>,
 ) -> Option<Searched> {
-    let options = &scripted(run.options);
+    let options = &scripted(&recovery::with_same_steps(run.options, run.recording));
     let signature = Signature::detailed(run.violation);
     let mut oracle =
         Oracle::new(options, run.subject, signature.check(), run::RECOVERY_LIMIT).only(&signature);

@@ -11,7 +11,11 @@ use wavetank_engine::{
 };
 use wavetank_process::{Control, raft_core::NodeId};
 use wavetank_runs::{
-    random::run::{self, Report},
+    random::{
+        fault_injector::FaultKind,
+        run::{self, Report},
+        swarm::RunOptions,
+    },
     script::{Script, Server, Step},
 };
 
@@ -56,6 +60,17 @@ pub(super) fn variants<'r>(recording: &'r [Entry], check: &str) -> Box<dyn Itera
 fn fails_at_request(recording: &[Entry]) -> bool {
     let last = recording.last().map(|entry| &entry.action);
     matches!(last, Some(Action::Claim(Demand::Leadership(_) | Demand::Membership { .. })))
+}
+
+/// The options with which `recover` takes the same steps as a run that has failed at one of its requests. A script's
+/// recovery changes the members first, and that decides at which moment between two heartbeats the next request comes.
+pub(super) fn with_same_steps(options: &RunOptions, recording: &[Entry]) -> RunOptions {
+    let mut options = options.clone();
+    let change = FaultKind::Change.name();
+    if fails_at_request(recording) && options.faults.changes == 0 && !options.cluster.is_without(change) {
+        options.cluster.without.push(change.to_owned());
+    }
+    options
 }
 
 /// The first of the [`variants`].

@@ -41,9 +41,25 @@ pub(super) fn more_usual(
             value = smaller.into();
         }
     }
+    with_value(cluster, &setting.path, value)
+}
+
+fn with_value(cluster: &ScenarioCluster, path: &str, value: Value) -> Option<ScenarioCluster> {
     let mut all = cluster.as_value();
-    *all.pointer_mut(&setting.path)? = value;
+    *all.pointer_mut(path)? = value;
     serde_json::from_value(all).ok()
+}
+
+/// Offers the script with one more setting at its default, until all are tried. It continues from each one that
+/// `is_taken`.
+pub(super) fn try_defaults(mut script: Script, is_taken: &mut dyn FnMut(&Script) -> bool) {
+    for Setting { path, default, .. } in unusual(&script.cluster) {
+        let Some(cluster) = with_value(&script.cluster, &path, default) else { continue };
+        let plainer = Script { cluster, steps: script.steps.clone() };
+        if is_taken(&plainer) {
+            script = plainer;
+        }
+    }
 }
 
 /// What the implementation supports. Edits and sketches stay within this.

@@ -24,6 +24,7 @@
 
 use std::{mem, ops::ControlFlow};
 
+use wavetank_engine::{checking::names, limits::cutoff};
 use wavetank_runs::{random::run::STEPS_UNTIL_CLIENTS_ARE_SERVED, script::Script};
 
 use super::{
@@ -34,8 +35,8 @@ use super::{
     outline::Outline,
     part::Part,
     rng::Rng,
-    settings::Means,
-    simplicity::{READABLE_STEPS, is_simpler, length},
+    settings::{self, Means},
+    simplicity::{READABLE_STEPS, is_readable, is_simpler, length},
     sketch::Model,
 };
 
@@ -89,10 +90,29 @@ pub(super) fn simplest(whole: &Failing, oracle: &Oracle<'_, '_>, budget: &mut Bu
         _ = walk.search();
         walk.prove();
         if walk.budget.is_over() || walk.best.is_readable() {
-            return walk.best.proven().clone();
+            return without_idle_settings(walk.best.proven().clone(), oracle, walk.budget);
         }
         walk.restart(whole);
     }
+}
+
+/// Tries the default of each setting once. The search picks settings at random, and its work may end before it has
+/// tried them all. A readable script is short, so this takes little more.
+fn without_idle_settings(mut best: Failing, oracle: &Oracle<'_, '_>, budget: &mut Budget<'_>) -> Failing {
+    // Each hang would be waited for again.
+    let is_slow = !is_readable(&best.script) || best.violation.about.kind.as_deref() == Some(names::HUNG);
+    if is_slow || budget.is_of_runs() && budget.is_over() {
+        return best;
+    }
+    settings::try_defaults(best.script.clone(), &mut |plainer| {
+        let attempt = (!cutoff::has_come()).then(|| oracle.attempt(plainer)).unwrap_or_default();
+        let Some(failing) = attempt.failing.filter(|failing| failing.script == *plainer) else {
+            return false;
+        };
+        best = Failing { is_rebuilt: best.is_rebuilt, ..failing };
+        true
+    });
+    best
 }
 
 /// The script without up to this many steps from `start` on.

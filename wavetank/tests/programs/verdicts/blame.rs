@@ -197,4 +197,5 @@ fn a_transfer_that_fails_in_the_recovery_phase_shrinks_to_a_scenario() {
     let failure = Harness::implementation(raft).faults(model).seeds(0..400).try_run().expect_err("it fails");
     let report = failure.to_string();
     assert!(report.contains("begins a pre-vote") && report.contains("steps to reproduce"), "{report}");
+    assert!(!report.contains("file_system"), "no setting is left that the failure does not need: {report}");
 }
