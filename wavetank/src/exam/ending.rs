@@ -4,7 +4,10 @@
 
 use std::collections::BTreeMap;
 
-use wavetank_sim::checking::{checks::Violation, names};
+use wavetank_sim::{
+    checking::{checks::Violation, names},
+    failure::story::Stall,
+};
 
 use super::{
     blame::{Failure, grouped},
@@ -166,7 +169,12 @@ impl Ending<'_> {
                     let text = rule.text.trim_end_matches('.');
                     format!("{}: broken rule: {text} (seen in question {})", rule.name, question.title())
                 }
-                None => format!("{} in question {}", violation.check, question.title()),
+                None => match Stall::of(violation, &answer.trace) {
+                    Some(Stall { rule, .. }) => {
+                        format!("broken rule: {rule} (seen in question {})", question.title())
+                    }
+                    None => format!("{} in question {}", violation.check, question.title()),
+                },
             },
         };
         // If several questions fit, it is not known whose bug this is.

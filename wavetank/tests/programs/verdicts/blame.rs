@@ -135,7 +135,8 @@ fn a_follower_that_refuses_everything_is_not_blamed_for_accepting() {
     let names_end = ("retry: Math.min(prev, this.last() + 1)", "retry: this.last() + 1");
     let raft = command("names-its-end", &[names_end], "");
     let report = wavetank(&["exam", &raft, "--only", "previous-term-not-compared"]);
-    assert!(report.contains("FAILED Expectation in question previous-term-not-compared"), "{report}");
+    assert!(report.contains("stopped A follower accepts entries only if"), "{report}");
+    assert!(report.contains("FAILED broken rule: ") && report.contains("where it is stuck"), "{report}");
 }
 
 #[test]
