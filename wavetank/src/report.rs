@@ -165,7 +165,7 @@ fn earlier_violations(violation: &Violation) -> Vec<Line> {
     match &violation.about.after[..] {
         [] => Vec::new(),
         rules => paragraph(&format!(
-            "note: this run was allowed to break {}, and did so before. This may be a consequence",
+            "note: this run may break {}, so this failure may be a consequence of that",
             rules.join(" and ")
         )),
     }

@@ -10,7 +10,7 @@ use wavetank_sim::{
         client::{MakeRecorder, Workload, recorder},
     },
     random::{
-        run::{self, Report, Verdict},
+        run::{self, Report},
         swarm::{FaultModel, RunOptions},
         trial::Feature,
     },
@@ -57,11 +57,6 @@ impl Tested {
     /// The same implementation, whose runs go on where they break these rules.
     pub(crate) fn passing(&self, rules: &[String]) -> Self {
         Self { passed_rules: rules.to_vec(), ..self.clone() }
-    }
-
-    /// The same implementation, with which the seed of this verdict gives the same run again.
-    pub(crate) fn as_in(&self, verdict: &Verdict) -> Self {
-        self.passing(verdict.violation().map_or(&[], |violation| &violation.about.after))
     }
 
     pub(crate) fn name(&self) -> &str {

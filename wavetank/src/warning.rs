@@ -257,7 +257,10 @@ fn add_details(warning: &mut Warning, tested: &Tested, seeds: &[u64], limit: &Li
     let failure = |seed: &u64| -> Option<(u64, Report, Violation)> {
         let keep = Keep { recording: true, ..Keep::default() };
         let whole = limit.cutoff.apply(|| run::run(&tested.options(*seed), subject(), *seed, keep))?;
-        let violation = whole.verdict.violation()?.clone();
+        // A known failure may come first.
+        let is_meant =
+            |violation: &&Violation| violation.rule().is_some_and(|rule| rule.name == warning.rule);
+        let violation = whole.verdict.violation().filter(is_meant)?.clone();
         Some((*seed, whole, violation))
     };
     let soonest = seeds.iter().filter_map(failure).min_by_key(|(_, whole, _)| whole.events);

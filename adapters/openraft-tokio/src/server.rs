@@ -238,24 +238,25 @@ impl<A: Application> wavetank_tokio::Application for Server<A> {
     }
 
     async fn campaign(&self) -> Result<(), String> {
-        if self.leads() {
-            return Err("it is already the leader".to_owned());
-        }
-        if !self.is_voter(*self.raft.node_id()) {
-            return Err("it is not a voter".to_owned());
-        }
+        let (leads, is_voter) = (self.leads(), self.is_voter(*self.raft.node_id()));
         let pre_vote = self.raft.config().enable_pre_vote == Some(true);
-        self.raft.trigger().elect(pre_vote).await.map_err(|error| error.to_string())
+        self.raft.trigger().elect(pre_vote).await.map_err(|error| error.to_string())?;
+        // A trigger has no result, so these are the cases in which openraft has to ignore it.
+        match (leads, is_voter) {
+            (true, _) => Err("it is already the leader".to_owned()),
+            (_, false) => Err("it is not a voter".to_owned()),
+            (false, true) => Ok(()),
+        }
     }
 
     async fn transfer(&self, to: u64) -> Result<(), String> {
-        if !self.leads() {
-            return Err("not the leader".to_owned());
-        }
+        // openraft leaves this guard to the application.
         if to == *self.raft.node_id() || !self.is_voter(to) {
             return Err(format!("n{to} is not another voter"));
         }
-        self.raft.trigger().transfer_leader(to).await.map_err(|error| error.to_string())
+        let leads = self.leads();
+        self.raft.trigger().transfer_leader(to).await.map_err(|error| error.to_string())?;
+        if leads { Ok(()) } else { Err("not the leader".to_owned()) }
     }
 
     async fn propose_change(&self, change: ConfChange) -> Result<(), String> {

@@ -277,6 +277,19 @@ impl Mirror {
         Ok(())
     }
 
+    /// The members once all changes in the log are applied.
+    pub(crate) fn latest_members(&self) -> Option<Configuration> {
+        let is_late = self.declaration.supports(Extra::ApplyLater);
+        let applied = if is_late { self.applied.index } else { self.applied.handed_out };
+        let mut members = self.members.clone()?;
+        for change in (applied + 1..=self.log.last_index()).filter_map(|index| self.log.change_at(index)) {
+            if let Ok(changed) = change.apply_to(&members) {
+                members = changed.configuration;
+            }
+        }
+        Some(members)
+    }
+
     /// The oldest write has become durable. Returns whether the program is to be told.
     pub(crate) fn finish_write(&mut self) -> bool {
         let mut write = self.writes.finish();

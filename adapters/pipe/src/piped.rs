@@ -210,7 +210,7 @@ impl Adapter for Piped {
 
     fn propose_change(&mut self, change: ConfChange) -> Result<(), Refusal> {
         let Some(members) =
-            self.mirror.members.clone().filter(|_| self.mirror.declaration.common.members_change)
+            self.mirror.latest_members().filter(|_| self.mirror.declaration.common.members_change)
         else {
             return Err(Refusal::Other("its members never change".to_owned()));
         };

@@ -47,12 +47,16 @@ pub struct Outcome {
     pub hash: Fingerprint,
     /// The number of events in the run.
     pub events: u64,
+    /// The rules of the known failures after which the run went on. They must be allowed to repeat it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub after: Vec<String>,
 }
 
 impl Outcome {
-    /// Returns the outcome of this seed's run.
-    pub fn of(seed: u64, report: &Report) -> Self {
-        Self { seed, verdict: report.verdict.clone(), hash: report.hash, events: report.events }
+    /// Returns the outcome of this seed's run, which was allowed to break these rules.
+    pub fn of(seed: u64, report: &Report, after: &[String]) -> Self {
+        let Report { hash, events, .. } = *report;
+        Self { seed, verdict: report.verdict.clone(), hash, events, after: after.to_vec() }
     }
 
     /// Returns the name of the check that found a violation, if any.
@@ -402,14 +406,17 @@ impl Summary {
         self.add_continued(seed, Vec::new(), report);
     }
 
-    /// Adds a run that went on after these `earlier` failures.
-    pub fn add_continued(&mut self, seed: u64, mut earlier: Vec<Outcome>, report: Report) {
-        let last = (!earlier.is_empty()).then(|| Outcome::of(seed, &report));
+    /// Adds a run that went on after known failures. `outcomes` are those failures, and then the outcome of the
+    /// report. If there was no such failure, they may be empty.
+    pub fn add_continued(&mut self, seed: u64, outcomes: Vec<Outcome>, report: Report) {
         let mut run = Self::of(seed, report);
-        if let Some(last) = last {
-            (run.passed, run.inconclusive, run.failed) = (0, Vec::new(), vec![earlier.remove(0)]);
-            earlier.push(last);
-            run.continued.insert(seed, earlier);
+        if let [first, later @ ..] = &outcomes[..]
+            && !later.is_empty()
+        {
+            // This is the run that the seed gives by itself.
+            run.first_hash = first.hash;
+            (run.passed, run.inconclusive, run.failed) = (0, Vec::new(), vec![first.clone()]);
+            run.continued.insert(seed, later.to_vec());
         }
         self.note_first_seeds(seed, &run);
         self.append(run);
@@ -484,7 +491,7 @@ impl Summary {
             summary.passed_branches = summary.branches.clone();
             summary.passed_checks = summary.checks.clone();
         }
-        let outcome = Outcome { seed, verdict, hash, events };
+        let outcome = Outcome { seed, verdict, hash, events, after: Vec::new() };
         match &outcome.verdict {
             Verdict::Pass => summary.passed = 1,
             Verdict::Fail(_) => {

@@ -187,7 +187,7 @@ impl FindingsText {
     }
 
     pub(super) fn add_known(&mut self, known: &Conclusion, implementation: &str) {
-        let replay = |seed| implementations::to_replay(seed, implementation);
+        let replay = |seed, after: &[String]| implementations::to_replay(seed, after, implementation);
         self.known.extend(known.entries.iter().map(|entry| entry.summary(replay)));
         self.notices.extend(known.remarks.iter().cloned().map(Item::from));
         self.notices.splice(..0, known.warnings.iter().cloned().map(Item::from));

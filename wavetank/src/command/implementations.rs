@@ -136,9 +136,14 @@ pub(super) fn flag(implementation: &str) -> String {
     format!("--implementation {}{}", quoted(implementation), option_flags())
 }
 
-/// The command that replays a seed, event by event.
-pub(super) fn to_replay(seed: u64, implementation: &str) -> String {
-    format!("{} replay {seed} {} --trace", command(), flag(implementation))
+/// The command that replays a seed, event by event. Its run goes on `after` it has broken these rules.
+pub(super) fn to_replay(seed: u64, after: &[String], implementation: &str) -> String {
+    format!("{} replay {seed} {}{} --trace", command(), flag(implementation), allow_flag(after))
+}
+
+/// The argument that allows these rules, after a space.
+pub(super) fn allow_flag(rules: &[String]) -> String {
+    if rules.is_empty() { String::new() } else { format!(" --allow-deviation {}", rules.join(",")) }
 }
 
 /// The command that plays a file on the implementation that it names, event by event.

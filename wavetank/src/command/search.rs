@@ -239,7 +239,7 @@ impl Printed {
         self.failed = failed.len();
         self.inconclusive = inconclusive.len();
         news.sort_by_key(|outcome| outcome.seed);
-        for outcome @ Outcome { seed, verdict, hash, events } in news {
+        for outcome @ Outcome { seed, verdict, hash, events, .. } in news {
             if shown == Shown::Json {
                 let line = Object::default().with_seed(*seed).with_verdict(verdict);
                 output.json(&line.with("hash", hash.to_string()).with("events", events));

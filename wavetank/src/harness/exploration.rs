@@ -159,8 +159,8 @@ impl Harness {
         let cause =
             groups.into_iter().next().map(|group| (group.outcomes[0].clone(), group.shrunk, group.traced));
         let unjudged = || Some((self.first_unjudged(&summary)?.clone(), None, None));
-        if let Some((Outcome { seed, hash, verdict, .. }, shrunk, traced)) = cause.or_else(unjudged) {
-            let tested = &tested.as_in(&verdict);
+        if let Some((Outcome { seed, hash, verdict, after, .. }, shrunk, traced)) = cause.or_else(unjudged) {
+            let tested = &tested.passing(&after);
             let report = traced.unwrap_or_else(|| tested.run(seed, Keep { trace: true, ..Keep::default() }));
             if report.hash != hash {
                 let again = || Some(tested.run(seed, Keep { trace: true, ..Keep::default() }));

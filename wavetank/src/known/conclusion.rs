@@ -312,15 +312,15 @@ pub(crate) struct KnownFailure {
 }
 
 impl EntryStatus {
-    /// `replay` returns the command for a seed.
+    /// `replay` returns the command for a seed that gets past these rules.
     #[cfg(feature = "cli")]
-    pub(crate) fn summary(&self, replay: impl Fn(u64) -> String) -> KnownFailure {
+    pub(crate) fn summary(&self, replay: impl Fn(u64, &[String]) -> String) -> KnownFailure {
         KnownFailure {
             has_occurred: !self.absorbed.is_empty(),
             status: self.line(),
             reason: self.reason.clone(),
             example: self.absorbed.first().map(|absorbed| report::shortened(&absorbed.example)),
-            command: self.occurrences.first_seed.map(replay),
+            command: self.occurrences.first_seed.map(|seed| replay(seed, &self.signature.after)),
         }
     }
 

@@ -46,6 +46,7 @@ impl Gate {
         let mut whole = WholeRun { earlier: Vec::new(), tested: tested.clone(), report: run(tested)? };
         while let Some(violation) = whole.report.verdict.violation()
             && let Some(rule) = violation.rule()
+            && !whole.tested.passed_rules.iter().any(|passed| passed == rule.name)
             && self.excuses(violation, Source::Seed(seed))
         {
             let tested = tested.passing(&[&whole.tested.passed_rules[..], &[rule.name.to_owned()]].concat());
@@ -59,7 +60,7 @@ impl Gate {
             {
                 break;
             }
-            whole.earlier.push(Outcome::of(seed, &whole.report));
+            whole.earlier.push(Outcome::of(seed, &whole.report, &whole.tested.passed_rules));
             (whole.tested, whole.report) = (tested, report);
         }
         Some(whole)

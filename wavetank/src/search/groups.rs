@@ -66,7 +66,7 @@ impl Group {
 
     /// Runs that seed again, with a trace.
     pub(crate) fn traced_run(&self, tested: &Tested) -> Report {
-        tested.as_in(&self.outcomes[0].verdict).run(self.seed(), Keep { trace: true, ..Keep::default() })
+        tested.passing(&self.outcomes[0].after).run(self.seed(), Keep { trace: true, ..Keep::default() })
     }
 
     /// The violation of that seed. Shrinking may change its circumstances.
@@ -153,7 +153,7 @@ impl Search<'_> {
         for place in 0..group.outcomes.len().min(TRIED) {
             let outcome = &group.outcomes[place];
             let keep = Keep { recording: true, ..Keep::default() };
-            let tested = self.tested.as_in(&outcome.verdict);
+            let tested = self.tested.passing(&outcome.after);
             let Some(whole) = end.apply(|| tested.run(outcome.seed, keep)) else { return };
             let options = &tested.options(outcome.seed);
             let subject = &|| tested.subject();
@@ -195,7 +195,7 @@ mod tests {
         ];
         let outcome = |(seed, (check, events))| {
             let verdict = Verdict::Fail(Violation::new(check, events, String::new()));
-            Outcome { seed, verdict, hash: Fingerprint::default(), events }
+            Outcome { seed, verdict, hash: Fingerprint::default(), events, after: Vec::new() }
         };
         let outcomes = (0..).zip(failed).map(outcome).collect::<Vec<_>>();
         let seeds = |alike: &Vec<&Outcome>| alike.iter().map(|outcome| outcome.seed).collect::<Vec<_>>();

@@ -98,8 +98,8 @@ pub(crate) struct Unrepeatable {
 
 struct SeedRun {
     seed: u64,
-    /// The known failures after which the run went on.
-    earlier: Vec<Outcome>,
+    /// The known failures after which the run went on, and then the outcome of its report.
+    outcomes: Vec<Outcome>,
     /// `None` if the run was cut off.
     report: Option<Report>,
     time: Duration,
@@ -243,18 +243,19 @@ impl Runs {
         }
         self.unrepeatable = batch.iter_mut().find_map(|run| run.unrepeatable.take());
         let mut summary = Summary::default();
-        let mut reports = batch.into_iter().map(|run| Some((run.seed, run.earlier, run.report?)));
-        for (seed, passed, mut report) in reports.by_ref().map_while(|run| run) {
+        let mut reports = batch.into_iter().map(|run| Some((run.seed, run.outcomes, run.report?)));
+        for (seed, mut outcomes, mut report) in reports.by_ref().map_while(|run| run) {
             // A failure that was reported stands, even if the seed does not fail this time.
             if let Some(earlier) = self.ahead.remove(&seed).filter(|_| report.verdict.violation().is_none()) {
                 report.verdict = earlier.verdict;
+                outcomes.clear();
             }
-            summary.add_continued(seed, passed, report);
+            summary.add_continued(seed, outcomes, report);
         }
         // A later seed may have failed meanwhile, which the user must be told. A known failure would distort its rate.
-        for (seed, _, Report { verdict, hash, events, .. }) in reports.flatten() {
-            if verdict.violation().is_some_and(|violation| !gate.excuses(violation, Source::Seed(seed))) {
-                self.ahead.insert(seed, Outcome { seed, verdict, hash, events });
+        for last in reports.flatten().filter_map(|(_, mut outcomes, _)| outcomes.pop()) {
+            if last.verdict.violation().is_some_and(|it| !gate.excuses(it, Source::Seed(last.seed))) {
+                self.ahead.insert(last.seed, last);
             }
         }
         summary
@@ -283,7 +284,7 @@ fn run_seed(
     };
     let time = stopwatch.elapsed();
     let Some(WholeRun { mut earlier, tested, mut report }) = whole else {
-        return SeedRun { seed, earlier: Vec::new(), report: None, time, unrepeatable: None };
+        return SeedRun { seed, outcomes: Vec::new(), report: None, time, unrepeatable: None };
     };
     let mut unrepeatable = None;
     if !has_hung && !is_disturbed(&report) {
@@ -307,7 +308,8 @@ fn run_seed(
             unrepeatable = Some(Unrepeatable { seed, hashes: [report.hash, other.hash], divergence });
         }
     }
-    SeedRun { seed, earlier, report: Some(report), time, unrepeatable }
+    earlier.push(Outcome::of(seed, &report, &tested.passed_rules));
+    SeedRun { seed, outcomes: earlier, report: Some(report), time, unrepeatable }
 }
 
 /// How long the runs of this process have taken.

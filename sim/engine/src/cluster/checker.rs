@@ -167,18 +167,12 @@ impl World {
     /// Records a violation. Only the first one counts.
     pub(super) fn violate(&mut self, check: &str, message: String, mut about: About) {
         if !self.is_over() && !self.checker.excuses(check) {
-            about.after = self.passed_rules();
+            about.after = self.options.allow.clone();
             about.state = self.view.describe(check, &about, self);
             self.note(None, || What::Violation { check: check.to_owned(), message: message.clone() });
             let event = self.journal.shown_events();
             self.checker.violation = Some(Violation { check: check.to_owned(), event, message, about });
         }
-    }
-
-    /// See [`About::after`].
-    pub(super) fn passed_rules(&self) -> Vec<String> {
-        let broken = self.checker.checks.allowed().keys();
-        broken.filter(|rule| self.options.allow.contains(rule)).cloned().collect()
     }
 
     /// A server has broken a rule that the simulator itself checks. Returns whether the run fails.

@@ -4,8 +4,7 @@
 use std::{collections::BTreeMap, ops::RangeInclusive};
 
 use wavetank_process::{
-    Declaration, Observation, RemovedServer, Role, Service, counter::Counter, disk::FileName,
-    raft_core::NodeId,
+    Observation, RemovedServer, Role, Service, counter::Counter, disk::FileName, raft_core::NodeId,
 };
 
 use super::{
@@ -98,18 +97,10 @@ impl Cluster {
         &self.world.observed
     }
 
-    /// Returns the rules that this run was allowed to break by its options, and has broken.
-    pub fn passed_rules(&self) -> Vec<String> {
-        self.world.passed_rules()
-    }
-
     /// Whether a leader that was removed may continue to lead until its operator restarts it.
     pub fn removed_leader_stays(&self) -> bool {
-        // The protocol does not require that a program's leader steps down when it is removed.
-        let may_stay =
-            |declared: &Declaration| declared.semantics.removed_leader_stays || declared.is_program;
         self.world.options.raft.tuning.removed_leader_stays
-            || self.simulated.iter().any(|server| may_stay(server.software.declared()))
+            || self.simulated.iter().any(|server| server.software.declared().semantics.removed_leader_stays)
     }
 
     /// Whether an operator switches off each server as soon as it is removed, because nothing else

@@ -563,7 +563,12 @@ pub fn check_history(cluster: &Cluster) -> Verdict {
             let Explanation { message, operations } = cluster.recorder().explain(&violation);
             let symptom = cluster.recorder().anomaly().map(Box::from);
             Verdict::Fail(Violation {
-                about: About { operations, symptom, after: cluster.passed_rules(), ..About::default() },
+                about: About {
+                    operations,
+                    symptom,
+                    after: cluster.options().allow.clone(),
+                    ..About::default()
+                },
                 ..Violation::new(names::LINEARIZABILITY, cluster.journal().shown_events(), message)
             })
         }

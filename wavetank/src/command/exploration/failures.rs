@@ -51,7 +51,7 @@ pub(in crate::command) struct Reported<'g> {
 impl<'g> Reported<'g> {
     /// Writes the shrunk run of a group to a folder, if it has no file yet.
     pub(in crate::command) fn save(group: &'g Group, tested: &Tested, folder: &Path, effort: Effort) -> Self {
-        let target = Target::of_seed(&tested.as_in(&group.outcomes[0].verdict), group.seed());
+        let target = Target::of_seed(&tested.passing(&group.outcomes[0].after), group.seed());
         let files = match group {
             Group { earlier_file: Some(path), shrunk: Some(shrunk), .. } => {
                 let original =
@@ -113,21 +113,17 @@ impl<'g> Reported<'g> {
             "--trace"
         };
         let flag = implementations::flag(self.target.tested.name());
-        let allow = if self.file.is_some() { String::new() } else { self.allow_flag() };
+        let allow = self.allow_flag();
         format!("{} {subcommand} {} {flag}{allow} {option}", invocation::command(), quoted(&self.run()))
     }
 
-    /// The option with which the seed gets past its known failures. A file has them among its settings.
+    /// The option with which [the run](Self::run) gets past its known failures. A file has them among its settings.
     fn allow_flag(&self) -> String {
-        match &self.target.tested.passed_rules[..] {
-            [] => String::new(),
-            rules => format!(" --allow-deviation {}", rules.join(",")),
-        }
+        implementations::allow_flag(if self.file.is_some() { &[] } else { &self.group.outcomes[0].after })
     }
 
     fn longer_command(&self) -> String {
-        let allow = if self.file.is_some() { String::new() } else { self.allow_flag() };
-        shrink::longer_command(&self.run(), self.target.tested.name(), self.effort) + &allow
+        shrink::longer_command(&self.run(), self.target.tested.name(), self.effort) + &self.allow_flag()
     }
 
     /// Returns the violation and the trace that the report shows.
@@ -186,7 +182,7 @@ impl<'g> Reported<'g> {
             None => traced.as_ref().map(|whole| Drawing::of_run(&self.target.options, whole, self.command())),
         };
         let seed_command =
-            implementations::to_replay(self.group.seed(), self.target.tested.name()) + &self.allow_flag();
+            implementations::to_replay(self.group.seed(), &outcomes[0].after, self.target.tested.name());
         Failure {
             // Shrinking may change the circumstances by which two groups differ.
             name: findings::name_of(self.group.violation()),

@@ -138,7 +138,8 @@ fn figures(found: &Exploration<'_>) -> Vec<String> {
 fn inconclusive(found: &Exploration<'_>) -> Option<Item> {
     let outcomes = &found.summary.inconclusive;
     let reason = report::shortened(&first_line(&outcomes.first()?.verdict));
-    let replay = |outcome: &Outcome| implementations::to_replay(outcome.seed, found.implementation);
+    let replay =
+        |outcome: &Outcome| implementations::to_replay(outcome.seed, &outcome.after, found.implementation);
     Some(Item {
         text: format!("{} without a verdict. The first is {reason}", count(outcomes.len() as u64, "seed")),
         details: outcomes.iter().take(MAX_TOLD).map(replay).collect(),
@@ -183,10 +184,10 @@ fn print_inconclusive(found: &Exploration<'_>, output: &mut Output) {
         return;
     }
     output.styled(HEADING, "inconclusive", "");
-    for Outcome { seed, verdict, hash: _, events: _ } in outcomes.iter().take(MAX_TOLD) {
+    for Outcome { seed, verdict, after, .. } in outcomes.iter().take(MAX_TOLD) {
         let (style, _) = render::word(verdict);
         output.styled(style, format_args!("  seed {seed}"), format_args!("  {}", first_line(verdict)));
-        output.line(format_args!("    {}", implementations::to_replay(*seed, found.implementation)));
+        output.line(format_args!("    {}", implementations::to_replay(*seed, after, found.implementation)));
     }
     if MAX_TOLD < outcomes.len() {
         output.line(format_args!("  and {} more", number((outcomes.len() - MAX_TOLD) as u64)));

@@ -69,3 +69,15 @@ fn a_merge_applies_its_own_known_failures_to_a_run_that_went_on() {
     let without_file = wavetank(&["merge", &output, "--shrink", "0"]);
     assert!(without_file.contains("0 passed, 6 failed"), "{without_file}");
 }
+
+#[test]
+#[ignore = "needs node"]
+fn an_exploration_is_resumed_after_a_run_that_went_on() {
+    let folder = folder_with("resumed", DROPPED_VOTE);
+    let [output, known] = ["output", "known.ron"].map(|name| folder.join(name).display().to_string());
+    let raft = drops_vote("resumed", &[]);
+    let explore = || wavetank(&["explore", &raft, "--seeds", "6", "--known", &known, "--output", &output]);
+    explore();
+    let again = explore();
+    assert!(again.contains("6 passed, 0 failed"), "{again}");
+}

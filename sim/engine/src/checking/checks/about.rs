@@ -47,8 +47,8 @@ pub struct About {
     /// deliberately break.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rule: Option<String>,
-    /// The rules that this run [may break](crate::cluster::ClusterOptions::allow), and has broken before. The
-    /// violation may be a mere consequence of that.
+    /// The rules that this run [may break](crate::cluster::ClusterOptions::allow). The violation may be a mere
+    /// consequence of that.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub after: Vec<String>,
     /// What to change in the adapter, if that is the likely cause. Reports then do not offer to allow the rule.

@@ -131,9 +131,7 @@ impl Operator {
                 _ = cluster.apply(Action::Abandon(server));
             }
         }
-        if cluster.removed_leader_stays()
-            && let Some(server) = removed_leader(cluster)
-        {
+        if let Some(server) = removed_leader(cluster) {
             // The removed leader does not lead after the restart. A violation may end the run
             // before that.
             _ = cluster.apply(Action::Crash(server)).and_then(|_| cluster.apply(Action::Start(server)));
@@ -257,9 +255,13 @@ fn replace(lost: NodeId, leader: NodeId, cluster: &mut Cluster) -> bool {
     true
 }
 
-/// A leader that has no vote any more. It accepts no command, and prevents the election of another
+/// A leader that has no vote any more, and need not step down by itself. It accepts no command, and prevents the election of another
 /// leader.
 fn removed_leader(cluster: &Cluster) -> Option<NodeId> {
     let leader = cluster.leading_server()?;
-    (!leader.members().votes(leader.id)).then_some(leader.id)
+    let members = leader.members();
+    // The protocol does not require that a program's leader steps down when it is removed.
+    let may_stay =
+        || cluster.removed_leader_stays() || leader.declared.is_program && !members.contains(leader.id);
+    (!members.votes(leader.id) && may_stay()).then_some(leader.id)
 }

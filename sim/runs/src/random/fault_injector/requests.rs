@@ -12,6 +12,7 @@
 //!
 //! A request is never held back because a correct Raft would refuse it. Only two are left out, since Raft relies on the
 //! operator for them: a follower is not told to forget a leader that works, and no change removes the last voter.
+//! An adapter passes each request on, unless its library cannot express it, or leaves that guard to the application.
 //!
 //! Random runs must exercise every operation that an implementation supports. When you add an
 //! operation, add a request for it here unless something else already triggers it. Then add a line
