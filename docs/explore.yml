@@ -48,6 +48,8 @@ jobs:
   diff:
     if: github.event_name == 'pull_request'
     runs-on: ubuntu-latest
+    # A change is no bug, so this job must not fail the workflow.
+    continue-on-error: true
     steps:
       - uses: actions/checkout@v6
       # In Rust, your test `behaviour` has the old version as the dependency `old-raft`. This moves it to the
@@ -57,9 +59,7 @@ jobs:
       # `git fetch origin "$GITHUB_BASE_REF" && git worktree add ../base FETCH_HEAD`, build both programs, and run
       # ./wavetank diff --implementation ../base/my-raft --with ./my-raft --markdown summary.md
       - run: WAVETANK="diff --markdown $PWD/summary.md" cargo test --release behaviour -- --ignored
-        # A change is no bug, so it must not block a merge.
-        continue-on-error: true
-      - if: hashFiles('summary.md') != ''
+      - if: always() && hashFiles('summary.md') != ''
         run: cat summary.md >> "$GITHUB_STEP_SUMMARY"
   explore:
     needs: build

@@ -110,21 +110,42 @@ impl Builds {
             shrinking: Shrinking { effort: Effort::For(Duration::ZERO), ..Shrinking::default() },
             interrupt: interrupt.clone(),
         };
-        let declares_alike = self.old.program.declaration() == self.new.program.declaration();
         let mut comparer = Comparer {
             builds: self,
             cases: RunName::of_cases(questions),
-            results: Mutex::new(Results::new(declares_alike)),
+            results: Mutex::new(Results::new(self.differing_declarations())),
             interrupt,
             progress,
         };
         let found = search.run(None, &mut comparer);
 
         let mut results = comparer.results.into_inner().unwrap_or_else(PoisonError::into_inner);
-        results.unrepeatable = interrupt.apply(|| self.find_unrepeatable(&results)).flatten();
+        // The exam repeats some of its runs, all of which are the old build's.
+        let in_exam = found.asked.answers.iter().find(|answer| answer.is_unrepeatable).map(|answer| {
+            let first_case = || RunName::Question { name: answer.question.name().to_owned(), case: 1 };
+            let run = comparer.cases.get(&answer.question.title()).cloned().unwrap_or_else(first_case);
+            Unrepeatable { build: "old", run }
+        });
+        results.unrepeatable =
+            in_exam.or_else(|| interrupt.apply(|| self.find_unrepeatable(&results)).flatten());
         results.lacks_questions = found.asked.is_hopeless;
         results.is_cut_off = interrupt.is_due() || results.amount.seeds < wanted_seeds;
         results
+    }
+
+    /// The lines of each build's declaration that the other lacks, unless the builds declare the same.
+    fn differing_declarations(&self) -> Option<[Vec<String>; 2]> {
+        let [old, new] = self.programs().map(|program| {
+            let mut declaration = program.declaration().clone();
+            // These only concern reports.
+            (declaration.moments, declaration.vocabulary) = Default::default();
+            declaration
+        });
+        let [old, new] = (old != new).then(|| [format!("{old:#?}"), format!("{new:#?}")])?;
+        Some([(&old, &new), (&new, &old)].map(|(own, other)| {
+            let own_lines = own.lines().filter(|line| !other.lines().any(|other| other == *line));
+            own_lines.map(|line| line.trim().trim_end_matches(',').to_owned()).collect()
+        }))
     }
 
     /// Finds a build that differs from itself in one of the runs that the report would show.
@@ -180,7 +201,8 @@ impl Comparer<'_> {
     /// Adds a run of the old build. `play` makes the same run on another build. Returns `None` if that is cut off.
     fn add(&self, record: Record, old: &Verdict, play: &dyn Fn(&Tested) -> Verdict) -> Option<()> {
         // Then the new build would have the very same run.
-        let is_repetition = record.is_identical && old.violation().is_none() && self.results().declares_alike;
+        let is_repetition =
+            record.is_identical && old.violation().is_none() && self.results().declarations.is_none();
         let new = match is_repetition {
             true => old.clone(),
             false => self.interrupt.apply(|| play(&self.builds.new))?,

@@ -190,6 +190,7 @@ mod exhaustive;
 mod subcommands;
 mod exam;
 mod diff;
+mod amendment;
 mod application;
 
 use std::{
@@ -230,6 +231,7 @@ use crate::{
     warning,
 };
 
+use amendment::Amendment;
 pub use cluster::TestCluster;
 pub use details::{Case, ShrinkNotes};
 pub use directions::DirectionError;
@@ -262,6 +264,8 @@ pub struct Harness {
     /// Other implementations that accept the same client operations.
     #[cfg_attr(not(feature = "cli"), expect(dead_code, reason = "the command has names for them"))]
     others: Vec<Arc<dyn Implementation>>,
+    /// Those that the tested program has got, so that a comparison can give them to the new build too.
+    amendments: Vec<Amendment>,
     /// Limits a fault model to what the implementation supports.
     adapt: fn(FaultModel) -> FaultModel,
     /// Whether the implementation refuses every membership change, once a trial has shown it.
@@ -402,6 +406,7 @@ impl Harness {
         Self {
             tested: Tested::new(program, workload),
             others: Vec::new(),
+            amendments: Vec::new(),
             adapt: |model| model,
             has_fixed_members: OnceLock::new(),
             seeds: 0..SEEDS,
@@ -495,27 +500,22 @@ impl Harness {
     ///
     /// # Panics
     /// Panics if the rule does not exist.
-    pub fn allow_deviation(mut self, rule: &str, reason: &str) -> Self {
-        self.tested.program = implementation::deviating(self.tested.program, rule, reason)
-            .unwrap_or_else(|unknown| panic!("{unknown}"));
-        self
+    pub fn allow_deviation(self, rule: &str, reason: &str) -> Self {
+        self.amended(Amendment::Deviation { rule: rule.to_owned(), reason: reason.to_owned() })
     }
 
     /// Treats breaking the given rule as a failure instead of a warning.
     ///
     /// # Panics
     /// Panics if the rule does not exist.
-    pub fn enforce(mut self, rule: &str) -> Self {
-        self.tested.program = implementation::enforcing(self.tested.program, rule)
-            .unwrap_or_else(|unknown| panic!("{unknown}"));
-        self
+    pub fn enforce(self, rule: &str) -> Self {
+        self.amended(Amendment::Enforced(rule.to_owned()))
     }
 
     /// Multiplies the time that a cluster has to recover after its faults. Use this if a correct but slow
     /// implementation violates `Liveness`.
-    pub fn recovery_factor(mut self, factor: u64) -> Self {
-        self.tested.program = implementation::with_recovery_factor(self.tested.program, factor);
-        self
+    pub fn recovery_factor(self, factor: u64) -> Self {
+        self.amended(Amendment::RecoveryFactor(factor))
     }
 
     /// Sets the output directory for the text traces, HTML traces and scenarios of failed runs. By

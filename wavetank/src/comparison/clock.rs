@@ -70,11 +70,13 @@ impl ShadowClock {
         if old == new || [old, new] == [old_before, new_before] {
             return None;
         }
+        let is_one_kept = old == old_before || new == new_before;
         let words = match (old, new) {
             (_, None) => "no longer has a timer",
             (None, _) => "now has a timer",
-            _ if new == new_before => "no longer resets its timer",
-            _ if old == old_before => "now resets its timer",
+            // A deadline that stays may have been left alone, or set to the same time again.
+            _ if is_one_kept && new < old => "times out sooner",
+            _ if is_one_kept => "times out later",
             _ if new < old => "sets a shorter timer",
             _ => "sets a longer timer",
         };
@@ -110,6 +112,13 @@ mod tests {
         assert_eq!(clock.read(LocalTime(99)), LocalTime(99));
         assert_eq!(clock.read(LocalTime(100)), LocalTime(130));
         assert!(clock.set(LocalTime(100), [Some(LocalTime(200)), Some(LocalTime(230))]).is_none());
+    }
+
+    #[test]
+    fn a_deadline_that_stays_is_not_said_to_lack_a_reset() {
+        let (mut clock, _) = with_deadlines(100, 130);
+        let change = clock.set(LocalTime(10), [Some(LocalTime(110)), Some(LocalTime(130))]).unwrap();
+        assert_eq!(change.effect.words, "times out later");
     }
 
     #[test]

@@ -1,14 +1,18 @@
 //! Puts the difference between two reactions into words without values, by which changes are grouped.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, mem::discriminant};
 
-use wavetank_process::{Input, Observation, Output, disk::Request};
+use wavetank_process::{
+    Input, Observation, Output,
+    disk::Request,
+    fs::disk::{FileOperation, Operation},
+};
 use wavetank_sim::cluster::implementation::Implementation;
 
 use super::{
     change::{Area, Effect},
     fields,
-    reaction::{Act, Altered, Item, Mismatch, Reaction, State, Stored, UNDESCRIBED, describe},
+    reaction::{Act, Altered, Item, Mismatch, Moved, Reaction, State, Stored, UNDESCRIBED, describe},
 };
 
 /// The most fields that an effect names. Otherwise a new format would make an effect of each combination.
@@ -120,21 +124,71 @@ pub(super) fn of_disk(reactions: [Reaction<'_>; 2], stored: &dyn Fn() -> [Stored
         _ if one.snapshot != other.snapshot => "has another snapshot",
         [Some((one, _)), Some((other, _))] if one != other => "compacts its log differently",
         [Some(one), Some(other)] if one != other => "has other entries in its log",
-        _ if new.is_empty() => "no longer writes to its disk",
-        _ if old.is_empty() => "now writes to its disk",
-        _ if old.len() == new.len() => "writes other data to its disk",
-        _ if new.len() < old.len() => "makes fewer disk operations",
-        _ => "makes more disk operations",
+        _ => match of_operations(reactions) {
+            Some(effect) => return Some(effect),
+            None => "writes other data to its disk",
+        },
     };
     Some(Effect::new(Area::Disk, words))
 }
 
+/// The difference in the number and the kinds of disk operations, whatever their data.
+pub(super) fn of_operations(reactions: [Reaction<'_>; 2]) -> Option<Effect> {
+    let [old, new] = reactions.map(|reaction| reaction.disk_outputs());
+    let words = match (old.len(), new.len()) {
+        (1.., 0) => "no longer writes to its disk",
+        (0, 1..) => "now writes to its disk",
+        (old, new) if new < old => "makes fewer disk operations",
+        (old, new) if old < new => "makes more disk operations",
+        _ if old.iter().zip(&new).all(|(old, new)| is_same_kind(old, new)) => return None,
+        _ => "makes other disk operations",
+    };
+    Some(Effect::new(Area::Disk, words))
+}
+
+fn is_same_kind(old: &Output, new: &Output) -> bool {
+    use {
+        FileOperation::{Edit, Sync},
+        Operation::{File, Name},
+    };
+    match (old, new) {
+        (Output::Disk { request: old, .. }, Output::Disk { request: new, .. }) => {
+            discriminant(old) == discriminant(new)
+        }
+        (Output::File(old), Output::File(new)) => match (old, new) {
+            (File(_, Edit(old)), File(_, Edit(new))) => discriminant(old) == discriminant(new),
+            // A sync of the data alone promises less than a full one.
+            (File(_, old @ Sync { .. }), File(_, new)) => old == new,
+            (File(_, old), File(_, new)) => discriminant(old) == discriminant(new),
+            (Name(old), Name(new)) => discriminant(old) == discriminant(new),
+            _ => discriminant(old) == discriminant(new),
+        },
+        _ => false,
+    }
+}
+
+/// The difference in which file operations a message or a reply waits for. The builds must have the same items.
+pub(super) fn of_order(reactions: [Reaction<'_>; 2]) -> Option<Effect> {
+    let Moved { item, waits_for: [old, new] } = Moved::between(reactions)?;
+    let (now, earlier) = if new < old { ("before", "after") } else { ("after", "before") };
+    Some(Effect::new(
+        item.act.area(),
+        format!("{} {now} a file operation instead of {earlier} it", item.act.words()),
+    ))
+}
+
 /// The differences in messages and replies.
 pub(super) fn of_items(reactions: [Reaction<'_>; 2]) -> Vec<Effect> {
-    let Mismatch { only: [only_old, only_new], altered, is_reordered } = Mismatch::between(reactions);
+    let Mismatch { only: [mut only_old, mut only_new], altered, is_reordered } = Mismatch::between(reactions);
     let [old, new] = reactions;
     let has = |items: &[Item<'_>], act: Act| items.iter().any(|item| item.act == act);
     let mut effects = BTreeSet::new();
+    // If a receiver gets one thing in place of another, that is a single change.
+    only_old.retain(|item| {
+        let Some(place) = only_new.iter().position(|other| other.has_receiver_of(item)) else { return true };
+        effects.insert(of_swap(item.act, only_new.remove(place).act));
+        false
+    });
     for Item { act, .. } in &only_old {
         let words = if has(&only_new, *act) {
             act.words() + other_receiver(*act)
@@ -157,6 +211,14 @@ pub(super) fn of_items(reactions: [Reaction<'_>; 2]) -> Vec<Effect> {
         effects.insert(Effect::new(Area::Message, "sends its messages in another order"));
     }
     Vec::from_iter(effects)
+}
+
+fn of_swap(old: Act, new: Act) -> Effect {
+    let words = match (old, new) {
+        (Act::Send(old), Act::Send(new)) => format!("sends {new} instead of {old}"),
+        _ => format!("now {}, and no longer {}", new.words(), old.words()),
+    };
+    Effect::new(new.area(), words)
 }
 
 fn other_receiver(act: Act) -> &'static str {

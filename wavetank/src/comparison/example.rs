@@ -10,7 +10,7 @@ use wavetank_sim::{
 
 use super::{
     fields::Field,
-    reaction::{Altered, Item, Mismatch, Reaction, State, UNDESCRIBED, describe},
+    reaction::{Altered, Item, Mismatch, Moved, Reaction, State, UNDESCRIBED, describe},
 };
 
 /// Two long texts are shown from this many characters before their first difference.
@@ -83,6 +83,7 @@ pub(super) fn sides(reactions: [Reaction<'_>; 2]) -> [Vec<String>; 2] {
     let programs = reactions.map(|reaction| reaction.program);
     let altered = Vec::from_iter(altered.into_iter().map(|altered| contrast(altered, programs)));
     let states = reactions.map(|reaction| state_parts(reaction.after));
+    let moved = Moved::between(reactions);
     let disks = reactions.map(|reaction| reaction.disk_outputs());
     [0, 1].map(|side| {
         let own_state = states[side].iter().filter(|part| !states[1 - side].contains(part));
@@ -92,6 +93,10 @@ pub(super) fn sides(reactions: [Reaction<'_>; 2]) -> [Vec<String>; 2] {
         lines.extend(altered.iter().map(|both| both[side].clone()));
         if is_reordered {
             lines.extend(reactions[side].items().iter().map(|item| words_of(item, programs[side])));
+        }
+        if let Some(Moved { item, waits_for }) = &moved {
+            let operations = crate::figures::count(waits_for[side] as u64, "file operation");
+            lines.push(format!("after {operations}, {}", words_of(item, programs[0])));
         }
         if disks[0] != disks[1] {
             lines.extend(disk_words(&disks[side]));

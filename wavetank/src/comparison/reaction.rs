@@ -107,6 +107,13 @@ pub(super) struct Altered<'a> {
     pub(super) fields: Option<Vec<Field<'a>>>,
 }
 
+/// An item that follows another number of file operations in each build.
+pub(super) struct Moved<'a> {
+    pub(super) item: Item<'a>,
+    /// These numbers, for the old and the new build.
+    pub(super) waits_for: [usize; 2],
+}
+
 /// Describes a message, which may be the other build's and therefore crash this one.
 pub(super) fn describe(program: &dyn Implementation, bytes: &[u8]) -> Option<Description> {
     catch_crash(|| program.describe(bytes)).ok().flatten()
@@ -159,6 +166,16 @@ impl<'a> Reaction<'a> {
         Some(Item { act, receiver, output })
     }
 
+    /// Its items, each with the number of file operations before it, and the number of all file operations.
+    fn placed_items(&self) -> (Vec<(Item<'a>, usize)>, usize) {
+        let (mut items, mut operations) = (Vec::new(), 0);
+        for output in self.outputs {
+            operations += usize::from(matches!(output, Output::File(_)));
+            items.extend(self.item(output).map(|item| (item, operations)));
+        }
+        (items, operations)
+    }
+
     /// Its requests to the disk, and its file operations.
     pub(super) fn disk_outputs(&self) -> Vec<&'a Output> {
         self.outputs.iter().filter(|output| matches!(output, Output::Disk { .. } | Output::File(_))).collect()
@@ -171,14 +188,33 @@ impl<'a> Reaction<'a> {
 }
 
 impl Item<'_> {
+    pub(super) fn has_receiver_of(&self, other: &Self) -> bool {
+        self.receiver == other.receiver
+    }
+
     fn is_like(&self, other: &Self) -> bool {
-        self.act == other.act && self.receiver == other.receiver
+        self.act == other.act && self.has_receiver_of(other)
     }
 
     fn is_same(&self, other: &Self) -> bool {
         // The wording of a reason is no behaviour.
         let has_only_reason = matches!(self.act, Act::RefuseOperator | Act::RejectMessage | Act::Halt);
         self.is_like(other) && (has_only_reason || self.output == other.output)
+    }
+}
+
+impl<'a> Moved<'a> {
+    /// Finds the first such item.
+    pub(super) fn between(reactions: [Reaction<'a>; 2]) -> Option<Self> {
+        let [(old, old_operations), (new, new_operations)] =
+            reactions.map(|reaction| reaction.placed_items());
+        // Otherwise an item may follow more operations only because there are more of them.
+        if old_operations != new_operations {
+            return None;
+        }
+        let mut pairs = old.into_iter().zip(new);
+        let ((item, old), (_, new)) = pairs.find(|(old, new)| old.0.is_like(&new.0) && old.1 != new.1)?;
+        Some(Self { item, waits_for: [old, new] })
     }
 }
 

@@ -69,7 +69,8 @@ pub(crate) struct Results {
     changes: BTreeMap<Change, Occurrences>,
     /// The lowest seed with a change.
     first_seed: Option<u64>,
-    pub(crate) declares_alike: bool,
+    /// What only the old build declares, and what only the new build does. `None` if they declare the same.
+    pub(crate) declarations: Option<[Vec<String>; 2]>,
     pub(crate) unrepeatable: Option<Unrepeatable>,
     /// Whether the exam has ended early.
     pub(crate) lacks_questions: bool,
@@ -78,8 +79,8 @@ pub(crate) struct Results {
 }
 
 impl Results {
-    pub(super) fn new(declares_alike: bool) -> Self {
-        Self { declares_alike, ..Self::default() }
+    pub(super) fn new(declarations: Option<[Vec<String>; 2]>) -> Self {
+        Self { declarations, ..Self::default() }
     }
 
     /// Adds a run, with the verdicts of the old and the new build.
@@ -162,7 +163,8 @@ impl Results {
     /// The number of groups in a report. All timers are one.
     pub(crate) fn kinds(&self) -> usize {
         let timers = self.changes.keys().filter(|change| change.effect.area == Area::Timer).count();
-        self.verdicts.len() + self.changes.len() - timers + timers.min(1)
+        let declarations = usize::from(self.declarations.is_some());
+        self.verdicts.len() + declarations + self.changes.len() - timers + timers.min(1)
     }
 
     pub(crate) fn has_unreadable_messages(&self) -> bool {
@@ -189,7 +191,7 @@ impl Results {
             Conclusion::Inconclusive
         } else if 0 < self.kinds() {
             Conclusion::Changed
-        } else if self.is_cut_off || self.amount.compared_inputs == 0 {
+        } else if self.is_cut_off || self.lacks_questions || self.amount.compared_inputs == 0 {
             Conclusion::Inconclusive
         } else {
             Conclusion::Same

@@ -8,10 +8,18 @@
 mod choices;
 mod judge;
 
-use std::{cell::RefCell, collections::BTreeMap, mem, rc::Rc, sync::Arc};
+use std::{
+    any::Any,
+    cell::RefCell,
+    collections::BTreeMap,
+    mem,
+    panic::{self, AssertUnwindSafe},
+    rc::Rc,
+    sync::Arc,
+};
 
 use wavetank_process::{
-    Boot, Context, FollowerProgress, Input, LocalTime, Observation, Output, Process, Threads,
+    Abort, Boot, Context, FollowerProgress, Input, LocalTime, Observation, Output, Process, Threads,
     fs::simulated::{self, disk::Files},
     handle,
     logging::{self, Level, Line},
@@ -93,6 +101,25 @@ struct Turn<'a> {
     now: LocalTime,
     process: &'a dyn Process,
     outputs: &'a [Output],
+    /// The places at which it has held a thread.
+    held: Vec<String>,
+}
+
+/// The places at which a process has held a thread during its last input.
+fn held_places(process: &mut dyn Process) -> Vec<String> {
+    let Some(threads) = process.threads() else { return Vec::new() };
+    threads.preemption().preempted.iter().map(|held| held.place.clone()).collect()
+}
+
+/// Whether a shadow should get the input at which the old build has ended with this panic.
+fn is_comparable(panic: &(dyn Any + Send)) -> bool {
+    match panic.downcast_ref::<Abort>() {
+        // These say nothing about the build.
+        Some(Abort::Host(_) | Abort::Unsupported(_)) => false,
+        // A second hang would take as long again, and the verdicts show it anyway.
+        Some(Abort::Crash(crash)) => !crash.has_hung,
+        _ => true,
+    }
 }
 
 /// The files of the server whose process is being called.
@@ -165,8 +192,15 @@ impl Shadow {
         if is_altered || self.clock.is_adjusted {
             self.judge.note_other_input();
         }
+        let reaction = self.react(input, now);
+        // The name of a place changes when its code moves. Then the threads of the builds run in different orders,
+        // which would show as differences that neither build is to blame for.
+        if reaction.is_ok() && self.process.as_deref_mut().is_some_and(|own| held_places(own) != turn.held) {
+            self.judge.has_ended = true;
+            return;
+        }
         record.compared_inputs += u64::from(self.judge.is_in_step());
-        let (state, deadline) = match self.react(input, now) {
+        let (state, deadline) = match reaction {
             Ok(reaction) => reaction,
             Err(crash) => return self.note_crash(&crash, turn, record),
         };
@@ -195,6 +229,33 @@ impl Shadow {
         if uses_disk && !matches!(turn.input, Input::Start | Input::Disk { .. }) {
             self.last_writer = Some(turn.input.clone());
         }
+    }
+
+    /// Gives the shadow the input at which the old build has crashed. Returns whether the shadow survives it.
+    ///
+    /// The verdicts may not show such a crash, since one after a disk error is excused.
+    fn outlives(&mut self, turn: &Turn<'_>, record: &mut Record) -> bool {
+        let Some(Translated { input, is_altered }) = record.twins.translate(turn.input) else { return false };
+        let now = self.clock.read(turn.now);
+        if is_altered || self.clock.is_adjusted {
+            self.judge.note_other_input();
+        }
+        record.compared_inputs += u64::from(self.judge.is_in_step());
+        if let Err(crash) = self.react(input, now) {
+            self.note_loss(&crash, record);
+            return false;
+        }
+        if self.judge.is_in_step() {
+            let halts = self.outputs.iter().any(|output| matches!(output, Output::Halt { .. }));
+            let (words, reaction) = if halts {
+                ("halts instead of crashing", "halts")
+            } else {
+                ("no longer crashes", "continues")
+            };
+            let sides = || [vec!["crashes".to_owned()], vec![reaction.to_owned()]];
+            self.report(Effect::new(Area::Crash, words), turn, &sides, record);
+        }
+        true
     }
 
     fn compare(&mut self, turn: &Turn<'_>, after: &[State; 2], record: &mut Record) {
@@ -230,9 +291,13 @@ impl Shadow {
         effects::is_misread(input, self.programs.each_ref().map(|program| &**program))
     }
 
+    fn note_loss(&self, crash: &Crash, record: &mut Record) {
+        record.has_lost_program |= crash.abort.is_some() && self.programs[1].declaration().shares_subprocess;
+    }
+
     fn note_crash(&mut self, crash: &Crash, turn: &Turn<'_>, record: &mut Record) {
         self.judge.has_ended = true;
-        record.has_lost_program |= crash.abort.is_some() && self.programs[1].declaration().shares_subprocess;
+        self.note_loss(crash, record);
         let effect = match self.misreads(turn.input) {
             true => Some(judge::cannot_read()),
             false => self.judge.effect_of_crash(crash, turn.input),
@@ -267,10 +332,10 @@ impl Shadow {
         record.note(Change { effect, role, input }, is_first, &example);
     }
 
-    /// Drops its process, which may still use its files or crash.
-    fn end(&mut self) {
+    /// Drops its process. Returns whether that has neither crashed nor used its files.
+    fn end(&mut self) -> bool {
         let process = self.process.take();
-        _ = simulated::enter(&self.files, || catch_crash(|| drop(process)));
+        simulated::enter(&self.files, || catch_crash(|| drops_quietly(process))).unwrap_or(false)
     }
 }
 
@@ -278,6 +343,13 @@ impl Drop for Shadow {
     fn drop(&mut self) {
         self.end();
     }
+}
+
+/// Drops a process, and returns whether its destructors have left the current files alone.
+fn drops_quietly<T>(process: T) -> bool {
+    let before = simulated::count_operations();
+    drop(process);
+    simulated::count_operations() == before
 }
 
 fn log_again(lines: Vec<Line>) {
@@ -300,6 +372,33 @@ impl Shadowed {
     }
 }
 
+/// Takes the place of a process while that is dropped.
+struct Ended;
+
+impl Process for Ended {
+    fn handle(&mut self, _input: Input, _context: &mut Context<'_>) {}
+
+    fn deadline(&self) -> Option<LocalTime> {
+        None
+    }
+
+    fn observe(&self) -> Option<Observation> {
+        None
+    }
+}
+
+/// Destructors are not compared. So if those of either build do anything, the new build must also run alone.
+impl Drop for Shadowed {
+    fn drop(&mut self) {
+        let Some(mut shadow) = self.shadow.take() else { return };
+        let is_new_quiet = shadow.end();
+        // It stays cleared if the old build's destructor panics.
+        let was_identical = mem::take(&mut self.record.borrow_mut().is_identical);
+        let is_old_quiet = drops_quietly(mem::replace(&mut self.process, Box::new(Ended)));
+        self.record.borrow_mut().is_identical = was_identical && is_old_quiet && is_new_quiet;
+    }
+}
+
 impl Process for Shadowed {
     fn handle(&mut self, input: Input, context: &mut Context<'_>) {
         let shared = Rc::clone(&self.record);
@@ -314,10 +413,23 @@ impl Process for Shadowed {
         let (outputs, choices) = context.parts();
         shadow.prepare(&mut *self.process, &files.borrow());
         let choices = &mut shadow.choices.record(choices);
-        handle(&mut *self.process, input.clone(), &files, &mut Context::new(now, outputs, choices));
-        shadow.follow(&Turn { input: &input, now, process: &*self.process, outputs }, record);
-
+        let call =
+            || handle(&mut *self.process, input.clone(), &files, &mut Context::new(now, outputs, choices));
+        let handled = panic::catch_unwind(AssertUnwindSafe(call));
+        let held = held_places(&mut *self.process);
+        let turn = Turn { input: &input, now, process: &*self.process, outputs, held };
         let is_switch = record.switch.as_ref().is_some_and(|switch| switch.input == record.inputs);
+        if let Err(panic) = handled {
+            // What the builds have done before the crash is not compared.
+            record.is_identical = false;
+            let survives = is_comparable(&*panic) && shadow.outlives(&turn, record);
+            match self.shadow.take().filter(|_| survives && is_switch) {
+                Some(survivor) => return self.switch(survivor, outputs),
+                None => panic::resume_unwind(panic),
+            }
+        }
+        shadow.follow(&turn, record);
+
         if let Some(ended) = self.shadow.take_if(|shadow| shadow.judge.has_ended || is_switch) {
             record.is_identical = false;
             if is_switch {

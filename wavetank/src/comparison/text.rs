@@ -40,7 +40,8 @@ pub(crate) struct Group {
     /// The changes of which it consists, if it is that of the timers.
     pub(crate) parts: Vec<String>,
     pub(crate) example: Vec<String>,
-    pub(crate) command: String,
+    /// The command that draws the example, if that is from a run.
+    pub(crate) command: Option<String>,
 }
 
 impl Example {
@@ -51,17 +52,23 @@ impl Example {
 
     fn lines(&self) -> Vec<String> {
         let mut lines = vec![format!("in {}:", self.run), self.situation.clone()];
-        for (build, side) in ["old", "new"].into_iter().zip(&self.sides) {
-            if side.is_empty() {
-                lines.push(format!("{build}: does not"));
-            }
-            lines.extend(side.iter().take(MAX_SIDE_LINES).map(|line| format!("{build}: {line}")));
-            if MAX_SIDE_LINES < side.len() {
-                lines.push(format!("{build}: ({} more)", side.len() - MAX_SIDE_LINES));
-            }
-        }
+        lines.extend(side_lines(&self.sides));
         lines.iter().map(|line| report::cut(line, MAX_DETAIL)).collect()
     }
+}
+
+fn side_lines(sides: &[Vec<String>; 2]) -> Vec<String> {
+    let mut lines = Vec::new();
+    for (build, side) in ["old", "new"].into_iter().zip(sides) {
+        if side.is_empty() {
+            lines.push(format!("{build}: does not"));
+        }
+        lines.extend(side.iter().take(MAX_SIDE_LINES).map(|line| format!("{build}: {line}")));
+        if MAX_SIDE_LINES < side.len() {
+            lines.push(format!("{build}: ({} more)", side.len() - MAX_SIDE_LINES));
+        }
+    }
+    lines
 }
 
 impl VerdictChange {
@@ -87,7 +94,17 @@ impl Group {
             words: change.words(),
             parts: Vec::new(),
             example: vec![format!("in {}:", runs.run), report::cut(&runs.finding, MAX_DETAIL)],
-            command: show(&runs.run.as_argument()),
+            command: Some(show(&runs.run.as_argument())),
+        }
+    }
+
+    fn of_declarations(sides: &[Vec<String>; 2]) -> Self {
+        Self {
+            count: "in every run".to_owned(),
+            words: "the new build declares other properties".to_owned(),
+            parts: Vec::new(),
+            example: side_lines(sides),
+            command: None,
         }
     }
 
@@ -97,7 +114,7 @@ impl Group {
             words: words_of(change, seen),
             parts: Vec::new(),
             example: seen.example.lines(),
-            command: show(&seen.example.as_argument()),
+            command: Some(show(&seen.example.as_argument())),
         }
     }
 
@@ -137,6 +154,7 @@ impl Summary {
         groups.extend(
             results.verdicts().into_iter().map(|(change, runs)| Group::of_verdicts(change, runs, show)),
         );
+        groups.extend(results.declarations.as_ref().map(Group::of_declarations));
         groups
             .extend(results.changes().into_iter().map(|(change, seen)| Group::of_change(change, seen, show)));
         groups.extend(Group::of_timers(&results.timers(), show));
@@ -177,7 +195,9 @@ impl Summary {
             lines.extend((!is_single).then_some(Line::EMPTY));
             lines.push(Line::strong(group.title()));
             lines.extend(group.example.iter().map(|line| Line::plain(format!("  {line}"))));
-            lines.extend(report::command(&format!("  to see both builds: {}", group.command)));
+            if let Some(command) = &group.command {
+                lines.extend(report::command(&format!("  to see both builds: {command}")));
+            }
         }
         if !self.groups.is_empty() {
             lines.push(Line::EMPTY);
@@ -229,7 +249,7 @@ fn notes(results: &Results) -> Vec<String> {
                 .to_owned(),
         );
     }
-    if !results.declares_alike {
+    if results.declarations.is_some() {
         notes.push("The builds declare different properties. The old build's decide the faults of the compared runs.".to_owned());
     }
     let failing = results.amount.failing_in_both;

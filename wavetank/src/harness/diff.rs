@@ -25,7 +25,8 @@ impl Harness {
     /// `wavetank diff --with`.
     ///
     /// Both versions get the same inputs, in the exam and in this harness's seeds. The clients, checks and faults
-    /// are also taken from this harness.
+    /// are also taken from this harness, as are its allowed deviations, enforced rules and recovery factor. Its known
+    /// failures are ignored.
     ///
     /// # Panics
     /// Panics if anything differs, or if the comparison is inconclusive. The message is the report.
@@ -52,6 +53,7 @@ impl Harness {
         old.tested.model = (new.adapt)(old.tested.model);
         old.tested.model.validate()?;
         let new = Arc::clone(&new.tested.program);
+        let new = self.amendments.iter().fold(new, |program, amendment| amendment.apply(program));
         let count = match Directions::from_environment()? {
             Directions::Command(words) => {
                 return old.run_subcommand_with(Some(new), words, place).map(|_| None);

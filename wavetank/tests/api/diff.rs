@@ -9,7 +9,7 @@ use wavetank::{
         Persist, Recovered, fs, message,
         raft_core::{self, EntryId, HardState, LogIndex, LogSlice},
     },
-    raft::{Context, Entry, Input, Log, Role, Start, State, View},
+    raft::{Context, Entry, Input, Label, Log, Role, Start, State, View},
 };
 
 #[track_caller]
@@ -37,6 +37,7 @@ fn a_bug_is_shown_with_its_failures_first() {
 enum Message<const VERSION: u8> {
     Ping,
     Pong,
+    Refusal,
 }
 
 /// Never elects a leader. Each version has its own type of messages, like the versions of a crate.
@@ -47,6 +48,9 @@ struct Pinger<const VERSION: u8> {
 
 /// The version that does not answer.
 const SILENT: u8 = 3;
+
+/// The version that answers with another kind of message.
+const REFUSING: u8 = 4;
 
 impl<const VERSION: u8> Raft for Pinger<VERSION> {
     type Message = Message<VERSION>;
@@ -59,11 +63,20 @@ impl<const VERSION: u8> Raft for Pinger<VERSION> {
         match input {
             Input::ElectionTimeout if self.peer != 0 => context.send(self.peer, Message::Ping),
             Input::Message { from, message: Message::Ping } if VERSION != SILENT => {
-                context.send(from, Message::Pong);
+                context.send(from, if VERSION == REFUSING { Message::Refusal } else { Message::Pong });
             }
             _ => return false,
         }
         true
+    }
+
+    fn label(message: &Self::Message) -> Option<Label> {
+        let kind = match message {
+            Message::Ping => "Ping",
+            Message::Pong => "Pong",
+            Message::Refusal => "Refusal",
+        };
+        Some(Label::new(kind, 0))
     }
 
     fn view(&self) -> View<'_> {
@@ -75,19 +88,54 @@ impl<const VERSION: u8> Raft for Pinger<VERSION> {
     }
 }
 
+/// A `Pinger` fails the first questions, so nothing shows that two of them are the same.
+#[track_caller]
+fn assert_has_only_ended_early(old: &Harness, new: &Harness) {
+    let Err(Failure::Diff { report, changes }) = old.clone().quiet().seeds(0..2).try_diff(new) else {
+        panic!("an exam that ends early is inconclusive");
+    };
+    assert!(changes.is_empty() && report.contains("Some questions were not asked"), "{report}");
+}
+
+#[test]
+fn the_settings_of_a_harness_apply_to_both_versions() {
+    let plain = Harness::raft::<Pinger<1>>();
+    assert_has_only_ended_early(&plain.clone().recovery_factor(3), &plain);
+}
+
+#[test]
+fn another_declaration_is_a_change() {
+    let plain = Harness::raft::<Pinger<1>>();
+    assert_eq!(
+        changes(&plain, &plain.clone().recovery_factor(3)),
+        ["the new build declares other properties"]
+    );
+}
+
+#[test]
+fn a_swapped_reply_is_one_change() {
+    let changes = changes(&Harness::raft::<Pinger<1>>(), &Harness::raft::<Pinger<REFUSING>>());
+    assert!(
+        matches!(&changes[..], [only] if only.ends_with(" sends Refusal instead of Pong")),
+        "{changes:#?}"
+    );
+}
+
 #[test]
 fn versions_with_their_own_types_of_messages_are_compared() {
     let old = Harness::raft::<Pinger<1>>();
-    assert_eq!(changes(&old, &Harness::raft::<Pinger<2>>()), [""; 0]);
+    assert_has_only_ended_early(&old, &Harness::raft::<Pinger<2>>());
     let changes = changes(&old, &Harness::raft::<Pinger<SILENT>>());
     assert!(matches!(&changes[..], [only] if only.contains(" no longer sends ")), "{changes:#?}");
 }
 
-/// A log store that replaces one file at each write. It may sync that file twice.
+/// A log store that replaces one file at each write. It may sync that file twice, or ignore a failed sync.
 #[derive(Default)]
-struct OneFile<const SYNCS: usize>((HardState, LogIndex, Vec<raft_core::Entry>));
+struct OneFile<const SYNCS: usize, const IS_CARELESS: bool = false>(
+    (HardState, LogIndex, Vec<raft_core::Entry>),
+);
 
-impl<const SYNCS: usize> Storage for OneFile<SYNCS> {
+impl<const SYNCS: usize, const IS_CARELESS: bool> Storage for OneFile<SYNCS, IS_CARELESS> {
     const NAME: &'static str = "one-file";
 
     fn open() -> io::Result<(Self, Recovered)> {
@@ -111,11 +159,19 @@ impl<const SYNCS: usize> Storage for OneFile<SYNCS> {
         }
         fs::write("log.new", message::encode(&self.0))?;
         for _ in 0..SYNCS {
-            fs::File::open("log.new")?.sync_all()?;
+            let synced = fs::File::open("log.new")?.sync_all();
+            assert!(synced.is_ok() || IS_CARELESS);
         }
         fs::rename("log.new", "log")?;
         fs::File::open(".")?.sync_all()
     }
+}
+
+#[test]
+#[ignore = "needs many runs"]
+fn a_crash_that_is_excused_is_compared() {
+    let changes = changes(&Harness::storage::<OneFile<1>>(), &Harness::storage::<OneFile<1, true>>());
+    assert!(changes.iter().any(|it| it.ends_with(" no longer crashes")), "{changes:#?}");
 }
 
 #[test]

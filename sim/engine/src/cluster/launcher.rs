@@ -62,7 +62,7 @@ pub struct Crash {
 /// # Errors
 /// Returns its crash, which is not printed.
 pub fn catch_crash<T>(call: impl FnOnce() -> T) -> Result<T, Box<Crash>> {
-    panics::catch(call).map_err(|panic| {
+    panics::catch_nested(call).map_err(|panic| {
         let check = panic.check().to_owned();
         let message = panic.message_for("it");
         let abort = match panic {

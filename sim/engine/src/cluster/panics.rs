@@ -303,6 +303,14 @@ pub(crate) fn catch<T>(act: impl FnOnce() -> T) -> Result<T, Panic> {
     result.map_err(|payload| CAUGHT.take().unwrap_or_else(|| Panic::new(&*payload, None)))
 }
 
+/// Like [`catch`], but keeps the place of an earlier panic that has yet to reach its own `catch`.
+pub(crate) fn catch_nested<T>(act: impl FnOnce() -> T) -> Result<T, Panic> {
+    let earlier = CAUGHT.take();
+    let result = catch(act);
+    CAUGHT.set(earlier);
+    result
+}
+
 /// Returns the text that a user's function renders, or else its panic. Only traced runs render, so this
 /// must not change the run.
 pub(crate) fn rendered(render: impl FnOnce() -> String) -> String {

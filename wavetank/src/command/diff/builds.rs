@@ -215,6 +215,7 @@ fn json(names: [&str; 2], results: &Results, summary: &Summary, command: ShowCom
             .with("command", command(&example.as_argument()))
     };
     line.with("verdicts", Vec::from_iter(results.verdicts().into_iter().map(of_verdicts)))
+        .with("declarations", &results.declarations)
         .with("changes", Vec::from_iter(results.changes().into_iter().map(of_change)))
         .with("timers", Vec::from_iter(results.timers().into_iter().map(of_change)))
 }

@@ -6,7 +6,7 @@
 //! |---|---|
 //! | a message, a reply, a timer, or the data of a write | the next input is compared as usual |
 //! | the role, term, vote, end of the log or commit index | nothing is reported until these agree again |
-//! | the requests to the disk, a halt or a crash | the shadow ends |
+//! | the requests to the disk, the threads that are held, a halt or a crash | the shadow ends |
 
 use wavetank_process::{Abort, Input};
 use wavetank_sim::{checking::names, cluster::launcher::Crash};
@@ -98,11 +98,16 @@ impl Judge {
             return Vec::from_iter(effects::of_disk(reactions, stored));
         }
         let mut all = effects::of_other_state(reactions);
-        all.extend(effects::of_items(reactions));
-        // After one different write, all later ones may have other offsets and checksums.
-        if !self.has_other_data {
-            all.extend(effects::of_disk(reactions, stored));
+        let of_items = effects::of_items(reactions);
+        if of_items.is_empty() {
+            all.extend(effects::of_order(reactions));
         }
+        all.extend(of_items);
+        // After one different write, all later ones may have other offsets and checksums.
+        all.extend(match self.has_other_data {
+            true => effects::of_operations(reactions),
+            false => effects::of_disk(reactions, stored),
+        });
         all
     }
 
@@ -118,5 +123,48 @@ impl Judge {
         // A shadow that has differed may get inputs that it rightly takes for impossible, such as the reply to a
         // message that it never sent.
         (!self.has_differed).then(|| Effect::new(Area::Crash, words))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use wavetank_process::{
+        Output,
+        fs::disk::{Edit, FileOperation, Operation},
+        raft_core::NodeId,
+    };
+
+    use super::*;
+    use crate::comparison::reaction::State;
+
+    const SYNC: Output = Output::File(Operation::File(1, FileOperation::Sync { is_data_only: false }));
+
+    fn grow(size: u64) -> Output {
+        Output::File(Operation::File(1, FileOperation::Edit(Edit::Grow(size))))
+    }
+
+    fn reported(judge: &mut Judge, outputs: [&[Output]; 2]) -> Vec<String> {
+        let (programs, state) = (wavetank_built_in::built_in(), &State::default());
+        let reactions =
+            outputs.map(|outputs| Reaction { program: &*programs[0], outputs, before: state, after: state });
+        let effects = judge.effects(reactions, &Default::default);
+        effects.iter().for_each(|effect| judge.note_reported(effect));
+        effects.into_iter().map(|effect| effect.words).collect()
+    }
+
+    #[test]
+    fn a_message_that_no_longer_waits_for_a_sync_is_a_change() {
+        let send = Output::Send { to: NodeId::new(2).unwrap(), bytes: Default::default() };
+        let words = reported(&mut Judge::default(), [&[grow(1), SYNC, send.clone()], &[send, grow(1), SYNC]]);
+        assert_eq!(words, ["sends a message before a file operation instead of after it"]);
+    }
+
+    #[test]
+    fn other_data_hides_no_missing_sync() {
+        let judge = &mut Judge::default();
+        assert_eq!(reported(judge, [&[grow(1)], &[grow(2)]]), ["writes other data to its disk"]);
+        assert_eq!(reported(judge, [&[grow(3)], &[grow(4)]]), [""; 0]);
+        assert_eq!(reported(judge, [&[grow(5), SYNC], &[grow(6)]]), ["makes fewer disk operations"]);
+        assert_eq!(reported(judge, [&[grow(7), SYNC], &[SYNC, grow(8)]]), ["makes other disk operations"]);
     }
 }

@@ -20,8 +20,7 @@ pub(super) fn of([old, new]: [&str; 2], summary: &Summary) -> String {
     for group @ Group { parts, example, command, .. } in &listed {
         blocks.push(format!("### {}", escaped(&group.title())));
         // Unlike a fenced block, an indented one cannot be ended by its text.
-        let lines =
-            parts.iter().chain(example).chain([command]).map(|line| format!("    {}", printable(line)));
+        let lines = parts.iter().chain(example).chain(command).map(|line| format!("    {}", printable(line)));
         blocks.push(Vec::from_iter(lines).join("\n"));
     }
     if listed.len() < groups.len() {

@@ -1,0 +1,35 @@
+//! The settings of a harness that change what its implementation declares.
+
+use std::sync::Arc;
+
+use wavetank_sim::cluster::implementation::{self, Implementation};
+
+use super::Harness;
+
+#[derive(Clone)]
+pub(super) enum Amendment {
+    Deviation { rule: String, reason: String },
+    Enforced(String),
+    RecoveryFactor(u64),
+}
+
+impl Amendment {
+    /// # Panics
+    /// Panics if it names a rule that does not exist.
+    pub(super) fn apply(&self, program: Arc<dyn Implementation>) -> Arc<dyn Implementation> {
+        let amended = match self {
+            Self::Deviation { rule, reason } => implementation::deviating(program, rule, reason),
+            Self::Enforced(rule) => implementation::enforcing(program, rule),
+            Self::RecoveryFactor(factor) => Ok(implementation::with_recovery_factor(program, *factor)),
+        };
+        amended.unwrap_or_else(|unknown| panic!("{unknown}"))
+    }
+}
+
+impl Harness {
+    pub(super) fn amended(mut self, amendment: Amendment) -> Self {
+        self.tested.program = amendment.apply(self.tested.program);
+        self.amendments.push(amendment);
+        self
+    }
+}
