@@ -106,6 +106,8 @@ struct Running<A, S> {
     settled_commit: LogIndex,
     /// Messages that wait until a write is durable, in order, each with the number of its write.
     promises: VecDeque<(u64, NodeId, Bytes)>,
+    /// See [`Process::last_read`].
+    last_read: Option<(RequestId, LogIndex)>,
     /// The last entry that was applied.
     applied: EntryId,
     /// If the state on disk is ahead of the implementation after a restart: the last entry that the
@@ -123,8 +125,6 @@ struct Running<A, S> {
     commands: BTreeSet<RequestId>,
     /// Reads that wait for an index, and then for the state machine to reach it.
     reads: BTreeMap<RequestId, Read>,
-    /// See [`Process::last_read`].
-    last_read: Option<(RequestId, LogIndex)>,
 }
 
 /// What a running replica writes to: its log store with the disk, and the outputs of the present input.
@@ -267,6 +267,7 @@ impl<A: Adapter, L: LogStore, S: StateMachine> Replica<A, L, S> {
             backlog: Backlog::new(&raft, &boot, self.tick),
             raft,
             promises: VecDeque::new(),
+            last_read: None,
             machine_digest: machine.digest(),
             machine,
             applied,
@@ -277,7 +278,6 @@ impl<A: Adapter, L: LogStore, S: StateMachine> Replica<A, L, S> {
             ticked_to: context.now(),
             commands: BTreeSet::new(),
             reads: BTreeMap::new(),
-            last_read: None,
         })
     }
 

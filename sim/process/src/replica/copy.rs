@@ -34,7 +34,6 @@ impl<A: Adapter, S: StateMachine> Running<A, S> {
             snapshots: self.snapshots.copy()?,
             commands: self.commands.clone(),
             reads: self.reads.clone(),
-            last_read: self.last_read,
             ..*self
         })
     }

@@ -36,6 +36,7 @@ impl<A: Adapter, S: StateMachine> Running<A, S> {
             writes_first: _,
             settled_commit,
             promises,
+            last_read: _,
             applied,
             ahead_to,
             backlog,
@@ -45,7 +46,6 @@ impl<A: Adapter, S: StateMachine> Running<A, S> {
             ticked_to,
             commands,
             reads,
-            last_read: _,
         } = self;
         // A database may also keep something in memory that its files do not show.
         if S::IS_ON_DISK
