@@ -105,7 +105,11 @@ fn without_idle_settings(mut best: Failing, oracle: &Oracle<'_, '_>, budget: &mu
         return best;
     }
     settings::try_defaults(best.script.clone(), &mut |plainer| {
-        let attempt = (!cutoff::has_come()).then(|| oracle.attempt(plainer)).unwrap_or_default();
+        // A smaller cluster is simpler than the usual one.
+        if cutoff::has_come() || !is_simpler(plainer, &best.script) {
+            return false;
+        }
+        let attempt = oracle.attempt(plainer);
         let Some(failing) = attempt.failing.filter(|failing| failing.script == *plainer) else {
             return false;
         };

@@ -109,12 +109,8 @@ fn reported_members_are_compared_by_the_declared_design() {
 #[test]
 #[ignore = "needs node"]
 fn a_comparison_shows_another_read_index_even_if_the_answer_is_the_same() {
-    let old = super::program::command("old-read-index", &[], "");
-    let new = super::program::command(
-        "new-read-index",
-        &[("index: this.commit }", "index: this.commit - 1 }")],
-        "",
-    );
+    let old = command("old-read-index", &[], "");
+    let new = command("new-read-index", &[("index: this.commit }", "index: this.commit - 1 }")], "");
     let only = ["--only", "read-misses-the-last-write"];
     let report =
         super::blame::wavetank(&[&["diff", "--implementation", &old, "--with", &new][..], &only].concat());
