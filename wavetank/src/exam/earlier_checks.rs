@@ -47,6 +47,7 @@ const SAME_RULES: &[(&str, &[&str])] = &[
             "restart-ignores-the-members-of-a-snapshot",
         ],
     ),
+    ("LeaderCompleteness", &["change-before-own-commit"]),
     ("Votes", &["vote-forgotten-at-restart", "vote-for-the-last-server-forgotten"]),
     (
         "Linearizability",

@@ -318,13 +318,15 @@ fn with_old_entry(name: &str, crash: &str, signature: &str) -> Sandbox {
     sandbox
 }
 
+/// The exit status if the only run ends with a known failure.
+const NOTHING_PASSED: i32 = 3;
 const ONE_SEED: [&str; 6] = ["explore", "python3 ./raft.py", "--seeds", "1", "--shrink", "0"];
 
 #[test]
 #[ignore = "needs python3"]
 fn an_old_entry_for_an_exit_does_not_excuse_an_error_long_before_the_last_line() {
     let signature = r#"kind: "exited", message: "shutting down""#;
-    for (first_line, code) in [("starting", 0), ("ValueError: log is corrupt", 1)] {
+    for (first_line, code) in [("starting", NOTHING_PASSED), ("ValueError: log is corrupt", 1)] {
         let crash = format!(r#"        exit("{first_line}\n" + "closing\n" * 70 + "shutting down")"#);
         with_known(&with_old_entry("known-long-exit", &crash, signature), &[&ONE_SEED]).exited(code);
     }
@@ -334,7 +336,7 @@ fn an_old_entry_for_an_exit_does_not_excuse_an_error_long_before_the_last_line()
 #[ignore = "needs python3"]
 fn an_old_entry_does_not_take_a_word_of_the_source_for_its_caller() {
     let crash = "        def must(load): raise ValueError(load)\n        must('torn')";
-    for (caller, code) in [("campaign", 0), ("load", 1)] {
+    for (caller, code) in [("campaign", NOTHING_PASSED), ("load", 1)] {
         let signature = format!(r#"at: "raft.py must", caller: "{caller}", message: "ValueError: torn""#);
         with_known(&with_old_entry("known-caller", crash, &signature), &[&ONE_SEED]).exited(code);
     }
@@ -345,7 +347,7 @@ fn an_old_entry_does_not_take_a_word_of_the_source_for_its_caller() {
 fn only_a_search_replaces_an_old_entry_from_random_runs() {
     let signature = r#"kind: "exited", message: "shutting down""#;
     let sandbox = with_old_entry("known-old-seeds", r#"        exit("shutting down")"#, signature);
-    sandbox.write("s.ron", r#"Scenario(story: "s", script: [run_for("5s")])"#);
+    sandbox.write("s.ron", r#"Scenario(story: "s", script: [run_for("5s"), expect(converged)])"#);
     with_known(&sandbox, &[&["run", "s.ron", "--implementation", "python3 ./raft.py", "--accept"]]).exited(0);
     let old_entry = format!(r#"(check: "Panic", {signature})"#);
     assert!(sandbox.read("known.ron").contains(&old_entry));

@@ -188,8 +188,8 @@ fn the_raft_with_joint_consensus_passes_the_exam() {
     let page = String::from_utf8_lossy(&output.stdout);
     assert!(output.status.success(), "{page}");
     // Four questions need a leader that sends a snapshot without first probing the follower's log, and one
-    // needs a read that is forwarded twice. No program gets two membership changes at a time.
-    assert!(page.contains(" passed, 0 failed, 5 not reached, 1 not supported"), "{page}");
+    // needs a read that is forwarded twice.
+    assert!(page.contains(" passed, 0 failed, 5 not reached, 0 not supported"), "{page}");
 }
 
 #[test]

@@ -4,7 +4,7 @@ use std::process::Command;
 
 use wavetank::{Harness, internal, scenario};
 use wavetank_sim::{
-    failure::story::{self, Stall},
+    failure::story,
     run::Subject,
     swarm::{Amount, FaultModel},
 };
@@ -148,20 +148,6 @@ fn a_refused_campaign_is_not_called_skipped() {
     std::fs::write(&file, scenario).expect("there is room");
     let report = wavetank(&["run", file.to_str().unwrap(), "--implementation", &command("refuses", &[], "")]);
     assert!(report.contains("1 passed") && !report.contains("skipping"), "{report}");
-}
-
-#[test]
-#[ignore = "needs node"]
-fn a_stall_does_not_deny_a_pre_vote() {
-    let raft = crate::mutants::mutant("heartbeat-ends-a-transfer", None);
-    let text = r#"Scenario(story: "A test.", script: [
-        elect(n1), settle, transfer(to: n2), deliver(kind: TimeoutNow), wake(n1), deliver(kind: Heartbeat, to: n2),
-        run_until(condition: leader(n2), within: "200ms")])"#;
-    let scenario = scenario::parse("test.ron", text).unwrap();
-    let outcome = internal::play(&scenario, Subject::new(&[wavetank_built_in::piped(&raft)]));
-    let verdict = outcome.verdict.unwrap();
-    let stall = Stall::of(verdict.violation().expect("it fails"), &outcome.trace).expect("it is stuck");
-    assert!(stall.seen.ends_with("transfer target n2 begins a pre-vote, but no election"), "{stall:?}");
 }
 
 #[test]

@@ -117,8 +117,8 @@ fn a_former_leader_fails_if_it_commits_by_itself() {
         "      if (this.role === 'leader') this.advanceCommit();\n      \
          else if (this.peers.size > 0) this.commit = this.durable;\n",
     );
-    let steps =
-        "elect(n1), settle, elect(server: n2, by: [n3]), settle_among([n2]), run_among(servers: [n1, n2])";
+    let steps = r#"elect(n1), settle, elect(server: n2, by: [n3]), settle, put(to: n2, key: "x", value: "1"),
+        deliver(from: c1), settle_among([n2]), deliver(to: n1), settle_among([n1])"#;
     assert_watched("committed-by-leader", &[], &[commits], "voters: 3", steps);
 }
 
