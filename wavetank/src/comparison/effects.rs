@@ -60,9 +60,10 @@ fn core_words(before: Option<Observation>, old: &Observation, new: &Observation)
     } else if old.vote != new.vote {
         match (before.map(|before| before.vote), old.vote, new.vote) {
             (Some(None), Some(_), None) => "no longer votes",
-            (Some(None), None, Some(_)) => "now votes",
             (_, _, None) => "forgets its vote",
-            _ => "has another vote",
+            (Some(before), None, vote) if before == vote => "keeps its vote",
+            (_, None, _) => "now votes",
+            _ => "votes for another server",
         }
     } else if old.last.index != new.last.index {
         if new.last.index < old.last.index { "has a shorter log" } else { "has a longer log" }

@@ -216,7 +216,7 @@ fn verdict(results: &Results) -> Line {
         if compared_inputs < inputs { format!("{} of ", number(compared_inputs)) } else { String::new() };
     let runs = match (cases, seeds) {
         (0, _) => count(seeds, "seed"),
-        (_, 0) => format!("{} of the exam", count(cases, "case")),
+        (_, 0) => format!("{} of the exam and no seeds", count(cases, "case")),
         _ => format!("{} of the exam and {}", count(cases, "case"), count(seeds, "seed")),
     };
     let amount = format!("compared {share}{} in {runs}", count(inputs, "input"));

@@ -63,7 +63,7 @@ pub(super) struct Options {
     /// Write a short summary in Markdown, for the page of a CI job
     #[arg(long, value_name = "FILE", value_parser = files::written_file(OutputKind::Summary), conflicts_with = "first")]
     markdown: Option<PathBuf>,
-    /// Draw only this example of a comparison, whose report prints the whole command
+    /// Draw one example of a report. The report prints this command for each example
     #[arg(
         long,
         value_name = "EXAMPLE",
