@@ -238,7 +238,8 @@ impl<A: Application> wavetank_tokio::Application for Server<A> {
     }
 
     async fn campaign(&self) -> Result<(), String> {
-        let (leads, is_voter) = (self.leads(), self.is_voter(*self.raft.node_id()));
+        let leads = self.leads();
+        let is_voter = self.is_voter(*self.raft.node_id());
         let pre_vote = self.raft.config().enable_pre_vote == Some(true);
         self.raft.trigger().elect(pre_vote).await.map_err(|error| error.to_string())?;
         // A trigger has no result, so these are the cases in which openraft has to ignore it.

@@ -47,7 +47,7 @@ pub struct Outcome {
     pub hash: Fingerprint,
     /// The number of events in the run.
     pub events: u64,
-    /// The rules of the known failures after which the run went on. They must be allowed to repeat it.
+    /// The rules of the known failures after which the run continued. They must be allowed to repeat it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub after: Vec<String>,
 }
@@ -105,7 +105,7 @@ pub struct Summary {
     pub passed: u64,
     /// The failed runs, ordered by seed.
     pub failed: Vec<Outcome>,
-    /// For each failed run that went on because its failure was known: its later outcomes, in order. They only count
+    /// For each failed run that continued because its failure was known: its later outcomes, in order. They only count
     /// once the failure before them is set aside, since a merge may have other known failures.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub continued: BTreeMap<u64, Vec<Outcome>>,
@@ -406,7 +406,7 @@ impl Summary {
         self.add_continued(seed, Vec::new(), report);
     }
 
-    /// Adds a run that went on after known failures. `outcomes` are those failures, and then the outcome of the
+    /// Adds a run that continued after known failures. `outcomes` are those failures, and then the outcome of the
     /// report. If there was no such failure, they may be empty.
     pub fn add_continued(&mut self, seed: u64, outcomes: Vec<Outcome>, report: Report) {
         let mut run = Self::of(seed, report);

@@ -136,7 +136,7 @@ pub(super) fn flag(implementation: &str) -> String {
     format!("--implementation {}{}", quoted(implementation), option_flags())
 }
 
-/// The command that replays a seed, event by event. Its run goes on `after` it has broken these rules.
+/// The command that replays a seed, event by event. The run continues past violations of the rules in `after`.
 pub(super) fn to_replay(seed: u64, after: &[String], implementation: &str) -> String {
     format!("{} replay {seed} {}{} --trace", command(), flag(implementation), allow_flag(after))
 }

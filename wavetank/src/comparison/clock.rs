@@ -49,7 +49,7 @@ impl ShadowClock {
         let [old, new] = self.deadlines;
         let jump = match (old, new) {
             (Some(old), Some(new)) if old <= now => new - old,
-            // Whole ticks, so that both builds go on counting them at the same moments.
+            // Whole ticks, so that both builds continue to tick at the same times.
             (_, Some(new)) if new <= now => -((now - new) / self.tick + 1) * self.tick,
             _ => 0,
         };

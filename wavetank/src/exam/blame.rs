@@ -145,7 +145,7 @@ fn fits(answer: &Answer, violation: &Violation) -> bool {
 }
 
 /// Whether `recover` has found a fault that the question is not about. Once the cluster serves clients again, that step
-/// goes on to make its own requests, and to inject its own faults.
+/// makes its own requests, and injects its own faults.
 fn is_beyond_question(answer: &Answer, violation: &Violation) -> bool {
     let has = |is_meant: fn(&Step) -> bool| answer.question.steps().any(is_meant);
     let is_of_question = match violation.about.kind.as_deref() {

@@ -42,7 +42,7 @@ pub struct Tally {
     /// Whether a server has reported the members by which it counts.
     #[serde(skip)]
     pub has_reported_members: bool,
-    /// Whether the cluster has served clients again in its recovery phase, which then goes on with other steps. Only the
+    /// Whether the cluster has served clients again in its recovery phase, which has further steps. Only the
     /// report of a run has this.
     #[serde(skip)]
     pub has_recovered: bool,

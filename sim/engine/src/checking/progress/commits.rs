@@ -32,9 +32,9 @@ impl Progress {
         let (server, now) = (step.server, step.now);
         self.possible_commit = now.commit;
         let Some(before) = before.filter(|before| before.role != Role::Leader) else { return };
-        // A leader that is blocked has no steps.
-        let knows = |other: &ObservedServer| other.id != server.id && now.commit <= other.highest_commit;
         let Some(led) = server.led.last() else { return };
+        // A blocked leader may have committed this index without a step that this check has seen.
+        let knows = |other: &ObservedServer| other.id != server.id && now.commit <= other.highest_commit;
         if step.cluster.iter().any(|other| knows(other) || other.is_mute) {
             return;
         }

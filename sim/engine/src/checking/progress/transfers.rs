@@ -48,7 +48,8 @@ impl Progress {
     #[cold]
     pub(super) fn watch_succession(&mut self, step: &Step<'_>, mut successor: Successor) {
         let Successor { leader, term, began, .. } = successor;
-        let (id, timeout) = (step.server.id, step.server.election_timeout);
+        let id = step.server.id;
+        let timeout = step.server.election_timeout;
         let watched = &mut self.servers[step.position];
         let waited = watched.moment.awake.saturating_sub(began.awake);
         if timeout < waited {

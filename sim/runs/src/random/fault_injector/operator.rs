@@ -255,8 +255,8 @@ fn replace(lost: NodeId, leader: NodeId, cluster: &mut Cluster) -> bool {
     true
 }
 
-/// A leader that has no vote any more, and need not step down by itself. It accepts no command, and prevents the election of another
-/// leader.
+/// A leader that has no vote any more, and need not step down by itself. It accepts no command, and
+/// prevents the election of another leader.
 fn removed_leader(cluster: &Cluster) -> Option<NodeId> {
     let leader = cluster.leading_server()?;
     let members = leader.members();

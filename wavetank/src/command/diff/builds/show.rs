@@ -34,7 +34,7 @@ pub(super) struct Shown {
     input: Option<u64>,
 }
 
-/// One side of the page.
+/// One of the two runs in the HTML trace.
 struct Drawn {
     name: String,
     trace: Vec<Event>,
