@@ -14,6 +14,24 @@
 //! | [take over](transfers) | `TimeoutNow` reaches a voter with the whole log | a later term, a lost message |
 //! | [forward](leaderless) | a request reaches a server without a leader | the client's next request |
 //!
+//! The rules have these time limits:
+//!
+//! - `commit-prompt`: one tick and one more input, once the leader has also stored the entry.
+//! - `acknowledged-committed`: two of the leader's heartbeats, or ten election timeouts if it sends none. In Go
+//!   and on tokio, where a leader may abandon a call, at least two election timeouts. If enforced, one tick.
+//! - `stable-leader-answers`: about two election timeouts in which a quorum keeps replying, or four after a
+//!   transfer. They count from the leader's first commit in its term.
+//! - `voter-campaigns`: three election timeouts, for a voter with a non-empty log. The rule does not apply if
+//!   followers normally wait for more than two, as in openraft.
+//! - `learner-steps-down`: five election timeouts after the leader has applied the change, unless it has
+//!   declared `removed_leader_stays`.
+//! - `successor-campaigns`: two election timeouts without a later term.
+//! - `leaderless-answers`: two election timeouts in which the server knows a leader again.
+//! - `isolated-leader-steps-down`: five election timeouts.
+//!
+//! A reply to a retry counts only if it comes from the same server. `only-voters-campaign` excuses a server that
+//! gets `TimeoutNow` from a leader which counts it as a voter.
+//!
 //! A crash excuses all obligations of its server. Three rules need no waiting, and are checked here because they
 //! share the state: only voters campaign, [only leaders commit](commits), and a leader's indexes for its followers
 //! are consistent.

@@ -8,6 +8,31 @@
 //! the adapter, with a reason, or [allow](crate::implementation::deviating) it in a test. The check
 //! still detects all other violations, and reports show how often the rule was broken. To make a
 //! warning a failure, [enforce](wavetank_process::Declaration::enforces) its rule.
+//!
+//! # Default forms
+//!
+//! Eight rules are stricter for a design that is declared in `Semantics`. Without the declaration, a run
+//! fails in these cases:
+//!
+//! - Without `confirms_answers`:
+//!   - `answer-current`: a response ignores an entry that a leader had applied before the request was sent.
+//!   - `answer-confirmed`: a server that does not use leases responds without having heard from a majority
+//!     since the request was sent.
+//!   - `answer-recent`: a server responds without having heard from a majority within the maximum election
+//!     timeout before the request was sent.
+//! - Without `steps_down_as_etcd`:
+//!   - `leadership-kept`: a leader that does not use leases steps down even though it has heard from a quorum
+//!     in the last 20 ms, on links without recent losses or silences.
+//!   - `deaf-leader-steps-down`: a leader that uses CheckQuorum stays in office for five election timeouts
+//!     without hearing from a quorum. If it sends fewer than two heartbeats in a timeout, the rule is
+//!     `isolated-leader-steps-down` instead.
+//!   - `heard-leader-followed`: a follower campaigns within 20 ms of receiving a message from its leader, in
+//!     a term without a leadership transfer. The same 20 ms count as contact with a leader for
+//!     `pre-vote-withheld` and `vote-request-ignored`.
+//!   - `old-reply-ignored`: a reply from an earlier term causes a leader to commit an entry.
+//! - Without `answers_every_request`:
+//!   - `request-answered`: during the recovery phase, the leader neither responds to nor rejects a request
+//!     that is sent only once.
 
 use std::collections::BTreeSet;
 
