@@ -110,7 +110,8 @@ pub struct Persist {
     /// saved before the implementation was notified of it.
     pub snapshot: Option<SnapshotMeta>,
     /// Entries to append, after the snapshot if there is one. They replace any existing entries at
-    /// or after the first new index.
+    /// or after the first new index. To remove entries without writing new ones, use
+    /// `LogSlice::empty(last)`, where `last` is the last entry to keep.
     pub entries: Option<LogSlice>,
 }
 
@@ -246,6 +247,24 @@ impl Outputs {
 /// same behaviour, including election timeouts. It can either [request
 /// timeouts](Self::wants_election_timeout) from the replica, or [generate its own](Self::DRAWS)
 /// with a random number generator seeded from [`Boot::seed`].
+///
+/// # Other designs
+///
+/// | if your Raft | do this |
+/// |---|---|
+/// | fails in a method that cannot return an error | Panic |
+/// | calls a storage trait that you implement | Collect the writes, and mark them as complete in `persisted` |
+/// | responds to proposals asynchronously | Return `Ok` from `propose`. If the command is lost, the client retries |
+/// | holds pre-votes | Report `Role::PreCandidate` during a pre-vote, and pass on `boot.options.pre_vote` |
+/// | holds whole configurations in its entries | Convert them with `members::Configurations` |
+///
+/// # Snapshots
+///
+/// 1. The replica saves a snapshot, and calls `snapshot_available`. The Raft may now compact its log.
+/// 2. A leader returns its snapshot message in `outputs.snapshots`, instead of sending it.
+/// 3. The replica transfers the data, and passes the message to the follower's `install_snapshot`.
+/// 4. If the follower accepts the snapshot, it returns a write with `snapshot` set. The replica then
+///    replaces the state machine and the log.
 ///
 /// # Example
 ///
@@ -503,6 +522,10 @@ pub trait Adapter: Sized + 'static {
     /// The in-memory state may be ahead of the disk but never behind it: a write must be reflected
     /// here as soon as it is issued. `commit` is the implementation's own commit index, even if it
     /// covers entries that are not yet durable on this server.
+    ///
+    /// If the implementation does not expose its commit index, report the last entry that `drain`
+    /// returned in `committed`. The last applied entry may be older, and would then cause a false
+    /// `CommitTerm` violation.
     fn observe(&self) -> Observation;
 
     /// Returns a copy for [`Process::fork`](crate::Process::fork), or `None` if copying is not

@@ -86,7 +86,8 @@ pub enum Input<M> {
     /// Change to these members, with or without a joint configuration. Several voters may differ, and
     /// another change may still be in progress.
     ChangeTo(Members),
-    /// Replace the log up to a committed index by a snapshot.
+    /// Replace the log up to the commit index by a snapshot. Refuse this if the Raft cannot compact
+    /// its log at that index.
     Compact {
         /// The snapshot.
         snapshot: Snapshot<'static>,

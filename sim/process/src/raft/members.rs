@@ -13,7 +13,8 @@ pub struct Members {
     pub voters: Vec<u64>,
     /// The old voters of a joint configuration. Otherwise this is empty.
     pub old_voters: Vec<u64>,
-    /// The members that do not vote. In a joint configuration, these are the new learners.
+    /// The members that do not vote. In a joint configuration, these are the new learners, so a voter
+    /// that is being demoted is both here and in `old_voters`.
     pub learners: Vec<u64>,
 }
 

@@ -32,7 +32,8 @@ pub enum Content<'a> {
 }
 
 impl<'a> Entry<'a> {
-    /// Creates an entry with a command, or a no-op.
+    /// Creates an entry with a command, or a no-op. If your log holds its commands in another form, build
+    /// `Entry { term, content: Content::Command(bytes.into()) }` from a `Vec<u8>` instead.
     #[inline]
     pub fn new(term: u64, command: Option<&'a [u8]>) -> Self {
         Self { term, content: command.map_or(Content::Noop, |command| Content::Command(command.into())) }
