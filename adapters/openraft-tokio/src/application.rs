@@ -55,7 +55,8 @@ pub trait Application: Sized + 'static {
     fn open() -> impl Future<Output = io::Result<Self::Machine>> + Send;
 
     /// Returns everything that must be equal on all replicas that have applied the same entries. It is called
-    /// after each `apply` and `install_snapshot`.
+    /// after each `apply` and `install_snapshot`. The checks compare the applied index and the membership
+    /// separately. A test fails if the state never changes.
     fn state(machine: &Self::Machine) -> impl Future<Output = State> + Send;
 
     /// Handles a client's request. By default, each request is a command for `client_write`.
@@ -70,7 +71,7 @@ pub trait Application: Sized + 'static {
     }
 
     /// Adjusts openraft's settings. The run has chosen the timeouts, the snapshot policy, the size of
-    /// messages, and whether pre-votes are enabled.
+    /// messages, and whether pre-votes are enabled. Do not change the timeouts or the snapshot policy.
     fn configure(_config: &mut Config) {}
 
     /// Opens your own log store, with its files under [`DISK`](crate::DISK), instead of the built-in one.
@@ -78,6 +79,18 @@ pub trait Application: Sized + 'static {
     ///
     /// The store may wait, start threads, and [share](crate::shared()) a database with the state machine. The
     /// checks also call this to read copies of the disk, so its threads must end when it is dropped.
+    ///
+    /// The checks read a copy at each restart, and during a sample of the writes: the first ones of each kind,
+    /// and fewer of the later ones. They compare it with what the store has *confirmed*, by reporting it as
+    /// durable. The file `store-N` records the confirmations of server N.
+    ///
+    /// - Everything that this function reads counts as confirmed, so it must sync the files that it reads.
+    /// - A successful `save_vote` or flush confirms all earlier entries, unless a flush callback has reported
+    ///   an error.
+    /// - Entries appended after a truncation must not become durable before the truncation does.
+    /// - The store must always recover the same data from the same files, because the results are cached.
+    /// - While a copy is read, the clock shows one year after the start of the run, because some stores reject
+    ///   files that are dated in the future.
     ///
     /// # Errors
     /// Returns an error if the files cannot be opened. The server then halts.

@@ -51,6 +51,28 @@ impl Settings {
 ///
 /// Methods that handle operator requests may wait until the request completes. A request only
 /// counts as refused if the method returns an error before the server waits for any external event.
+///
+/// # Other designs
+///
+/// - If your Raft has no tasks of its own, spawn a task that drives it with a `tokio::time::interval`. A
+///   `sleep` loop falls behind by one tick per iteration.
+/// - If it has fixed timeouts, set `election_timeout_ticks` and `heartbeat_ticks` in the test's `FaultModel`
+///   to match. One tick is 10 ms. If the timeouts are long, increase `storm_events` to make runs longer.
+/// - If it stores its initial members in entry 1, write that entry with term 1 in `start`. Declare a
+///   deviation from `term-by-election`, because term 1 then has no election.
+/// - If it wraps commands in its own type, unwrap them before you pass them to `Content::Command` and
+///   `Store::apply`. Implement `render_command` to make them readable in traces.
+/// - If it passes only commands to its state machine, set `commit` in `observe` to the Raft's commit index.
+///   Call `store.apply(index, None)` for each committed entry without a command, once the entries before it
+///   are applied. Otherwise the store's snapshots end before your Raft's.
+/// - If it hides a part of its state, see the documentation of `observe`.
+///
+/// # Your own storage
+///
+/// Implement `open` with your files in the folder `DISK`. It must not start threads, so load any data that
+/// needs a thread in both `start` and `read_back`. To expose your entries, implement `log` instead of `view`.
+/// If you have snapshots or membership changes, keep `view` and implement `LogView` for your storage. `Saved`
+/// persists a single value in a file.
 pub trait Application: Send + Sync + Sized + 'static {
     /// The application's name on the command line and in traces.
     const NAME: &'static str;
@@ -217,7 +239,18 @@ pub trait Application: Send + Sync + Sized + 'static {
     /// they must not hold a lock that it acquires.
     ///
     /// A server may restore its state machine after it starts, but must not respond to clients
-    /// until it has done so.
+    /// until it has done so. Report what it has applied so far.
+    ///
+    /// - If your Raft exposes neither its term nor its vote, report the stored values. A Raft that never
+    ///   stores them has a bug. To work around it, call `save_vote` before sending any message with a new
+    ///   term or vote.
+    /// - If it returns its status only from an `async` function, add a getter that does not wait, such as a
+    ///   `watch` channel that the Raft updates before it sends anything. A status that a task polls can be
+    ///   stale, and cause false violations.
+    /// - If it does not expose its role, add a getter, or infer the role from calls to your traits. A server
+    ///   becomes a candidate when it sends `RequestVote`, and leader when it appends its first entry.
+    /// - If it enters the candidate role before it starts an election, report `Follower` until it has voted
+    ///   for itself in its current term.
     fn observe(storage: &Self::Storage, server: Option<&Self>) -> Observation;
 
     /// Returns a leader's match and next indexes for its followers, so that the checks can compare them.

@@ -139,6 +139,10 @@ impl<E: Clone + Serialize + DeserializeOwned + Send + Sync + 'static> Store<E> {
     /// Like [`open`](Self::open), but without a state machine, for a Raft that drives one itself. Store
     /// its snapshots with [`save_snapshot`](Self::save_snapshot).
     ///
+    /// In `observe`, set `applied` to the state machine's applied index, and `machine_digest` to the digest of
+    /// its `State`. To make reports name the field that differs between replicas, wrap the store in a `LogView`
+    /// whose `contents` method returns `state.parts()`.
+    ///
     /// # Errors
     /// Returns an error if the file cannot be read or written.
     pub fn open_log(boot: &Boot, describe: fn(&E) -> (u64, Content)) -> io::Result<Self> {
