@@ -102,11 +102,11 @@ fn a_scenario_shrinks_in_a_cluster_size_that_is_not_declared() {
 }
 
 #[test]
-fn the_failure_in_the_readme_shrinks_as_shown() {
-    let sandbox = Sandbox::new("readme");
-    let readme = include_str!("../../../README.md");
+fn the_failure_in_the_guide_shrinks_as_shown() {
+    let sandbox = Sandbox::new("stale-read-of-the-guide");
+    let guide = include_str!("../../../docs/failures.md");
     let (_, session) =
-        readme.split_once("$ cargo run -p wavetank -- shrink ").expect("the README has this command");
+        guide.split_once("$ cargo run -p wavetank -- shrink ").expect("the guide has this command");
     let mut lines = session.lines().take_while(|line| *line != "```");
     let (path, options) = lines.next().and_then(|line| line.split_once(' ')).expect("it has options");
     let path = format!("{}/../{path}", env!("CARGO_MANIFEST_DIR"));

@@ -83,6 +83,7 @@ fn complaints(files: &[File], verb: &str, find: fn(&str) -> Vec<&str>) -> Vec<St
 }
 
 /// Finds Rust snippets in the README and the testing guide that are not compiled as part of `tiny-raft`.
+/// A snippet may leave out lines, such as those of an optional method.
 pub(crate) fn uncompiled_examples(files: &[File]) -> Vec<String> {
     ["README.md", "docs/cargo-test.md"].iter().flat_map(|path| uncompiled_in(path, files)).collect()
 }
@@ -90,7 +91,10 @@ pub(crate) fn uncompiled_examples(files: &[File]) -> Vec<String> {
 fn uncompiled_in(path: &str, files: &[File]) -> Vec<String> {
     let page = files.iter().find(|file| file.path == path).expect("it is there");
     let is_compiled = |code: &str| {
-        files.iter().any(|file| file.path.starts_with("examples/tiny-raft/tests") && file.text.contains(code))
+        files.iter().filter(|file| file.path.starts_with("examples/tiny-raft/tests")).any(|file| {
+            let mut lines = file.text.lines();
+            code.lines().all(|shown| lines.any(|line| line == shown))
+        })
     };
     let blocks = page.text.split("```rs\n").skip(1).filter_map(|rest| rest.split("```").next());
     let blocks = blocks.collect::<Vec<_>>();

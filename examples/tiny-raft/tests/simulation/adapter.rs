@@ -1,7 +1,7 @@
 //! Runs `tiny-raft` in the simulator.
 
 use tiny_raft::{Message, Persistent, Role, Write};
-use wavetank::raft::{self, Context, Entry, Input, Log, Raft, Start, State, StateHasher, View};
+use wavetank::raft::{self, Context, Entry, Input, Log, Raft, Start, State, View};
 
 /// A server of `tiny-raft`, and what it has written to its disk.
 #[derive(Clone, Debug)]
@@ -66,7 +66,7 @@ impl Raft for TinyRaft {
         Some(self.clone())
     }
 
-    fn hash_state(&self, state: &mut StateHasher) -> bool {
+    fn hash_state(&self, state: &mut raft::StateHasher) -> bool {
         state.add(&format!("{self:?}"))
     }
 }

@@ -1,10 +1,10 @@
-//! The tests that the README shows. They need the Raft without its bug.
+//! The first tests of the README and of `docs/cargo-test.md`. They need the Raft without its bug.
 
-use crate::harness;
+use crate::{adapter::TinyRaft, harness};
 
 #[test]
 fn random_clusters() {
-    harness().seeds(0..200).run();
+    wavetank::Harness::raft::<TinyRaft>().seeds(0..200).run();
 }
 
 #[test]
