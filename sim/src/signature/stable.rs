@@ -1,4 +1,18 @@
 //! The signature that a file of known failures stores.
+//!
+//! | failure | what identifies it |
+//! |---|---|
+//! | a panic, an uncaught exception, `log.Fatal`, or an exit outside `main` | the error, the function and its caller, and what was logged with it |
+//! | any other exit | the last errors in the log, or else its last lines |
+//! | a bad memory access, or a hang | the function and its caller |
+//! | an outage | the clients' error, and the function in which a server spins or waits for a lock |
+//! | a forbidden log line, or an error of `Setup` or `Final` | the whole message |
+//! | `Fail` or `Agree` | the user's kind or subject |
+//! | a broken promise in a service's Raft | what was promised, and how it was lost |
+//! | a wrong answer | its symptom |
+//!
+//! A Rust panic names no function, so its column counts instead, and in a crate from a registry also its
+//! line.
 
 use std::collections::BTreeSet;
 

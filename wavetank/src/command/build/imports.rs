@@ -3,6 +3,10 @@
 //! A program may append their paths to the file that `WAVETANK_CODE_FILES` names. For Python and Node.js, a module
 //! that the interpreter loads first keeps a second list. So imports count wherever they come from and whenever they
 //! happen, and other files in the same folders do not.
+//!
+//! That list makes the code known only if the process that answers has loaded the module. This is the innermost
+//! process that has the program's standard output open. Finding it needs Linux. On other systems, any process of the
+//! program that loads the module counts.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
