@@ -104,7 +104,8 @@ impl TestCluster {
         self.step(Step::Elect { server: Server::Number(server), by: Vec::new(), even_if_refused: false })
     }
 
-    /// Makes a server start an election, which it may lose.
+    /// Makes a server start an election, which it may lose. If the Raft cannot campaign on request, this
+    /// forces an election timeout, by advancing the clocks of that server and of any current leader.
     #[track_caller]
     pub fn campaign(&mut self, server: u64) -> &mut Self {
         self.step(Step::Campaign(Server::Number(server)))
