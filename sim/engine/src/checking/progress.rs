@@ -151,7 +151,11 @@ pub(crate) struct Progress {
 
 impl Progress {
     pub(crate) fn of(servers: usize) -> Self {
-        Self { servers: vec![Watched::default(); servers], ..Self::default() }
+        Self {
+            servers: vec![Watched::default(); servers],
+            obligations: Obligations::of(servers),
+            ..Self::default()
+        }
     }
 
     pub(crate) fn counters(&self) -> CheckCounters {
@@ -198,7 +202,7 @@ impl Progress {
     #[cold]
     fn note_crash(&mut self, position: usize, server: NodeId) {
         self.servers[position] = Watched::default();
-        self.obligations.excuse_all_of(server);
+        self.obligations.excuse_all_of(position, server);
     }
 
     /// A server has sent a message to another. It has no id if the network has dropped it.
@@ -229,18 +233,17 @@ impl Progress {
             messages: self.transit.sent(),
         };
         let moment = watched.moment;
-        let shown = watched.shown;
+        let shown = watched.shown.replace(*now);
         let before = shown.as_ref();
-        watched.shown = Some(*now);
         // A voter may get no input at all while it is silent, so it is judged before this one excuses it.
         let is_silent = |it: &Obligation| matches!(it.duty, Duty::Campaign) && it.is_overdue(step, &moment);
-        if watched.office.is_none() && self.obligations.has_overdue(id, is_silent) {
+        if watched.office.is_none() && self.obligations.has_overdue(step.position, is_silent) {
             self.accuse_all(is_silent, step, before);
         }
 
         let stance = |shown: &Observation| (shown.role, shown.term, shown.leader);
         if before.map(stance) != Some(stance(now)) {
-            self.obligations.excuse_all_of(id);
+            self.obligations.excuse_all_of(step.position, id);
             self.servers[step.position].office =
                 (now.role == Role::Leader).then(|| Office::new(step, moment));
             if now.role == Role::Leader {
@@ -280,7 +283,7 @@ impl Progress {
         (watched.message, watched.request, watched.has_canvassed) = (None, None, false);
         let is_overdue = |obligation: &Obligation| obligation.is_overdue(step, &moment);
         // Otherwise it is hindered, or has yet to handle a timer that is due.
-        if step.clock < watched.awake_until && self.obligations.has_overdue(id, is_overdue) {
+        if step.clock < watched.awake_until && self.obligations.has_overdue(step.position, is_overdue) {
             self.accuse_all(is_overdue, step, before);
         }
         (!self.broken.is_empty()).then(|| mem::take(&mut self.broken))
@@ -318,7 +321,7 @@ impl Progress {
         step: &Step<'_>,
         before: Option<&Observation>,
     ) {
-        for obligation in self.obligations.take_overdue(step.server.id, is_overdue) {
+        for obligation in self.obligations.take_overdue(step.position, is_overdue) {
             let broken = self.accuse(&obligation, step, before);
             self.broken.extend(broken);
         }

@@ -15,7 +15,7 @@ use wavetank_process::{
 };
 
 use super::{
-    BuiltIn, Fact, Finding, ObservedServer, Transition, Unhashed,
+    BuiltIn, Fact, FactKind, Finding, ObservedServer, Transition, Unhashed,
     vote_request::{VoteRequest, misnamed_refusal},
 };
 use crate::{
@@ -225,6 +225,15 @@ impl BuiltIn for PreVoteQuorum {
     const NAME: &str = names::PRE_VOTE_QUORUM;
     const INVARIANT: &str = "after a pre-vote, a server only starts an election if a majority granted that \
         pre-vote after comparing logs (dissertation, §9.6).";
+    const WANTS: &[FactKind] = &[
+        FactKind::Changed,
+        FactKind::Unchanged,
+        FactKind::Recovered,
+        FactKind::Received,
+        FactKind::Sent,
+        FactKind::Persisted,
+        FactKind::Crashed,
+    ];
     const WANTS_IDLE_SERVERS: bool = true;
 
     fn check(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) -> Finding {

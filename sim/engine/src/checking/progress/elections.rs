@@ -31,10 +31,12 @@ impl Progress {
             || watched.message.as_ref().is_some_and(|(_, message)| may_restart_timer_by_receiving(message))
             || before.is_none_or(|before| before.vote != now.vote);
         let is_campaign = |duty: &Duty| matches!(duty, Duty::Campaign);
-        match (self.obligations.has(id, is_campaign), must_campaign) {
-            (false, true) => self.obligations.begin(id, Duty::Campaign, watched.moment),
-            (true, true) if has_restarted => self.obligations.begin_again(id, is_campaign, watched.moment),
-            (true, false) => self.obligations.excuse(|it| it.server == id && is_campaign(&it.duty)),
+        match (self.obligations.has(step.position, is_campaign), must_campaign) {
+            (false, true) => self.obligations.begin(step.position, id, Duty::Campaign, watched.moment),
+            (true, true) if has_restarted => {
+                self.obligations.begin_again(step.position, is_campaign, watched.moment)
+            }
+            (true, false) => self.obligations.excuse(step.position, is_campaign),
             _ => (),
         }
     }

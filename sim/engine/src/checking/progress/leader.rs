@@ -13,7 +13,7 @@ use wavetank_process::{
 
 use super::{
     Broken, Progress, Step, Watched,
-    obligations::{DEAF_TIMEOUTS, Duty, Late, Moment, Obligation},
+    obligations::{DEAF_TIMEOUTS, Duty, Late, Moment},
 };
 use crate::checking::{
     audit::DurableState,
@@ -39,7 +39,7 @@ pub(super) struct Office {
     /// [`Acknowledgement::OwnLog`]. The leader may have a different entry there.
     foreign_entry: LogIndex,
     members: Arc<Members>,
-    /// Whether it is a learner among these members.
+    /// Whether it is a learner among these members. A lookup at each step would be slow.
     is_learner: bool,
     pub(super) followers: LiteMap<NodeId, Follower>,
     /// When its present [round](super::requests) began, and where its log ended then.
@@ -71,10 +71,9 @@ pub(super) struct Follower {
 
 impl Office {
     pub(super) fn new(step: &Step<'_>, now: Moment) -> Self {
-        let (id, members) = (step.server.id, step.server.members());
         Self {
             began: now.clock,
-            is_learner: members.contains(id) && !members.votes(id),
+            is_learner: is_learner(step.server),
             is_superseded: false,
             own_entry: None,
             foreign_entry: LogIndex(0),
@@ -210,6 +209,10 @@ impl Office {
     }
 }
 
+fn is_learner(server: &ObservedServer) -> bool {
+    server.members().contains(server.id) && !server.members().votes(server.id)
+}
+
 fn is_later_reply(message: &Description, term: Term) -> bool {
     term < message.term && message.known_kind().is_reply_to_leader()
 }
@@ -248,12 +251,13 @@ impl Progress {
         }
         let is_timer_due = watched.deadline.is_some_and(|deadline| deadline <= step.server.clock);
         if is_timer_due && watched.message.is_none() && office.has_sent_heartbeat {
-            let commits = self.obligations.of_server(id).filter(|it| matches!(it.duty, Duty::Commit(..)));
+            let commits =
+                self.obligations.of_server(step.position).filter(|it| matches!(it.duty, Duty::Commit(..)));
             commits.for_each(|commit| commit.rounds += 1);
         }
         office.has_sent_heartbeat = false;
         self.obligations
-            .fulfil(|it| it.server == id && matches!(it.duty, Duty::Commit(index, _) if index <= now.commit));
+            .fulfil(step.position, |duty| matches!(duty, Duty::Commit(index, _) if *index <= now.commit));
         let members = step.server.shared_members();
         // A server that is removed and added again starts afresh, and both may happen in one event.
         if !Arc::ptr_eq(members, &office.members) {
@@ -263,30 +267,30 @@ impl Progress {
                 let reported = if stays(*other) { follower.reported } else { Default::default() };
                 *follower = Follower { reported, ..Follower::default() };
             }
-            self.obligations.excuse(|it| {
-                it.server == id && matches!(it.duty, Duty::Commit(..) | Duty::StepDown | Duty::Resign)
+            self.obligations.excuse(step.position, |duty| {
+                matches!(duty, Duty::Commit(..) | Duty::StepDown | Duty::Resign)
             });
-            office.is_learner = members.contains(id) && !members.votes(id);
+            office.is_learner = is_learner(step.server);
         }
         if office.is_learner
             && !step.may_lead_without_vote
             && step.has_settled_members()
-            && !self.obligations.has(id, |duty| matches!(duty, Duty::Resign))
+            && !self.obligations.has(step.position, |duty| matches!(duty, Duty::Resign))
         {
-            self.obligations.begin(id, Duty::Resign, watched.moment);
+            self.obligations.begin(step.position, id, Duty::Resign, watched.moment);
         }
 
         if step.is_idle
             && let Some(index) = office.uncommitted(step)
-            && !self.obligations.has(id, |duty| matches!(duty, Duty::Commit(..)))
+            && !self.obligations.has(step.position, |duty| matches!(duty, Duty::Commit(..)))
         {
-            self.obligations.begin(id, Duty::Commit(index, None), watched.moment);
+            self.obligations.begin(step.position, id, Duty::Commit(index, None), watched.moment);
         }
         if step.server.checks_quorum
-            && !self.obligations.has(id, |duty| matches!(duty, Duty::StepDown))
+            && !self.obligations.has(step.position, |duty| matches!(duty, Duty::StepDown))
             && members.votes(id)
         {
-            self.obligations.begin(id, Duty::StepDown, watched.moment);
+            self.obligations.begin(step.position, id, Duty::StepDown, watched.moment);
         }
         if !step.followers.is_empty() {
             office.check_reports(step, before, &mut self.broken);
@@ -338,8 +342,8 @@ impl Progress {
             office.followers.values().map(|it| it.heard).chain([self.servers[step.position].moment]);
         let contact = moments.filter(is_contact).max_by_key(|moment| moment.inputs);
         // It stays in force either way, since a leader that breaks the wide rule may break the narrow one later.
-        self.obligations.excuse(|it: &Obligation| it.server == id && matches!(it.duty, Duty::StepDown));
-        self.obligations.begin(id, Duty::StepDown, contact.unwrap_or(began));
+        self.obligations.excuse(step.position, |duty| matches!(duty, Duty::StepDown));
+        self.obligations.begin(step.position, id, Duty::StepDown, contact.unwrap_or(began));
         if contact.is_some() {
             return None;
         }
@@ -386,7 +390,9 @@ impl Progress {
         let broken = uncommitted("commit-prompt", step, index, &holders);
         // The leader may yet commit at a heartbeat.
         let late = Late { holders, messages: long_ago.messages..self.transit.sent() };
-        for commit in self.obligations.of_server(id).filter(|it| matches!(it.duty, Duty::Commit(..))) {
+        for commit in
+            self.obligations.of_server(step.position).filter(|it| matches!(it.duty, Duty::Commit(..)))
+        {
             commit.duty = Duty::Commit(index, Some(Box::new(late.clone())));
             commit.is_waived = false;
         }

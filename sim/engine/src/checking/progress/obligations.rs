@@ -80,6 +80,12 @@ pub(super) enum Duty {
     Resign,
 }
 
+impl Duty {
+    pub(super) fn request(&self) -> Option<&Request> {
+        if let Self::Answer(request) = self { Some(request) } else { None }
+    }
+}
+
 #[derive(Clone)]
 pub(super) struct Obligation {
     pub(super) server: NodeId,
@@ -136,72 +142,90 @@ impl Obligation {
 /// The open obligations of all servers. There are few: two for each server, and one for each waiting client.
 #[derive(Clone, Default)]
 pub(super) struct Obligations {
-    open: Vec<Obligation>,
+    /// By the position of the server that owes them, since each step searches those of its server several times.
+    open: Vec<Vec<Obligation>>,
     /// An obligation counts as exercised if it is fulfilled.
     counters: CheckCounters,
 }
 
 impl Obligations {
+    pub(super) fn of(servers: usize) -> Self {
+        Self { open: vec![Vec::new(); servers], ..Self::default() }
+    }
+
     pub(super) fn counters(&self) -> CheckCounters {
         self.counters
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = &Obligation> {
-        self.open.iter()
+        self.open.iter().flatten()
     }
 
-    pub(super) fn of_server(&mut self, server: NodeId) -> impl Iterator<Item = &mut Obligation> {
-        self.open.iter_mut().filter(move |obligation| obligation.server == server)
+    pub(super) fn of_server(&mut self, position: usize) -> impl Iterator<Item = &mut Obligation> {
+        self.open[position].iter_mut()
     }
 
-    pub(super) fn has(&self, server: NodeId, is_meant: impl Fn(&Duty) -> bool) -> bool {
-        self.iter().any(|obligation| obligation.server == server && is_meant(&obligation.duty))
+    pub(super) fn has(&self, position: usize, is_meant: impl Fn(&Duty) -> bool) -> bool {
+        self.open[position].iter().any(|obligation| is_meant(&obligation.duty))
     }
 
-    pub(super) fn begin(&mut self, server: NodeId, duty: Duty, began: Moment) {
+    pub(super) fn begin(&mut self, position: usize, server: NodeId, duty: Duty, began: Moment) {
         self.counters.evaluations += 1;
-        self.open.push(Obligation { server, duty, began, rounds: 0, is_waived: false });
+        self.open[position].push(Obligation { server, duty, began, rounds: 0, is_waived: false });
     }
 
     /// Lets the open obligations of this kind count as new ones.
-    pub(super) fn begin_again(&mut self, server: NodeId, is_meant: impl Fn(&Duty) -> bool, began: Moment) {
-        for obligation in self.open.iter_mut().filter(|it| it.server == server && is_meant(&it.duty)) {
+    pub(super) fn begin_again(&mut self, position: usize, is_meant: impl Fn(&Duty) -> bool, began: Moment) {
+        for obligation in self.open[position].iter_mut().filter(|it| is_meant(&it.duty)) {
             self.counters.evaluations += 1;
-            (obligation.began, obligation.rounds, obligation.is_waived) = (began, 0, false);
+            obligation.began = began;
+            obligation.rounds = 0;
+            obligation.is_waived = false;
         }
     }
 
-    pub(super) fn fulfil(&mut self, is_meant: impl Fn(&Obligation) -> bool) {
-        let before = self.open.len();
-        self.excuse(is_meant);
-        self.counters.non_trivial += (before - self.open.len()) as u64;
+    pub(super) fn fulfil(&mut self, position: usize, is_meant: impl Fn(&Duty) -> bool) {
+        let before = self.open[position].len();
+        self.excuse(position, is_meant);
+        self.counters.non_trivial += (before - self.open[position].len()) as u64;
     }
 
-    pub(super) fn excuse(&mut self, is_meant: impl Fn(&Obligation) -> bool) {
-        self.open.retain(|obligation| !is_meant(obligation));
+    pub(super) fn excuse(&mut self, position: usize, is_meant: impl Fn(&Duty) -> bool) {
+        self.open[position].retain(|obligation| !is_meant(&obligation.duty));
+    }
+
+    /// Notes that these requests are answered, whichever leader owes them.
+    pub(super) fn fulfil_requests(&mut self, is_meant: impl Fn(&Request) -> bool) {
+        for position in 0..self.open.len() {
+            self.fulfil(position, |duty| duty.request().is_some_and(&is_meant));
+        }
+    }
+
+    pub(super) fn excuse_requests(&mut self, is_meant: impl Fn(&Request) -> bool) {
+        for position in 0..self.open.len() {
+            self.excuse(position, |duty| duty.request().is_some_and(&is_meant));
+        }
     }
 
     /// Excuses what a server owes, and the answers to the reads that it has forwarded.
-    pub(super) fn excuse_all_of(&mut self, server: NodeId) {
-        self.excuse(|obligation| {
-            let has_forwarded = matches!(&obligation.duty, Duty::Answer(request) if request.server == server);
-            obligation.server == server || has_forwarded
-        });
+    pub(super) fn excuse_all_of(&mut self, position: usize, server: NodeId) {
+        self.open[position].clear();
+        self.excuse_requests(|request| request.server == server);
     }
 
     /// Whether [`take_overdue`](Self::take_overdue) would return anything, which it rarely does.
-    pub(super) fn has_overdue(&self, server: NodeId, is_overdue: impl Fn(&Obligation) -> bool) -> bool {
-        self.iter().any(|it| it.server == server && !it.is_waived && is_overdue(it))
+    pub(super) fn has_overdue(&self, position: usize, is_overdue: impl Fn(&Obligation) -> bool) -> bool {
+        self.open[position].iter().any(|it| !it.is_waived && is_overdue(it))
     }
 
     /// Returns the obligations of a server that are overdue for the first time. They stay open.
     pub(super) fn take_overdue(
         &mut self,
-        server: NodeId,
+        position: usize,
         is_overdue: impl Fn(&Obligation) -> bool,
     ) -> Vec<Obligation> {
         let mut overdue = Vec::new();
-        for obligation in self.of_server(server).filter(|it| !it.is_waived && is_overdue(it)) {
+        for obligation in self.of_server(position).filter(|it| !it.is_waived && is_overdue(it)) {
             obligation.is_waived = true;
             overdue.push(obligation.clone());
         }

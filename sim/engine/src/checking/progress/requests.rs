@@ -65,11 +65,6 @@ impl Request {
     }
 }
 
-/// The request that this obligation is about, if any.
-fn request_of(obligation: &Obligation) -> Option<&Request> {
-    if let Duty::Answer(request) = &obligation.duty { Some(request) } else { None }
-}
-
 impl Progress {
     /// The server at `position` is about to handle a request.
     pub(crate) fn note_request(
@@ -81,12 +76,17 @@ impl Progress {
     ) {
         let server = cluster[position].id;
         self.servers[position].release_request_of(id.client);
-        let is_of_client = |request: &&Request| request.server == server && request.id.client == id.client;
+        let is_of_client = |request: &Request| request.server == server && request.id.client == id.client;
         // A server may keep only the latest request of each client, and answer all its attempts together.
-        if self.obligations.iter().filter_map(request_of).filter(is_of_client).any(|open| id <= open.id) {
+        if self
+            .obligations
+            .iter()
+            .filter_map(|it| it.duty.request())
+            .any(|open| is_of_client(open) && id <= open.id)
+        {
             return;
         }
-        self.obligations.excuse(|it| request_of(it).filter(is_of_client).is_some());
+        self.obligations.excuse_requests(is_of_client);
         let request = Request { id, bytes: bytes.clone(), server, event };
         if self.servers[position].office.is_some() {
             self.owe_answer(request, position, cluster);
@@ -134,7 +134,7 @@ impl Progress {
                 messages: self.transit.sent(),
                 ..watched.moment
             };
-            self.obligations.begin(leader.id, Duty::Answer(request), began);
+            self.obligations.begin(position, leader.id, Duty::Answer(request), began);
         }
     }
 
@@ -143,14 +143,13 @@ impl Progress {
         let watched = &mut self.servers[position];
         watched.release_request_of(id.client);
         watched.request.take_if(|request| request.id == id);
-        self.obligations
-            .fulfil(|it| request_of(it).is_some_and(|open| (open.server, open.id) == (server, id)));
+        self.obligations.fulfil_requests(|open| (open.server, open.id) == (server, id));
     }
 
     /// If a leader still owes this client an answer, says since when.
     pub(crate) fn open_request(&self, client: ClientId, cluster: &[ObservedServer]) -> Option<String> {
         let is_of_client =
-            |it: &&Obligation| request_of(it).is_some_and(|request| request.id.client == client);
+            |it: &&Obligation| it.duty.request().is_some_and(|request| request.id.client == client);
         let obligation = self.obligations.iter().find(is_of_client)?;
         let leader = cluster.iter().position(|server| server.id == obligation.server)?;
         Some(obligation.age(&self.servers[leader].moment))
@@ -170,7 +169,7 @@ impl Progress {
         }
         // A new leader may hold requests until it has committed an entry of its term.
         let is_established = self.is_established(step.position, step.cluster);
-        for obligation in self.obligations.of_server(id) {
+        for obligation in self.obligations.of_server(step.position) {
             let Duty::Answer(Request { server, .. }) = obligation.duty else { continue };
             let messages = obligation.began.messages..round.messages;
             let is_connected = |other| other == id || self.transit.has_delivered([id, other], &messages);
