@@ -10,6 +10,7 @@
 
 pub(crate) mod run_name;
 pub(crate) mod change;
+mod declarations;
 mod fields;
 mod reaction;
 mod effects;
@@ -110,10 +111,11 @@ impl Builds {
             shrinking: Shrinking { effort: Effort::For(Duration::ZERO), ..Shrinking::default() },
             interrupt: interrupt.clone(),
         };
+        let declarations = declarations::differing(self.programs().map(|program| program.declaration()));
         let mut comparer = Comparer {
             builds: self,
             cases: RunName::of_cases(questions),
-            results: Mutex::new(Results::new(self.differing_declarations())),
+            results: Mutex::new(Results::new(declarations)),
             interrupt,
             progress,
         };
@@ -131,21 +133,6 @@ impl Builds {
         results.lacks_questions = found.asked.is_hopeless;
         results.is_cut_off = interrupt.is_due() || results.amount.seeds < wanted_seeds;
         results
-    }
-
-    /// The lines of each build's declaration that the other lacks, unless the builds declare the same.
-    fn differing_declarations(&self) -> Option<[Vec<String>; 2]> {
-        let [old, new] = self.programs().map(|program| {
-            let mut declaration = program.declaration().clone();
-            // These only concern reports.
-            (declaration.moments, declaration.vocabulary) = Default::default();
-            declaration
-        });
-        let [old, new] = (old != new).then(|| [format!("{old:#?}"), format!("{new:#?}")])?;
-        Some([(&old, &new), (&new, &old)].map(|(own, other)| {
-            let own_lines = own.lines().filter(|line| !other.lines().any(|other| other == *line));
-            own_lines.map(|line| line.trim().trim_end_matches(',').to_owned()).collect()
-        }))
     }
 
     /// Finds a build that differs from itself in one of the runs that the report would show.

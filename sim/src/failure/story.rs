@@ -187,7 +187,8 @@ fn explaining(
     let is_idle = names::is_about_inaction(&violation.check);
     let last = trace.last().map(|event| event.event).filter(|_| !is_idle);
     let further = if is_idle { 2 * MERE_CAUSE } else { MERE_CAUSE };
-    let mut chosen = topic::events(violation, trace, changes, early);
+    let of_others = topic::of_other_requests(violation, trace);
+    let mut chosen = topic::events(violation, trace, changes, early, &of_others);
     for (place, distance) in places.into_iter().zip(distances(violation, &causes)) {
         // A server uses its files all the time, and no other server sees them.
         let what = &trace[place].what;
@@ -199,9 +200,7 @@ fn explaining(
         let known = chosen.entry(place).or_insert(distance);
         *known = distance.min(*known);
     }
-    for place in topic::of_other_requests(violation, trace) {
-        chosen.remove(&place);
-    }
+    chosen.retain(|place, _| !of_others.contains(place));
     chosen
 }
 

@@ -184,14 +184,10 @@ impl Shadow {
 
     /// Gives the shadow the input of a turn, and records how its reaction differs.
     fn follow(&mut self, turn: &Turn<'_>, record: &mut Record) {
-        let Some(Translated { input, is_altered }) = record.twins.translate(turn.input) else {
+        let Some((input, now)) = self.own_input(turn, record) else {
             self.judge.has_ended = true;
             return;
         };
-        let now = self.clock.read(turn.now);
-        if is_altered || self.clock.is_adjusted {
-            self.judge.note_other_input();
-        }
         let reaction = self.react(input, now);
         // The name of a place changes when its code moves. Then the threads of the builds run in different orders,
         // which would show as differences that neither build is to blame for.
@@ -235,11 +231,7 @@ impl Shadow {
     ///
     /// The verdicts may not show such a crash, since one after a disk error is excused.
     fn outlives(&mut self, turn: &Turn<'_>, record: &mut Record) -> bool {
-        let Some(Translated { input, is_altered }) = record.twins.translate(turn.input) else { return false };
-        let now = self.clock.read(turn.now);
-        if is_altered || self.clock.is_adjusted {
-            self.judge.note_other_input();
-        }
+        let Some((input, now)) = self.own_input(turn, record) else { return false };
         record.compared_inputs += u64::from(self.judge.is_in_step());
         if let Err(crash) = self.react(input, now) {
             self.note_loss(&crash, record);
@@ -256,6 +248,16 @@ impl Shadow {
             self.report(Effect::new(Area::Crash, words), turn, &sides, record);
         }
         true
+    }
+
+    /// Translates the old build's input and time for the new build. `None` if the input has no counterpart.
+    fn own_input(&mut self, turn: &Turn<'_>, record: &mut Record) -> Option<(Input, LocalTime)> {
+        let Translated { input, is_altered } = record.twins.translate(turn.input)?;
+        let now = self.clock.read(turn.now);
+        if is_altered || self.clock.is_adjusted {
+            self.judge.note_other_input();
+        }
+        Some((input, now))
     }
 
     fn compare(&mut self, turn: &Turn<'_>, after: &[State; 2], record: &mut Record) {

@@ -103,7 +103,7 @@ impl Group {
             count: "in every run".to_owned(),
             words: "the new build declares other properties".to_owned(),
             parts: Vec::new(),
-            example: side_lines(sides),
+            example: if sides[0].is_empty() { Vec::new() } else { side_lines(sides) },
             command: None,
         }
     }

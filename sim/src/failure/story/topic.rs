@@ -40,6 +40,7 @@ pub(super) fn events(
     trace: &[Event],
     changes: &LogChanges,
     early: &EarlyArrivals,
+    of_others: &BTreeSet<usize>,
 ) -> BTreeMap<usize, usize> {
     let about = &violation.about;
     let mut topic = Topic {
@@ -49,7 +50,7 @@ pub(super) fn events(
         committed: LogIndex(0),
         durable: LiteMap::new(),
     };
-    let mut chosen = last_messages(violation, trace);
+    let mut chosen = last_messages(violation, trace, of_others);
     // The entries may have been compacted into a snapshot.
     if !about.indexes.is_empty() {
         chosen.extend(last_snapshots(about, trace).map(|place| (place, CHANGES)));
@@ -275,13 +276,16 @@ pub(super) fn of_other_requests(violation: &Violation, trace: &[Event]) -> BTree
 
 /// The last message of each kind that has arrived, and the last that was lost, on each link between the
 /// servers and the client of a violation.
-fn last_messages(violation: &Violation, trace: &[Event]) -> BTreeMap<usize, usize> {
+fn last_messages(
+    violation: &Violation,
+    trace: &[Event],
+    of_others: &BTreeSet<usize>,
+) -> BTreeMap<usize, usize> {
     let about = &violation.about;
     let client = about.client.map(Endpoint::from);
     // If something does not happen, it matters what has happened instead, also with other servers.
     let is_idle = names::is_about_inaction(&violation.check);
     let counted = names::counted_reply(&violation.check);
-    let of_others = of_other_requests(violation, trace);
     let mut last = BTreeMap::new();
     for (place, event) in trace.iter().enumerate().filter(|(place, _)| !of_others.contains(place)) {
         let (Message { from, to, message: kind, .. }, is_lost) = match &event.what {
