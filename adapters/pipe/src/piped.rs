@@ -286,6 +286,14 @@ impl Adapter for Piped {
         self.mirror.members.clone()
     }
 
+    fn lacks_snapshots(&self) -> Option<&'static str> {
+        if self.mirror.declaration.own_snapshots {
+            return Some("it takes snapshots only by itself");
+        }
+        (!self.mirror.declaration.takes_snapshots())
+            .then_some("its program does not list \"snapshots\" in `supports`")
+    }
+
     /// Returns `None` during a write, because the program may be using either the old or the new
     /// configuration.
     fn configuration_in_force(&self) -> Option<Configuration> {
@@ -368,14 +376,6 @@ impl Internals for Piped {
 
     fn may_install_snapshot(&self) -> bool {
         !self.mirror.snapshots.offered.is_empty()
-    }
-
-    fn lacks_snapshots(&self) -> Option<&'static str> {
-        if self.mirror.declaration.own_snapshots {
-            return Some("it takes snapshots only by itself");
-        }
-        (!self.mirror.declaration.takes_snapshots())
-            .then_some("its program does not list \"snapshots\" in `supports`")
     }
 
     fn take_own_snapshot(&mut self) -> Option<Result<(), Refusal>> {

@@ -485,6 +485,12 @@ pub trait Adapter: Sized + 'static {
         None
     }
 
+    /// Returns a reason if the replica must not take snapshots even though a
+    /// [configuration](Self::configuration) is available.
+    fn lacks_snapshots(&self) -> Option<&'static str> {
+        None
+    }
+
     /// See [`Process::configuration_in_force`](crate::Process::configuration_in_force).
     fn configuration_in_force(&self) -> Option<Configuration> {
         None

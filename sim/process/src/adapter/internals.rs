@@ -96,12 +96,6 @@ pub trait Internals {
         false
     }
 
-    /// Returns a reason if the replica must not take snapshots even though a
-    /// [configuration](super::Adapter::configuration) is available.
-    fn lacks_snapshots(&self) -> Option<&'static str> {
-        None
-    }
-
     /// Handles an operator's snapshot request, for an implementation that takes its own snapshots.
     fn take_own_snapshot(&mut self) -> Option<Result<(), Refusal>> {
         None

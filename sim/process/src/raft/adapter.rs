@@ -375,6 +375,10 @@ impl<R: Raft> Adapter for RaftAdapter<R> {
         Some(self.tracked.applied_members.clone())
     }
 
+    fn lacks_snapshots(&self) -> Option<&'static str> {
+        (self.tracked.refused_snapshot_at == Some(self.tracked.handed_out)).then_some(REFUSES_SNAPSHOT)
+    }
+
     fn configuration_in_force(&self) -> Option<Configuration> {
         // A server that waits to be added may not know any members.
         let members = self.raft.view().members.filter(|members| !members.voters.is_empty())?;
@@ -426,10 +430,6 @@ impl<R: Raft> Internals for RaftAdapter<R> {
 
     fn sends_snapshots(&self) -> bool {
         true
-    }
-
-    fn lacks_snapshots(&self) -> Option<&'static str> {
-        (self.tracked.refused_snapshot_at == Some(self.tracked.handed_out)).then_some(REFUSES_SNAPSHOT)
     }
 
     fn offer_snapshot(&mut self, meta: &SnapshotMeta, state: &dyn Fn() -> Bytes) -> Result<(), &'static str> {

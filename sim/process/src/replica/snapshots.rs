@@ -324,7 +324,7 @@ impl<A: Adapter, S: StateMachine> Running<A, S> {
         if !L::keeps_snapshots() {
             return Err("its log store keeps no snapshots");
         }
-        if let Some(obstacle) = self.raft.internals().lacks_snapshots().or_else(|| self.snapshot_obstacle()) {
+        if let Some(obstacle) = self.raft.lacks_snapshots().or_else(|| self.snapshot_obstacle()) {
             return Err(obstacle);
         }
         let configuration =
