@@ -424,12 +424,8 @@ impl Summary {
 
     /// Notes the seed for everything that its run has reached, unless a lower seed has reached it too.
     fn note_first_seeds(&mut self, seed: u64, run: &Self) {
-        let faults = run.faults.iter().map(|(name, counters)| (name, &counters.effective));
-        let checks = run.checks.iter().map(|(name, counters)| (name, &counters.non_trivial));
-        let counts = faults.chain(checks).chain(&run.branches.points).chain(&run.inputs);
-        for (name, _) in counts.filter(|(_, count)| 0 < **count) {
-            totals::keep_first_seed(&mut self.first_seeds, name, seed);
-        }
+        let counts = [&run.branches.points, &run.inputs];
+        totals::note_reached(&mut self.first_seeds, seed, &run.faults, &run.checks, counts);
         for counter in run.branches.counters.keys() {
             totals::keep_first_seed(&mut self.first_seeds, &counter.to_string(), seed);
         }

@@ -405,6 +405,12 @@ pub trait Check: Send {
         true
     }
 
+    /// Returns `true` if the check should receive all [sent](FactKind::Sent) messages. Otherwise it only receives
+    /// votes, and the requests and replies of a pre-vote, which are a small share.
+    fn wants_all_sent(&self) -> bool {
+        true
+    }
+
     /// Checks a fact about the server at `position` in `cluster`. The slice may include servers
     /// that are not [members](ObservedServer::members).
     fn check(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) -> Finding;
@@ -489,6 +495,7 @@ pub trait BuiltIn: Clone + Hash + Send + 'static {
     const INVARIANT: &'static str;
     const WANTS: &'static [FactKind] = &FactKind::ALL;
     const WANTS_IDLE_SERVERS: bool = false;
+    const WANTS_ALL_SENT: bool = true;
 
     fn check(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) -> Finding;
 }
@@ -508,6 +515,10 @@ impl<C: BuiltIn> Check for C {
 
     fn wants_idle_servers(&self) -> bool {
         C::WANTS_IDLE_SERVERS
+    }
+
+    fn wants_all_sent(&self) -> bool {
+        C::WANTS_ALL_SENT
     }
 
     fn check(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) -> Finding {

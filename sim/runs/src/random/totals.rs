@@ -40,6 +40,22 @@ pub fn keep_first_seeds(seeds: &mut Totals<u64>, later: Totals<u64>) {
     }
 }
 
+/// Keeps the lower seed for each fault that took effect, each exercised check, and each count above zero.
+pub fn note_reached(
+    seeds: &mut Totals<u64>,
+    seed: u64,
+    faults: &Totals<FaultCounters>,
+    checks: &Totals<CheckCounters>,
+    counts: [&Totals<u64>; 2],
+) {
+    let faults = faults.iter().map(|(name, counters)| (name, &counters.effective));
+    let checks = checks.iter().map(|(name, counters)| (name, &counters.non_trivial));
+    let all = faults.chain(checks).chain(counts.into_iter().flatten());
+    for (name, _) in all.filter(|(_, count)| 0 < **count) {
+        keep_first_seed(seeds, name, seed);
+    }
+}
+
 /// Keeps the lower seed for one name. Most names are known already, and are not copied.
 pub fn keep_first_seed(seeds: &mut Totals<u64>, name: &str, seed: u64) {
     match seeds.get_mut(name) {

@@ -100,10 +100,10 @@ pub struct LogAudit {
 /// Where the log says that a snapshot is.
 #[derive(Clone, Debug)]
 struct SnapshotPlace {
-    file: FileName,
+    slot: u64,
     checksum: u32,
-    /// Whether the file has been read since the log has named it.
-    is_read: bool,
+    /// The name of the slot's file, once that has been read. A later frame often names another one before.
+    read_file: Option<FileName>,
 }
 
 impl LogAudit {
@@ -205,8 +205,8 @@ impl LogAudit {
     /// Applies a frame to the state, and adds to `advance` what this changed in the log.
     fn read(&mut self, frame: &Frame<'_>, record: Record<'_>, advance: &mut Advance) {
         if let Some(named) = &record.snapshot {
-            let file = FileName::from(format!("snapshot.{}", named.slot).as_str());
-            self.snapshot = Some(SnapshotPlace { file, checksum: named.checksum, is_read: false });
+            self.snapshot =
+                Some(SnapshotPlace { slot: named.slot, checksum: named.checksum, read_file: None });
         }
         let truncated_to = record.apply(&mut self.state);
         advance.truncated_to = [advance.truncated_to, truncated_to].into_iter().flatten().min();
@@ -220,9 +220,11 @@ impl LogAudit {
     /// Checks whether the snapshot that the log names is there.
     fn look_at_snapshot(&mut self, images: &dyn Images) {
         if let (Some(place), Some(snapshot)) = (&mut self.snapshot, &mut self.state.snapshot)
-            && (!std::mem::replace(&mut place.is_read, true) || images.may_have_changed(&place.file))
+            && place.read_file.as_ref().is_none_or(|file| images.may_have_changed(file))
         {
-            snapshot.is_whole = snapshot_is_whole(images.image(&place.file), place.checksum, snapshot.last);
+            let file =
+                place.read_file.get_or_insert_with(|| format!("snapshot.{}", place.slot).as_str().into());
+            snapshot.is_whole = snapshot_is_whole(images.image(file), place.checksum, snapshot.last);
         }
     }
 }

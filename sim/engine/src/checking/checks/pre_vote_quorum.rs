@@ -235,6 +235,7 @@ impl BuiltIn for PreVoteQuorum {
         FactKind::Crashed,
     ];
     const WANTS_IDLE_SERVERS: bool = true;
+    const WANTS_ALL_SENT: bool = false;
 
     fn check(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) -> Finding {
         let server = &cluster[position];

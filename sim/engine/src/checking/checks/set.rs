@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use wavetank_process::StateHasher;
+use wavetank_process::{MessageKind, Promise, StateHasher};
 
 use super::{
     Check, CheckCounters, Fact, FactKind, Finding, ObservedServer, RuleWarning, ViolationDetails, Warnings,
@@ -35,6 +35,8 @@ struct Wanted {
     by_kind: [Vec<usize>; FactKind::ALL.len()],
     /// The positions of the checks that want the states of idle servers.
     when_idle: Vec<usize>,
+    /// The positions of the checks that want sent messages which are no part of an election.
+    all_sent: Vec<usize>,
 }
 
 /// The broken rules that have not failed the run.
@@ -82,9 +84,10 @@ impl CheckSet {
         };
         let by_kind = FactKind::ALL.map(|kind| positions(&|check| check.wants(kind)));
         let when_idle = positions(&|check| check.wants(FactKind::Unchanged) && check.wants_idle_servers());
+        let all_sent = positions(&|check| check.wants(FactKind::Sent) && check.wants_all_sent());
         let checks = checks.into_iter().map(|check| (check, CheckCounters::default())).collect();
         let tolerated = Tolerated { allowed: BTreeMap::new(), warnings: Warnings::default(), design };
-        Self { checks, wanted: Arc::new(Wanted { by_kind, when_idle }), tolerated }
+        Self { checks, wanted: Arc::new(Wanted { by_kind, when_idle, all_sent }), tolerated }
     }
 
     /// A copy, or the name of a check that cannot be copied.
@@ -124,6 +127,7 @@ impl CheckSet {
         let mut first = None;
         let wanted_by = match fact.kind() {
             FactKind::Unchanged if !cluster[server].log_changed => &self.wanted.when_idle,
+            FactKind::Sent if !is_part_of_election(fact) => &self.wanted.all_sent,
             kind => &self.wanted.by_kind[kind as usize],
         };
         // The vector would be read again after each call.
@@ -164,6 +168,14 @@ impl CheckSet {
     pub(crate) fn counters(&self) -> BTreeMap<String, CheckCounters> {
         inserted(self.checks.iter().map(|(check, counters)| (check.name().to_owned(), *counters)))
     }
+}
+
+/// Whether a server sends a vote, or a request or a reply of a pre-vote.
+fn is_part_of_election(fact: &Fact<'_>) -> bool {
+    let Fact::Sent { message, .. } = fact else { return false };
+    matches!(message.promise, Promise::Vote { .. })
+        || message.is_named(MessageKind::RequestPreVote)
+        || message.is_named(MessageKind::RequestPreVoteReply)
 }
 
 /// Keeps the first violation, or else the first warning, and adds what its fact is about.

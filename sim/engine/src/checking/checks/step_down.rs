@@ -412,6 +412,7 @@ impl BuiltIn for StepDown {
         timeout (dissertation, §6.2) or if its disk hangs, and for no other reason. A server that is in \
         contact with its leader does not start or support an election (paper, §5.2; dissertation, §4.2.3).";
     const WANTS: &[FactKind] = &[FactKind::Changed, FactKind::Received, FactKind::Sent, FactKind::Crashed];
+    const WANTS_ALL_SENT: bool = false;
 
     fn check(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) -> Finding {
         let server = &cluster[position];

@@ -57,6 +57,29 @@ fn a_check_can_do_without_idle_servers() {
 }
 
 #[test]
+fn a_check_can_ask_for_only_the_messages_of_elections() {
+    struct OfElections;
+    impl Check for OfElections {
+        fn name(&self) -> &'static str {
+            "OfElections"
+        }
+        fn wants_all_sent(&self) -> bool {
+            false
+        }
+        fn check(&mut self, _: &Fact<'_>, _: usize, _: &[ObservedServer]) -> Finding {
+            Finding::violated("it is shown")
+        }
+    }
+    let named = |kind| Description { kind, ..acknowledgement(2, 2) };
+    let messages = [vote(2, 1), named("RequestPreVote"), named("RequestPreVoteReply"), acknowledgement(2, 2)];
+    let shown = messages.map(|message| {
+        let mut checks = CheckSet::new(vec![Box::new(OfElections)], Arc::new(|_| None));
+        checks.check(&Fact::Sent { to: node(2), message: &message }, 0, &cluster(2), &|_| false).is_some()
+    });
+    assert_eq!(shown, [true, true, true, false]);
+}
+
+#[test]
 fn no_check_skips_a_fact_that_affects_its_findings() {
     let servers = || {
         let mut servers = cluster(3);
@@ -92,7 +115,9 @@ fn no_check_skips_a_fact_that_affects_its_findings() {
         for fact in facts.iter().chain(&facts) {
             let finding = all.check(fact, 0, &servers());
             let name = all.name();
-            if filtered.wants(fact.kind()) {
+            let is_acknowledgement =
+                matches!(fact, Fact::Sent { message, .. } if **message == acknowledgement(2, 2));
+            if filtered.wants(fact.kind()) && (filtered.wants_all_sent() || !is_acknowledgement) {
                 assert_eq!(filtered.check(fact, 0, &servers()), finding, "{name}: {fact:?}");
                 continue;
             }

@@ -50,6 +50,7 @@ impl BuiltIn for Votes {
     const INVARIANT: &str =
         "a server votes at most once per term, and its vote survives a crash (paper, §5.2).";
     const WANTS: &[FactKind] = &[FactKind::Sent, FactKind::Crashed];
+    const WANTS_ALL_SENT: bool = false;
 
     fn check(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) -> Finding {
         match fact {
