@@ -602,7 +602,7 @@ table! {
         full_disks[45] = Sometimes(1..=2), FullDisk "full_disk", needs [FullDisks, Restarts],
             by disks::fill;
         /// One disk is temporarily much slower than the others. In a run with `partitions`, that may be
-        /// the disk of a leader which is then cut off, and gets writes while it returns.
+        /// the disk of a leader which is then cut off and replaced while it writes.
         slow_disks[46] = Sometimes(1..=2), SlowDisk "slow_disk", needs [],
             by disks::slow_down;
         /// A quiet period begins: all faults are healed, and no new ones are injected until the

@@ -28,7 +28,7 @@
 
 use wavetank_process::raft_core::NodeId;
 
-use super::{Fault, FaultKind, FaultTimer, Phase, Proof, Strike, Turn, waiting::depose_while_writing};
+use super::{Fault, FaultKind, FaultTimer, Phase, Proof, Strike, Turn, episodes::Plan, waiting};
 use wavetank_engine::{
     checking::members::Members,
     cluster::{Status, action::Action, position},
@@ -84,7 +84,11 @@ pub(super) fn slow_down(turn: &mut Turn<'_>, server: NodeId, _: Phase) -> Option
     let deposed = turn.leader().filter(|_| 0 < turn.budget.partitions && turn.choices.chance(SITE, 1, 2));
     let strike = slow_down_with(turn, deposed.unwrap_or(server), |slow| slow)?;
     if let Some(leader) = deposed {
-        turn.episodes.begin(FaultKind::Partition, depose_while_writing, leader, false, turn.cluster.now());
+        let (kind, depose): (_, Plan) = match turn.budget.one_way_cuts {
+            0 => (FaultKind::Partition, waiting::isolate_while_writing),
+            _ => (FaultKind::OneWayCut, waiting::mute_while_writing),
+        };
+        turn.episodes.begin(kind, depose, leader, false, turn.cluster.now());
     }
     Some(strike)
 }

@@ -53,8 +53,18 @@ pub(super) fn mend(links: &[Link]) -> Vec<Action> {
 
 /// Returns these stages, with a server cut off while they last.
 pub(super) fn while_isolated(server: NodeId, cluster: &Cluster, stages: Vec<Stage>) -> Vec<Stage> {
-    let links = links_of(server, cluster);
-    let [before, after] = [cut(&links), mend(&links)].map(|actions| actions.into_iter().map(Stage::Do));
+    while_cut(&links_of(server, cluster), stages)
+}
+
+/// Returns these stages, with a server that can receive but not send while they last.
+pub(super) fn while_mute(server: NodeId, cluster: &Cluster, stages: Vec<Stage>) -> Vec<Stage> {
+    let mut links = links_of(server, cluster);
+    links.retain(|(from, _)| *from == server);
+    while_cut(&links, stages)
+}
+
+fn while_cut(links: &[Link], stages: Vec<Stage>) -> Vec<Stage> {
+    let [before, after] = [cut(links), mend(links)].map(|actions| actions.into_iter().map(Stage::Do));
     before.chain(stages).chain(after).collect()
 }
 

@@ -12,7 +12,7 @@ use wavetank_process::{
 
 use super::{
     FaultCounters, FaultKind, Phase, Strike, Turn,
-    episodes::{Goal, Stage},
+    episodes::{Goal, SUCCESSION_TIMEOUTS, Stage},
     partition,
     schedule::running,
 };
@@ -114,14 +114,35 @@ fn read_while_changing(turn: &mut Turn<'_>, leader: NodeId) -> Vec<Stage> {
 
 /// Cuts a leader off until it has a successor, and gives it writes while it returns. It must then replace
 /// entries that are not durable yet, and must not take their completion for that of the new ones.
-pub(super) fn depose_while_writing(turn: &mut Turn<'_>, leader: NodeId) -> Vec<Stage> {
+pub(super) fn isolate_while_writing(turn: &mut Turn<'_>, leader: NodeId) -> Vec<Stage> {
     turn.counters.of(FaultKind::Partition).fired += 1;
-    let succession = vec![turn.await_successor(leader), Stage::Proof(Goal::LeaderOtherThan(leader))];
-    let mut stages = partition::while_isolated(leader, turn.cluster, succession);
+    let mut stages = partition::while_isolated(leader, turn.cluster, succession(turn, leader));
     stages.extend(
         (0..LATE_WRITES).flat_map(|_| [Stage::Then(write, leader), Stage::Sleep(turn.latency() * 2)]),
     );
     stages
+}
+
+/// Like [`isolate_while_writing`], but the leader can still receive, and gets a write when its rival campaigns.
+///
+/// An isolated leader misses the first entries of its successor. Most designs send those again only after a
+/// reply, which waits for the slow disk. This leader gets them while its own write is still in progress.
+pub(super) fn mute_while_writing(turn: &mut Turn<'_>, leader: NodeId) -> Vec<Stage> {
+    turn.counters.of(FaultKind::OneWayCut).fired += 1;
+    let campaign = Stage::Await(Goal::Custom(has_rival, leader), turn.timeout() * SUCCESSION_TIMEOUTS);
+    let mut stages = vec![campaign, Stage::Then(write, leader)];
+    stages.extend(succession(turn, leader));
+    partition::while_mute(leader, turn.cluster, stages)
+}
+
+fn succession(turn: &Turn<'_>, leader: NodeId) -> Vec<Stage> {
+    vec![turn.await_successor(leader), Stage::Proof(Goal::LeaderOtherThan(leader))]
+}
+
+/// Whether another server has entered a later term than this one.
+fn has_rival(cluster: &Cluster, server: NodeId) -> bool {
+    let term = |id| cluster.shown(id).map(|now| now.term);
+    cluster.ids().any(|other| term(server) < term(other))
 }
 
 fn write(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
