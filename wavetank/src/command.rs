@@ -145,7 +145,7 @@ enum Subcommands {
     Diff(diff::Arguments),
     /// Check whether recorded histories are linearizable
     Check(check::Arguments),
-    /// Create a starter Raft in Python or JavaScript, or the files for testing a server binary
+    /// Create a starter Raft in Rust, Python or JavaScript, or the files for testing a server binary
     New(new::Arguments),
     /// Build a Raft implementation written in Go
     Go(go::Arguments),

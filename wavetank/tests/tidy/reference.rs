@@ -312,7 +312,7 @@ fn argument(member: &Member<'_>, _source: &str) -> String {
 fn setting(member: &Member<'_>, group: &str) -> String {
     let defaults = wavetank::scenario::ScenarioCluster::default().as_value();
     let default = match defaults.pointer(&format!("{group}/{}", member.name())) {
-        Some(value) if value.is_object() => "see below".to_owned(),
+        Some(value) if value.is_object() => "those of its fields".to_owned(),
         Some(value) if !value.is_null() => format!("`{value}`"),
         None if member.code.ends_with("bool,") => "`false`".to_owned(),
         _ => "none".to_owned(),

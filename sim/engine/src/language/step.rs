@@ -348,12 +348,12 @@ pub enum Step {
     /// whether the scenario then fails, warns or passes.
     ExpectRule(String, Condition),
 
-    /// Adds a rule that drops all matching messages, both queued and future ones, until `lift`:
-    /// `keep_dropping(kind: Heartbeat, to: n3)`. A rule that never matches is an error.
+    /// Adds a filter that drops all matching messages, both queued and future ones, until `lift`:
+    /// `keep_dropping(kind: Heartbeat, to: n3)`. A filter that never matches is an error.
     KeepDropping(Messages),
     /// Like `keep_dropping`, but holds the messages back: `keep_holding(kind: InstallSnapshot)`.
     KeepHolding(Messages),
-    /// Ends rules, and releases the held messages that match them. `lift()` ends all rules, and
+    /// Ends filters, and releases the held messages that match them. `lift()` ends all filters, and
     /// `lift(to: n3)` those that have `to: n3`.
     Lift(Messages),
     /// Restarts the counts of the condition `sent` from zero: `reset_counts`.

@@ -1,4 +1,4 @@
-//! The steps whose effect lasts while later steps run: rules for messages, and background clients.
+//! The steps whose effect lasts while later steps run: filters for messages, and background clients.
 
 use super::{Action, Messages, Played, Player, Span, possible};
 use wavetank_engine::{
@@ -27,11 +27,11 @@ impl Player {
     pub(super) fn lift(&mut self, messages: &Messages) -> Played {
         let filter = self.scene().filter(messages)?;
         let lifted = self.interceptor().lift(&filter);
-        possible(!lifted.is_empty(), "no such rule of `keep_dropping` or `keep_holding` is in force")?;
+        possible(!lifted.is_empty(), "no such filter of `keep_dropping` or `keep_holding` is in force")?;
         self.treat_queued(&lifted)
     }
 
-    /// Applies the rules that are now in force to the queued messages that match one of these filters.
+    /// Applies the filters that are now in force to the queued messages that match one of these.
     fn treat_queued(&mut self, changed: &[Filter]) -> Played {
         let queued = self.cluster.network().in_flight().cloned().collect::<Vec<_>>();
         for message in queued {
