@@ -73,6 +73,12 @@ pub struct Annotation {
 pub(super) enum Detail {
     /// A server of a service has reported a new status.
     Status { server: NodeId, is_leader: bool, applied: LogIndex },
+    /// A log has dropped its entries up to `base`, but still ends with the same entry.
+    Compacted { server: NodeId, base: EntryId },
+    /// The summary of the run counts this event as an election.
+    Elected { server: NodeId },
+    /// The same for a membership change.
+    MembershipChanged { server: NodeId },
     /// A process is gone, and that is the run's violation.
     Ended { server: NodeId },
     /// A client has got a refusal, or the response that completes its operation.

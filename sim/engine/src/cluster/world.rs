@@ -95,6 +95,19 @@ impl World {
         }
     }
 
+    /// Counts an election that this server has won, and marks its event.
+    pub(super) fn count_election(&mut self, server: NodeId) {
+        self.statistics.tally.elections += 1;
+        self.annotate(Detail::Elected { server });
+    }
+
+    /// Counts a membership change that this server is the first to apply, and marks its event.
+    #[cold]
+    pub(super) fn count_membership_change(&mut self, server: NodeId) {
+        self.statistics.tally.changes += 1;
+        self.annotate(Detail::MembershipChanged { server });
+    }
+
     /// Counts a coverage point, and adds it to the trace.
     pub(super) fn reach(&mut self, server: NodeId, branch: &'static str) {
         self.statistics.count(branch);

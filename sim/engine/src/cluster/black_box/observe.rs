@@ -145,7 +145,9 @@ fn take_notice(notice: &Notice, service: &Service, server: &mut SimulatedServer,
         Notice::Confirmed(change) => {
             let is_removal = matches!(change, MemberChange::Remove(_));
             world.reach(id, if is_removal { branches::MEMBER_REMOVED } else { branches::VOTER_ADDED });
-            world.statistics.tally.changes += u64::from(world.service.roster.confirm(*change));
+            if world.service.roster.confirm(*change) {
+                world.count_membership_change(id);
+            }
         }
         Notice::Began(call, arguments) => history::begin((id, *call), arguments, service, world),
         Notice::Recorded(call, value) => history::record((id, *call), value, service, world),

@@ -50,7 +50,7 @@ pub(super) fn record(status: Status, server: &SimulatedServer, world: &mut World
     }
     if status.is_leader && before.is_none_or(|before| before.role != Role::Leader) {
         world.service.statuses.elected.push(id);
-        world.statistics.tally.elections += 1;
+        world.count_election(id);
         world.reach(id, service_branches::BECOMES_LEADER);
     }
     // A damaged server may be wrong, as long as no client and no other server learns of that.

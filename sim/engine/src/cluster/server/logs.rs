@@ -12,6 +12,7 @@ use super::{SimulatedServer, panics};
 use crate::{
     checking::audit::{AuditEntry, DurableState},
     cluster::{
+        backdrop::Detail,
         event::{EntryWords, What},
         implementation::Implementation,
         world::World,
@@ -23,6 +24,8 @@ use crate::{
 pub(super) struct TracedLogs {
     memory: TracedLog,
     disk: TracedLog,
+    /// The index of the last compacted entry in memory, according to events and annotations.
+    compacted_to: LogIndex,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -106,7 +109,23 @@ impl SimulatedServer {
         let mut traced =
             if recovered { TracedLog::default() } else { mem::take(&mut self.traced_logs.memory) };
         self.trace_log_since(&mut traced, world, last, recovered);
+        self.traced_logs.compacted_to = traced.base.index;
         self.traced_logs.memory = traced;
+    }
+
+    /// Annotates the current event if the log in memory begins later than before, but still ends with
+    /// `last`. An event of its own would make each stored JSON trace differ from a replay of its run.
+    #[cold]
+    pub(super) fn trace_compaction(&mut self, world: &mut World, last: EntryId) {
+        // A run without a trace does not read the log here, so a panic must not end this one.
+        let shown = self.inspect(|process| panics::catch(|| process.log_behind(last.index)).ok()?);
+        let written_base = || world.observed[self.id].written().map(|written| written.base);
+        let Some(base) = shown.map(|(base, _)| base).or_else(written_base) else { return };
+        // The written log may already begin with a snapshot that the process has yet to install.
+        if self.traced_logs.compacted_to < base.index && base.index <= last.index {
+            self.traced_logs.compacted_to = base.index;
+            world.annotate(Detail::Compacted { server: self.id, base });
+        }
     }
 
     /// The same for the last event of a run, after which nothing has to be remembered.

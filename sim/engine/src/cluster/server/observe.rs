@@ -43,6 +43,9 @@ impl SimulatedServer {
         world.contents.take_difference();
         if has_changed {
             self.note_change(world, before, now);
+        } else if world.journal.keeps_trace() {
+            // An observation does not show where the log begins.
+            self.trace_compaction(world, now.last);
         }
         self.look_at_log(world, now.last);
         if world.journal.events().is_multiple_of(DIGEST_EVERY) {
@@ -129,12 +132,17 @@ impl SimulatedServer {
         }
         let led = before.is_some_and(|before| before.role == Role::Leader && before.term == now.term);
         if now.role == Role::Leader && !led {
-            world.statistics.tally.elections += 1;
+            world.count_election(self.id);
             world.observed[self.id].led.insert(now.term);
         }
+        if !world.journal.keeps_trace() {
+            return;
+        }
         self.trace_state(world, before, now);
-        if world.journal.keeps_trace() && before.is_none_or(|before| before.last != now.last) {
+        if before.is_none_or(|before| before.last != now.last) {
             self.trace_log(world, now.last, before.is_none());
+        } else {
+            self.trace_compaction(world, now.last);
         }
         // A commit brings the new members, so the trace shows it first.
         if let Some(members) = new_members {
@@ -277,7 +285,7 @@ impl SimulatedServer {
         let counted = changes.filter(|((_, left), (from, entered))| {
             counted_to < *from && (entered.is_joint() || !left.is_joint())
         });
-        world.statistics.tally.changes += counted.count() as u64;
+        let new_changes = counted.count();
         if let Some(log) = log.filter(|_| counted_to < applied) {
             let new = log.changes.range((Bound::Excluded(counted_to), Bound::Included(applied)));
             let steps = new.flat_map(|(_, change)| &change.changes);
@@ -285,7 +293,11 @@ impl SimulatedServer {
             updates.for_each(|_| world.statistics.count(branches::MEMBER_UPDATED));
         }
         let now = observed.configurations.at(applied);
-        (*now != before).then(|| Arc::clone(now))
+        let new_members = (*now != before).then(|| Arc::clone(now));
+        for _ in 0..new_changes {
+            world.count_membership_change(self.id);
+        }
+        new_members
     }
 }
 
