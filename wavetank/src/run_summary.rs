@@ -10,6 +10,7 @@ use wavetank_sim::{
         action::Action,
         event::{Event, What},
     },
+    environment::network::Endpoint,
     random::{run::Report, swarm::RunOptions},
 };
 
@@ -32,7 +33,7 @@ pub(crate) fn cluster(cluster: &ClusterOptions, trace: &[Event]) -> String {
     if 0 < *spares {
         servers += &format!(" and {spares} to be added");
     }
-    let mut parts = vec![servers, counted(clients.len() as u64, "client")];
+    let mut parts = vec![servers, describe_clients(clients.len() as u64, trace)];
     if trace.iter().any(is_pre_vote) {
         parts.push("PreVote on".to_owned());
     }
@@ -45,6 +46,20 @@ pub(crate) fn cluster(cluster: &ClusterOptions, trace: &[Event]) -> String {
     parts.join(", ")
 }
 
+/// The recovery phase and some steps add clients to the initial ones. Clients are numbered from 1.
+fn describe_clients(initial: u64, trace: &[Event]) -> String {
+    let senders = trace.iter().filter_map(|event| match event.what.message()?.from {
+        Endpoint::Client(client) => Some(client.0),
+        Endpoint::Server(_) => None,
+    });
+    let all = senders.fold(initial, u64::max);
+    let clients = counted(all, "client");
+    match all - initial {
+        0 => clients,
+        added => format!("{clients} ({added} added during the run)"),
+    }
+}
+
 fn is_pre_vote(event: &Event) -> bool {
     let (What::Message(message) | What::Lost { message, .. }) = &event.what else { return false };
     message.known_kind() == MessageKind::RequestPreVote
@@ -55,12 +70,17 @@ fn steps_down_in_its_term(event: &Event) -> bool {
     before.role == Role::Leader && now.role != Role::Leader && before.term == now.term
 }
 
-fn faults(Report { faults, trace, .. }: &Report) -> String {
-    let struck = faults.iter().filter(|(_, counters)| 0 < counters.fired);
+/// How often the fault injector has injected each fault, unless it has counted none.
+pub(crate) fn injected_faults(report: &Report) -> Option<String> {
+    let struck = report.faults.iter().filter(|(_, counters)| 0 < counters.fired);
     let struck = struck.map(|(name, counters)| format!("{} {}", name.replace('_', " "), counters.fired));
     let struck = struck.collect::<Vec<_>>();
-    if !struck.is_empty() {
-        return format!("injected faults: {}", struck.join(", "));
+    (!struck.is_empty()).then(|| format!("injected faults: {}", struck.join(", ")))
+}
+
+fn faults(report @ Report { trace, .. }: &Report) -> String {
+    if let Some(injected) = injected_faults(report) {
+        return injected;
     }
     // The actions of a scenario, of a saved run and of a short term that has not ended are not counted.
     let lost = trace.iter().filter(|event| matches!(event.what, What::Lost { .. })).count() as u64;
