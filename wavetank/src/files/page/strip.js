@@ -24,10 +24,24 @@ function axisLabels({ length, label }, width) {
   const least = Math.max(1, length * LABEL_PIXELS / width);
   const step = [1, 2, 5, 10].map(factor => factor * 10 ** Math.floor(Math.log10(least))).find(round => least <= round);
   const labels = [];
-  for (let value = 0; value <= length - 0.7 * least; value += step) {
+  for (let value = 0; value < length; value += step) {
     labels.push(make("span", { style: `left: ${100 * value / length}%` }, label(value)));
   }
   return labels;
+}
+
+/** Removes the labels that would be clipped or would overlap. Their widths depend on the font. */
+function dropCrowdedLabels(axis) {
+  const { left: start, right: end } = axis.getBoundingClientRect();
+  let freeFrom = start;
+  for (const label of Array.from(axis.children)) {
+    const { left, right } = label.getBoundingClientRect();
+    if (left < freeFrom || end < right) {
+      label.remove();
+    } else {
+      freeFrom = right;
+    }
+  }
 }
 
 function drawTrack({ name, periods, marks }, x, width) {
@@ -73,14 +87,16 @@ function makeStrip(element, history, tracks, choose) {
   function draw() {
     const width = plot.clientWidth;
     if (!width) { return; }
+    const labels = make("div", { class: "axis" }, ...axisLabels(axis, width));
     plot.replaceChildren(
       ...tracks.map(track => drawTrack(track, moment => Math.round(share(moment) * width), width)),
-      make("div", { class: "axis" }, ...axisLabels(axis, width)),
+      labels,
       history.recovery ? make("div", { class: "recovering", style: `left: ${100 * share(history.recovery)}%` }) : "",
       stall ? drawStall(stall) : "",
       violation ? make("div", { class: "broken", style: `left: ${100 * share(violation)}%` }) : "",
       cursor,
     );
+    dropCrowdedLabels(labels);
   }
 
   /** The moment under the pointer, and what the track shows there. */
