@@ -456,8 +456,10 @@ impl<'a> Drawing<'a> {
     pub(crate) fn of_run(options: &RunOptions, report: &'a Report, command: String) -> Self {
         let name = "full run".to_owned();
         let mut verdict = report.verdict.clone();
-        if let Verdict::Fail(violation) = &mut verdict {
-            let [_, faults] = describe(options, report);
+        // The header counts the faults that are events. Only the injector knows of others, such as delays.
+        if let Verdict::Fail(violation) = &mut verdict
+            && let Some(faults) = crate::run_summary::injected_faults(report)
+        {
             violation.message = format!("{}\n{faults}", violation.message.trim_end());
         }
         let members = options.cluster.founding_members();

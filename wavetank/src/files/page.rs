@@ -11,12 +11,17 @@
 //! 5. `violation.js` finds the servers, entries and interval that the violation is about.
 //! 6. `lanes.js` draws the visible part of the trace.
 //! 7. `servers.js` shows the state of the servers at the selected event.
-//! 8. `grid.js` draws their logs, aligned by index.
-//! 9. `overview.js` finds the leaders, faults and clients' results of the whole run.
-//! 10. `strip.js` draws those along a time axis.
-//! 11. `table.js` lists multiple runs.
-//! 12. `report.js` shows the findings of an exploration or an exam.
-//! 13. `page.js` implements the controls.
+//! 8. `columns.js` chooses the indexes for which the grid has room.
+//! 9. `grid.js` draws the servers' logs, aligned by index.
+//! 10. `topics.js` names the kinds of events that a reader looks for, and counts them.
+//! 11. `overview.js` finds the leaders, faults and clients' results of the whole run.
+//! 12. `strip.js` draws those along a time axis.
+//! 13. `story.js` shows the events that lead up to the violation.
+//! 14. `search.js` finds events by their text or topic.
+//! 15. `clipboard.js` copies commands and scenarios.
+//! 16. `table.js` lists multiple runs.
+//! 17. `report.js` shows the findings of an exploration or an exam.
+//! 18. `page.js` implements the controls.
 
 use std::collections::BTreeMap;
 
@@ -142,8 +147,9 @@ impl<'a> From<&'a Side<'a>> for DrawnRun<'a, Value> {
             message: Some(&side.knows),
             ..Facts::default()
         };
-        // Traces of earlier versions have such a line before each step.
-        Self { facts, trace: side.trace.iter().filter(|line| line["kind"] != "begun").collect() }
+        // A stored trace ends with a summary, which has no kind. Earlier versions wrote `begun` before each step.
+        let is_event = |line: &&Value| line["kind"].as_str().is_some_and(|kind| kind != "begun");
+        Self { facts, trace: side.trace.iter().filter(is_event).collect() }
     }
 }
 
@@ -238,7 +244,11 @@ pub(crate) fn with_report(title: &str, report: &impl Serialize, rows: &[Row<'_>]
     let runs = rows.iter().map(|Row { chapter, result, reason, drawing }| {
         let mut run = DrawnRun::from(drawing);
         let reason = reason.or(run.facts.message).and_then(|text| text.lines().next()).unwrap_or_default();
-        run.facts.row = Some(serde_json::json!({ "chapter": chapter, "result": result, "reason": reason }));
+        run.facts.row = Some(serde_json::json!({
+            "chapter": chapter,
+            "result": result,
+            "reason": reason,
+        }));
         run
     });
     fill(title, report, &runs.collect::<Vec<_>>())
@@ -265,9 +275,14 @@ fn fill(title: &str, report: &impl Serialize, runs: &[impl Serialize]) -> String
         include_str!("page/violation.js"),
         include_str!("page/lanes.js"),
         include_str!("page/servers.js"),
+        include_str!("page/columns.js"),
         include_str!("page/grid.js"),
+        include_str!("page/topics.js"),
         include_str!("page/overview.js"),
         include_str!("page/strip.js"),
+        include_str!("page/story.js"),
+        include_str!("page/search.js"),
+        include_str!("page/clipboard.js"),
         include_str!("page/table.js"),
         include_str!("page/report.js"),
         include_str!("page/page.js"),

@@ -16,9 +16,11 @@ function serviceLine({ server, target, message }) {
 
 /** An annotation needs a text only if it can be alone in its event. */
 function asEvent(annotation) {
-  const { kind, server, client, is_leader: isLeader, applied } = annotation;
+  const { kind, server, client, is_leader: isLeader, applied, base } = annotation;
   const texts = {
     status: `n${server} status: ${isLeader ? "leader, " : ""}applied ${applied}`,
+    compacted: `n${server} has a snapshot to ${base?.term}@${base?.index}`,
+    membership_changed: `n${server} applies a membership change`,
     clients_stopped: "the recovery phase begins: the faults are healed",
     superseded: `c${client} gives up waiting, and sends its next request`,
   };

@@ -2,18 +2,13 @@
 // server, and one column for each index.
 //
 // A row is `{ id, absence, term, role, vote, commit, log, durable }`, for a library and for a service alike. `absence`
-// says why the server does not take part, and `durable` is an index. A column is `{ from, to }`. It is a fold if it has
-// several indexes. The columns are chosen to fit the width, so a long log needs no more elements than a short one.
+// says why the server does not take part, and `durable` is an index. `columns.js` chooses the columns.
 
 /** The width of a server's name and state, in pixels. */
 const HEAD_WIDTH = 184;
-/** The least widths of a column: with a fold or a snapshot, with a command, and with only a term. */
-const FOLD_WIDTH = 68;
-const COMMAND_WIDTH = 62;
-const TERM_WIDTH = 56;
-const DIGIT_WIDTH = 7;
-/** Columns grow up to this width if there is room. */
-const WIDEST_COLUMN = 104;
+/** The size of a command's font, and the borders and padding beside a command, as in the style sheet. */
+const COMMAND_FONT_SIZE = 10;
+const AROUND_COMMAND = 12;
 /** With less room than this for its columns, the grid scrolls sideways. */
 const LEAST_ROOM = 280;
 /** A click on a fold shows this many entries on each side of its middle. */
@@ -34,78 +29,18 @@ function removedEntry({ log, before }, index) {
   return old && log.base.index < index && old.term !== entryAt(log, index)?.term ? old : undefined;
 }
 
-/** Splits the indexes into the longest stretches in which no row changes its look. Each pinned index stands alone. */
-function equalStretches(rows, pinned) {
-  const ends = new Set(pinned.flatMap(index => [index - 1, index]));
-  const addTerms = log => {
-    for (let index = log.base.index + 1; index <= log.last; index += 1) {
-      if (entryAt(log, index).term !== entryAt(log, index + 1)?.term) { ends.add(index); }
-    }
+/** An entry's command. The client and its request number would leave no room for it. */
+function commandOf({ words = "", request }) { return request ? words.replace(`${requestName(request)} `, "") : words; }
+
+/** Returns a function that gives the width of a column in which the commands at an index are whole. */
+function commandWidths(rows, grid) {
+  const ruler = make("canvas").getContext("2d");
+  ruler.font = `${COMMAND_FONT_SIZE}px ${getComputedStyle(grid).fontFamily}`;
+  return index => {
+    const commands = rows.flatMap(({ log }) => entryAt(log, index) ?? []).map(commandOf);
+    const widths = commands.map(command => ruler.measureText(command).width);
+    return Math.ceil(Math.max(0, ...widths)) + AROUND_COMMAND;
   };
-  for (const { log, commit, durable, before } of rows) {
-    ends.add(log.base.index).add(Math.min(commit, log.last)).add(durable);
-    addTerms(log);
-    if (before.log !== log) { addTerms(before.log); }
-  }
-  const sorted = Array.from(ends).filter(index => 0 < index).sort((one, other) => one - other);
-  return sorted.map((to, place) => ({ from: (sorted[place - 1] ?? 0) + 1, to }));
-}
-
-function columnName({ from, to }) { return from === to ? String(from) : `${from}–${to}`; }
-
-/** Chooses columns that fit into `room` pixels, and gives each its width. The pinned indexes are never folded. */
-function chooseColumns(rows, pinned, room, leastWidth) {
-  const bases = rows.map(({ log }) => log.base.index);
-  const width = column => Math.max(
-    column.from < column.to || (column.from === 1 && bases.some(Boolean)) ? FOLD_WIDTH : leastWidth,
-    columnName(column).length * DIGIT_WIDTH + 8,
-  );
-  const total = columns => columns.reduce((sum, column) => sum + width(column), 0);
-  const isPinned = ({ from, to }) => from === to && pinned.includes(from);
-  const isAgreed = ({ to }) => new Set(rows.flatMap(({ log }) => entryAt(log, to)?.term ?? [])).size <= 1
-    && rows.some(({ commit }) => to <= commit);
-  const endsLog = ({ to }) => rows.some(({ log }) => log.last === to);
-  let columns = equalStretches(rows, pinned);
-
-  // If even the stretches are too many, old ones are joined. What tells the logs apart is given up last.
-  const joinRules = [
-    (left, right) => isAgreed(left) && isAgreed(right) && !endsLog(left) && !bases.includes(left.to),
-    (left, right) => isAgreed(left) && isAgreed(right) && !endsLog(left),
-    left => !endsLog(left),
-    () => true,
-  ];
-  let excess = total(columns) - room;
-  for (const mayJoin of joinRules) {
-    columns = columns.reduce((joined, column) => {
-      const last = joined.at(-1);
-      if (0 < excess && last && !isPinned(last) && !isPinned(column) && mayJoin(last, column)) {
-        const both = { from: last.from, to: column.to };
-        excess -= width(last) + width(column) - width(both);
-        joined[joined.length - 1] = both;
-      } else {
-        joined.push(column);
-      }
-      return joined;
-    }, []);
-  }
-
-  // The remaining room goes to the entries nearest to a pinned index or to the end of a log.
-  const anchors = pinned.concat(rows.map(({ log }) => log.last).filter(Boolean));
-  const distance = index => anchors.reduce((least, anchor) => Math.min(least, Math.abs(anchor - index)), Infinity);
-  const hasEntries = index => rows.some(({ log, before }) => entryAt(log, index) || entryAt(before.log, index));
-  const unfolded = ({ from, to }, index) => [{ from, to: index - 1 }, { from: index, to: index }, { from: index + 1, to }]
-    .filter(column => column.from <= column.to);
-  for (;;) {
-    const edges = columns.filter(({ from, to }) => from < to).flatMap(fold => [fold.from, fold.to].map(index => ({ fold, index })));
-    const [next] = edges.filter(({ index }) => hasEntries(index))
-      .sort((one, other) => distance(one.index) - distance(other.index) || other.index - one.index);
-    const wider = next && columns.flatMap(column => column === next.fold ? unfolded(column, next.index) : [column]);
-    if (!wider || room < total(wider)) { break; }
-    columns = wider;
-  }
-  const spare = Math.max(0, Math.floor((room - total(columns)) / columns.length));
-  const widest = leastWidth === TERM_WIDTH ? FOLD_WIDTH : WIDEST_COLUMN;
-  return columns.map(column => ({ ...column, width: Math.max(width(column), Math.min(widest, width(column) + spare)) }));
 }
 
 /** A box with a label, and a smaller line below it. */
@@ -123,7 +58,9 @@ function drawEntries(row, { from, to }, isMarked) {
     if (removed) { return box(["removed", mark], `${removed.term}@${first} has just been removed or lost`, `t${removed.term}`, "removed"); }
     return isMarked ? box(["missing", mark], `n${row.id} has no entry at index ${from}`, "missing", "") : "";
   }
-  const [{ term, words = "", request, isGap }, { term: lastTerm }] = [entryAt(log, first), entryAt(log, last)];
+  const entry = entryAt(log, first);
+  const { term, words = "", isGap } = entry;
+  const lastTerm = entryAt(log, last).term;
   if (isGap && term === lastTerm) { return box(["missing", mark], `n${row.id} has skipped ${columnName({ from: first, to: last })}`, "gap", ""); }
   const isNew = from === to && entryAt(before.log, from)?.term !== term;
   const classes = [
@@ -132,8 +69,7 @@ function drawEntries(row, { from, to }, isMarked) {
   const reach = (index, word) => last <= index ? word : index < first ? `not ${word}` : `${word} up to ${index}`;
   const name = first === last ? `${term}@${first} ${words}`.trim() : `${term}@${first} to ${lastTerm}@${last}`;
   const title = `${name}: ${reach(commit, "committed")}${durable < last ? `, ${reach(durable, "durable")}` : ""}`;
-  // The client and its request number would leave no room for the command.
-  const command = (request ? words.replace(`${requestName(request)} `, "") : words) || (durable < last ? "unsynced" : "");
+  const command = commandOf(entry) || (durable < last ? "unsynced" : "");
   const count = `${from < first ? "snap +" : "×"} ${last - first + 1}`;
   const note = from < to ? count : removed ? `was t${removed.term}` : command;
   return box(classes, title, term === lastTerm ? `t${term}` : `t${term}–${lastTerm}`, note);
@@ -206,11 +142,12 @@ function makeGrid(history) {
     || (run.trace.some(({ kind }) => kind === "state") && !run.trace.some(({ last }) => last?.index));
   const showsMembers = !groups.size && (run.trace.some(({ kind }) => kind === "members")
     || run.members !== Array.from({ length: history.size }, (_, place) => `n${place + 1}`).join(" "));
+  const hasManyServers = MANY_SERVERS < history.size;
   const unmarked = { servers: new Set(), indexes: new Set(), concerns: () => false };
   let current = null;
   let unfolded = [];
   get("logs").hidden = !groups.size && !showsLogs;
-  get("logs").classList.toggle("many", MANY_SERVERS < history.size);
+  get("logs").classList.toggle("many", hasManyServers);
   get("marked-sign").hidden = !violation;
   members.hidden = !showsMembers;
   members.style.minHeight = "";
@@ -233,12 +170,13 @@ function makeGrid(history) {
     const longest = rows.reduce((most, { log }) => Math.max(most, log.last), 0);
     const pinned = Array.from(marks.indexes).concat(unfolded.filter(index => 0 < index && index <= longest));
     const room = Math.max(LEAST_ROOM, grid.clientWidth - HEAD_WIDTH - 4);
-    const columns = chooseColumns(rows, pinned, room, hasCommands ? COMMAND_WIDTH : TERM_WIDTH);
+    const commandWidth = hasCommands && !hasManyServers ? commandWidths(rows, grid) : () => 0;
+    const columns = chooseColumns(rows, pinned, room, hasCommands ? COMMAND_WIDTH : TERM_WIDTH, commandWidth);
     const head = make("tr", {},
       make("td", { class: "corner" }), make("th", { class: "corner", scope: "col" }, "index"),
       ...columns.map(column => drawColumnHead(column, marks)), make("th", { class: "rest" }, columns.length ? "" : "all logs are empty"));
     const width = columns.reduce((sum, column) => sum + column.width, HEAD_WIDTH);
-    grid.replaceChildren(make("table", { style: `min-width: ${width}px` },
+    replaceKeepingFocus(grid, make("table", { style: `min-width: ${width}px` },
       make("thead", {}, head), make("tbody", {}, ...rows.map(row => drawLogRow(row, columns, marks)))));
     get("logs-of").textContent = `${group ? `of group ${group} ` : ""}after event ${current.event}`;
     members.replaceChildren(...describeMembers(current.servers));

@@ -55,6 +55,12 @@ function change(servers, thing, known) {
       const added = addedEntries(thing, known[thing.server - 1]);
       return { ...before, [which]: changedLog(before[which], thing.base, thing.kept, added) };
     }
+    case "compacted": {
+      const before = of(thing.server);
+      // An annotation comes last in its event, so the log may already begin there.
+      if (thing.base.index <= before.log.base.index) { return null; }
+      return { ...before, log: changedLog(before.log, thing.base, before.log.last, []) };
+    }
     // A service reports no state, so only its work shows that it has started.
     case "file": case "logged": case "reached": case "reported": {
       const before = of(thing.server);
@@ -194,6 +200,7 @@ function makeHistory(run, showsSegments) {
     Object.assign(moment, { place, time, before, servers });
     before = servers;
   });
+  assignTopics(moments);
   const recovery = things.find(isRecovery)?.moment;
   const history = { run, recovery, moments, byEvent, messages, waits: makeWaits(moments), headings, clients: most("c"), size };
   return { ...history, groups: makeGroups(history), violation: findViolation(history) };

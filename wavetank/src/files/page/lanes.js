@@ -5,7 +5,7 @@ const ROW_HEIGHT = 24;
 const ROWS_BEYOND = 12;
 /** Quiet stretches of fewer moments are not worth folding. */
 const LEAST_FOLDED = 4;
-/** So many moments before and after one that is looked for are unfolded with it. */
+/** So many moments before and after the selected one are unfolded with it. */
 const OPENED_AROUND = 12;
 /** More arrows than these are drawn faintly, but for those of the present event. */
 const MANY_ARROWS = 60;
@@ -26,6 +26,13 @@ function make(name, attributes, ...children) {
   }
   element.append(...children);
   return element;
+}
+
+/** Replaces the children of an element. If one of them had the focus, the element takes it, so that Tab continues there. */
+function replaceKeepingFocus(element, ...children) {
+  const hadFocus = element.contains(document.activeElement);
+  element.replaceChildren(...children);
+  if (hadFocus) { element.focus({ preventScroll: true }); }
 }
 
 /** What steps mean whose names do not tell it. */
@@ -76,8 +83,8 @@ function isTelling({ lit, headings, things, before, servers }, run) {
     || servers.some((server, place) => server.role !== before[place].role || server.term !== before[place].term);
 }
 
-/** The rows of a history. Stretches without anything telling are one row each, unless they were opened. */
-function makeRows(history, opened) {
+/** The rows for the listed moments of a history. Stretches without anything telling are one row each, unless they were opened. */
+function makeRows(history, isListed, isOpened) {
   const rows = [];
   const add = (moment, kind, text, thing) => {
     rows.push({ kind, moment, text, thing, lit: thing ? thing.lit : moment.lit, servers: thing ? thing.servers : moment.servers });
@@ -114,8 +121,8 @@ function makeRows(history, opened) {
     rows.at(-1).servers = moment.servers;
     moment.lastRow = rows.length - 1;
   };
-  for (const moment of history.moments) {
-    if (isTelling(moment, history.run) || moment === stall?.from || opened.has(moment.place)) {
+  for (const moment of history.moments.filter(isListed)) {
+    if (isTelling(moment, history.run) || moment === stall?.from || isOpened(moment)) {
       finishQuiet();
       addMoment(moment);
     } else {
@@ -124,14 +131,26 @@ function makeRows(history, opened) {
   }
   finishQuiet();
   const last = history.moments[history.moments.length - 1];
-  history.headings.forEach(heading => add(last, heading.kind, heading.text, heading));
+  if (isListed(last)) { history.headings.forEach(heading => add(last, heading.kind, heading.text, heading)); }
+  // A client's wait may begin or end at a moment that is not listed.
+  for (const moment of history.moments.filter(other => !isListed(other))) {
+    moment.row = history.moments[moment.place - 1]?.lastRow ?? 0;
+    moment.lastRow = moment.row;
+  }
   return rows;
 }
 
 /** Lanes in an element. `choose` is told which moment was clicked on. */
 function makeLanes(element, history, choose) {
+  // The places of the moments in the folds that were clicked on.
   const opened = new Set();
-  let rows = makeRows(history, opened);
+  // The last moment that had no row when it was selected. Only one is kept, or the slider would unfold the whole run.
+  let revealed = null;
+  // The server to which the rows are limited, or 0.
+  let onlyServer = 0;
+  const isListed = moment => moment === revealed || concernsServer(moment, onlyServer);
+  const isOpened = ({ place }) => opened.has(place) || (revealed !== null && Math.abs(place - revealed.place) <= OPENED_AROUND);
+  let rows = makeRows(history, isListed, isOpened);
   let current = history.moments[history.moments.length - 1];
   let found = [];
   const stall = history.violation?.stall;
@@ -292,6 +311,7 @@ function makeLanes(element, history, choose) {
   /** The messages that are under way between two rows. */
   function arrows(from, to) {
     const inSight = ({ sentIn: sent, moment: arrived }) => {
+      if (!isListed(sent) || !isListed(arrived)) { return false; }
       const folded = sent.row === arrived.row && rows[sent.row].kind === "fold";
       return !folded && sent.lastRow <= to && from <= arrived.lastRow;
     };
@@ -323,12 +343,11 @@ function makeLanes(element, history, choose) {
     list.replaceChildren(...rows.slice(from, to + 1).map((row, place) => drawRow(row, from + place)));
   }
 
-  /** Opens a fold: all of it, or what is around a moment in it. */
-  function open({ first, moment: last }, around) {
-    const from = around ? Math.max(first.place, around.place - OPENED_AROUND) : first.place;
-    const to = around ? Math.min(last.place, around.place + OPENED_AROUND) : last.place;
-    for (let place = from; place <= to; place += 1) { opened.add(place); }
-    rows = makeRows(history, opened);
+  function arrangeRows() { rows = makeRows(history, isListed, isOpened); }
+
+  function open({ first, moment: last }) {
+    for (let place = first.place; place <= last.place; place += 1) { opened.add(place); }
+    arrangeRows();
   }
 
   let isDue = false;
@@ -355,7 +374,10 @@ function makeLanes(element, history, choose) {
     /** Shows a moment; where it is folded away, the fold is opened if that is wanted. */
     show(moment, opens) {
       current = moment;
-      if (opens && rows[moment.row].kind === "fold") { open(rows[moment.row], moment); }
+      if (!isListed(moment) || (opens && rows[moment.row].kind === "fold")) {
+        revealed = moment;
+        arrangeRows();
+      }
       const [top, bottom] = [moment.row - 2, moment.lastRow + 3].map(row => row * ROW_HEIGHT);
       const height = element.clientHeight - heads.offsetHeight;
       if (top < element.scrollTop || element.scrollTop + height < bottom) {
@@ -369,6 +391,12 @@ function makeLanes(element, history, choose) {
       let row = step < 0 ? moment.row - 1 : moment.lastRow + 1;
       while (rows[row] && rows[row].moment === moment) { row += step; }
       return rows[row] ? rows[row].moment : moment;
+    },
+    /** Lists only the moments that concern a server, or all if it is 0. The next `show` draws them. */
+    limitTo(server) {
+      onlyServer = server;
+      revealed = null;
+      arrangeRows();
     },
     /** Marks the moments that were looked for. */
     mark(moments) {

@@ -1,12 +1,7 @@
-// Summarises a whole run as tracks: one for each server, one for the network, and one for each result that clients get.
+// Summarises a whole run as tracks: one for each server, one each for the network and the membership, and one for
+// each result that clients get.
 //
 // A track has periods, which last from one moment to another, and marks, which are single moments.
-
-/** The actions that inject a fault into one server. */
-const SERVER_FAULTS = new Set([
-  "crash", "stop", "lose_power", "terminate", "abandon", "pause", "skew", "busy",
-  "break_disk", "stall", "damage", "keep_fault", "mistake",
-]);
 
 function newTrack(name) { return { name, periods: [], marks: [] }; }
 
@@ -27,20 +22,13 @@ function serverPeriod({ id, status, role, term }) {
 
 function serverTracks({ moments, size }) {
   const tracks = Array.from({ length: size }, (_, place) => newTrack(`n${place + 1}`));
-  let isElecting = false;
   for (const moment of moments) {
-    const step = moment.headings.findLast(({ kind }) => kind === "step");
-    if (step) { isElecting = ["elect", "wake", "campaign"].includes(step.step); }
     moment.servers.forEach((server, place) => {
       if (moment.place === 0 || server !== moment.before[place]) { enterPeriod(tracks[place], moment, serverPeriod(server)); }
     });
-    for (const thing of moment.things) {
-      const { verb, server } = thing.kind === "done" ? actsOn(thing.action) : thing;
-      // These steps move a clock to its next timer, which is no fault.
-      if (verb === "skew" && isElecting) { continue; }
-      if (SERVER_FAULTS.has(verb) || thing.kind === "preempted") {
-        tracks[server - 1].marks.push({ moment, look: "fault", words: thing.text });
-      }
+    for (const thing of moment.things.filter(({ topics }) => topics.some(topic => SERVER_FAULTS.has(topic)))) {
+      const { server } = thing.action ? actsOn(thing.action) : thing;
+      tracks[server - 1].marks.push({ moment, look: "fault", words: thing.text });
     }
   }
   return tracks;
@@ -50,18 +38,13 @@ function networkTrack({ moments }) {
   const track = newTrack("network");
   const cutLinks = new Set();
   const name = ({ from, to }) => `n${from} ⇥ n${to}`;
-  let cutAt = null;
   for (const moment of moments) {
-    for (const { action } of moment.things) {
-      if (action?.cut) {
-        cutLinks.add(name(action.cut));
-        // A partition cuts its links one by one, but is one fault.
-        if (cutAt === moment.time) { track.marks.pop(); }
+    for (const { action, topics } of moment.things) {
+      if (action?.cut) { cutLinks.add(name(action.cut)); }
+      if (action?.mend) { cutLinks.delete(name(action.mend)); }
+      if (action === "mend_all") { cutLinks.clear(); }
+      if (topics.includes(PARTITION)) {
         track.marks.push({ moment, look: "fault", words: `cut: ${Array.from(cutLinks).join(", ")}` });
-        cutAt = moment.time;
-      } else if (action?.mend || action === "mend_all") {
-        if (action.mend) { cutLinks.delete(name(action.mend)); } else { cutLinks.clear(); }
-        cutAt = null;
       }
     }
     enterPeriod(track, moment, cutLinks.size ? { look: "cut", words: "links are cut" } : { look: "up", words: "no link is cut" });
@@ -69,30 +52,37 @@ function networkTrack({ moments }) {
   return track;
 }
 
-function resultTracks({ moments }) {
-  const [succeeded, refused, timedOut] = ["succeeded", "refused", "timed out"].map(newTrack);
-  for (const moment of moments) {
-    for (const thing of moment.things) {
-      if (thing.kind === "answered") {
-        const track = thing.refused ? refused : succeeded;
-        track.marks.push({ moment, look: track.name, words: moment.things.find(({ to }) => to)?.text ?? track.name });
-      } else if (thing.kind === "superseded" || (thing.kind === "gave_up" && !thing.refused)) {
-        timedOut.marks.push({ moment, look: "timed-out", words: thing.text });
-      }
-    }
-  }
-  return [succeeded, refused, timedOut];
+/** A track with a mark for each thing of one topic. `wordsOf` describes such a thing. */
+function topicTrack({ moments }, topic, { name, look, wordsOf }) {
+  const things = moments.flatMap(moment => moment.things).filter(({ topics }) => topics.includes(topic));
+  const marks = things.map(thing => ({ moment: thing.moment, look, words: wordsOf(thing) ?? name }));
+  return { ...newTrack(name), marks };
+}
+
+function membershipTrack(history) {
+  const wordsOf = ({ moment, text }) => moment.things.find(({ kind }) => kind === "members")?.text ?? text;
+  return topicTrack(history, MEMBERSHIP_CHANGE, { name: "members", look: "change", wordsOf });
+}
+
+function resultTracks(history) {
+  const response = ({ moment }) => moment.things.find(({ to }) => to)?.text;
+  return [
+    topicTrack(history, SUCCESS, { name: "succeeded", look: "succeeded", wordsOf: response }),
+    topicTrack(history, REFUSAL, { name: "refused", look: "refused", wordsOf: response }),
+    topicTrack(history, TIMEOUT, { name: "timed out", look: "timed-out", wordsOf: ({ text }) => text }),
+  ];
 }
 
 /** The tracks that have something to show, and the moments of all faults and new leaders, in order. */
 function makeOverview(history) {
   const hasMarks = ({ marks }) => 0 < marks.length;
   const cluster = serverTracks(history).concat([networkTrack(history)].filter(hasMarks));
+  const membership = [membershipTrack(history)].filter(hasMarks);
   // Without annotations only timeouts are known, which would look as if nothing had succeeded.
   const results = history.run.annotations ? resultTracks(history).filter(hasMarks) : [];
   const milestones = cluster.flatMap(({ marks, periods }) => marks.concat(periods.filter(({ look }) => look === "leader")));
   return {
-    tracks: cluster.concat(results),
+    tracks: cluster.concat(membership, results),
     milestones: milestones.map(({ moment }) => moment).sort((one, other) => one.place - other.place),
   };
 }

@@ -8,7 +8,9 @@ const report = JSON.parse(get("findings").textContent);
 const runs = side ? [given[side - 1]] : given.concat(report?.findings.failures.flatMap(({ trace }) => trace ?? []) ?? []);
 const hasTable = Boolean(runs[0]?.row);
 const hasListing = hasTable || Boolean(report);
-let drawn, grid, lanes, strip, milestones, moment, hits;
+let drawn, grid, lanes, strip, story, milestones, moment, findMoments, hits;
+/** Where the reader left the report or the table: how far it was scrolled, and what had the focus. */
+let leftListingAt = null;
 
 /** A length of time from the beginning of a run. */
 function clock(nanoseconds) { return `${(nanoseconds / 1e9).toFixed(3)} s`; }
@@ -26,17 +28,35 @@ function cause({ place, things, sent }) {
 
 function link(to, text) {
   const element = make("a", { href: address(to) }, text);
-  // Several moments may have the same event, and the address names the first.
+  // The address dates from when the link was made, and the reader may have chosen a server since.
   element.onclick = event => {
     event.preventDefault();
-    go(to, true);
+    go(to);
   };
   return element;
 }
 
-function address({ event }) {
-  const run = runs.indexOf(drawn.run);
-  return `#event=${event}${run === runs.length - 1 ? "" : `&run=${run + 1}`}`;
+/** The server to which the list is limited, or 0. */
+function chosenServer() { return Number(get("only").value); }
+
+/** The moments that share the number of an event. Steps that only drop a message have no number of their own. */
+function momentsOf(event) {
+  const first = drawn.byEvent.get(event)?.place;
+  let end = first;
+  while (drawn.moments[end]?.event === event) { end += 1; }
+  return first === undefined ? [] : drawn.moments.slice(first, end);
+}
+
+/** Names a moment, and all settings that decide which rows there are. Defaults are left out. */
+function address(of) {
+  const parameters = new URLSearchParams({ event: of.event });
+  const row = momentsOf(of.event).indexOf(of) + 1;
+  const run = runs.indexOf(drawn.run) + 1;
+  if (1 < row) { parameters.set("row", row); }
+  if (run < runs.length) { parameters.set("run", run); }
+  if (chosenServer()) { parameters.set("server", chosenServer()); }
+  if (get("segments").checked) { parameters.set("segments", "shown"); }
+  return `#${parameters}`;
 }
 
 function describe(of) {
@@ -51,12 +71,16 @@ function describe(of) {
   if (after.length) {
     links.append("leads to ", ...after.slice(0, 8).flatMap(event => [link(drawn.byEvent.get(event), String(event)), " "]));
   }
-  get("detail").replaceChildren(make("h2", {}, `Event ${of.event} `, make("small", {}, of.time ? clock(of.time) : "")), make("ul", {}, ...texts), links);
+  const notes = [of.time && clock(of.time), ...new Set(topicsAt(of).map(({ noun }) => noun))].filter(Boolean);
+  const heading = make("h2", {}, `Event ${of.event} `, make("small", {}, notes.join(", ")));
+  replaceKeepingFocus(get("detail"), heading, make("ul", {}, ...texts), links);
 }
 
-/** Goes to a moment. `opens`: even if it is folded away. */
-function go(to, opens) {
+/** Goes to a moment, and unfolds it. Only the arrow keys select a fold as a whole, so that they get past it quickly. */
+function go(to, opens = true) {
   moment = to;
+  forgetCopy();
+  get("copied").hidden = true;
   get("slider").value = to.place;
   get("slider").setAttribute("aria-valuetext", `event ${to.event}, ${clock(to.time)}`);
   // The height of the grid decides how much room the lanes have.
@@ -65,9 +89,7 @@ function go(to, opens) {
   strip.show(to);
   describe(to);
   showServers(get("servers"), to);
-  for (const line of get("story").querySelectorAll("li")) {
-    line.classList.toggle("current", line.dataset.place === String(to.place));
-  }
+  story.show(to);
   window.history.replaceState(null, "", address(to));
 }
 
@@ -83,9 +105,11 @@ function showRun(run) {
   const segments = run.is_service && run.trace.some(thing => !isSegment(thing) && !isHeading(thing)) ? run.trace.filter(isSegment).length : 0;
   get("segments").parentElement.hidden = !segments;
   get("segment-count").textContent = counted(segments, "TCP segment");
-  get("search").placeholder = run.is_service ? "Search: error, c1 #2" : "Search: 2@5, t4, c1 #2";
+  get("search").placeholder = run.is_service ? "Search: crash, error, c1 #2" : "Search: election, 2@5, c1 #2";
   drawn = makeHistory(run, !segments || get("segments").checked);
   get("run").value = runs.indexOf(run);
+  const servers = Array.from({ length: drawn.size }, (_, place) => make("option", { value: place + 1 }, `only n${place + 1}`));
+  get("only").replaceChildren(make("option", { value: 0 }, "all servers"), ...servers);
   const verdict = { pass: "passed", fail: run.check, inconclusive: "inconclusive", differs: "differs" }[run.verdict];
   get("verdict").className = run.verdict;
   get("verdict").textContent = verdict;
@@ -94,15 +118,13 @@ function showRun(run) {
   get("message").textContent = first;
   get("more").textContent = rest.join("\n");
   get("promise").textContent = run.promise ? `Invariant: ${run.promise}` : "";
-  const lines = run.story.map(({ text, is_step: isStep, place }) => {
-    const { moment: to, step } = place === null ? {} : run.trace[place];
-    const attributes = { class: isStep ? "step" : "", "data-place": to ? to.place : null };
-    return make("li", attributes, ...to ? [link(to, text.trim())] : explained(text.trim(), step));
-  });
-  get("story").replaceChildren(...lines);
+  const lines = storyLines(drawn);
+  story = makeStory(get("story"), lines);
   get("how").hidden = !lines.length;
-  get("story").scrollTop = get("story").scrollHeight;
   get("settings").textContent = run.settings ? `Settings: ${run.settings}` : "";
+  // Without annotations the counts would lack the elections.
+  const seen = run.annotations && countTopics(drawn.moments);
+  get("seen").textContent = seen ? `Seen: ${seen}` : "";
   const { recovery } = drawn;
   get("recovery").replaceChildren(recovery ? link(recovery, `recovery begins at event ${recovery.event}, ${clock(recovery.time)}`)
     : run.annotations ? "ends before any recovery phase" : "");
@@ -113,9 +135,16 @@ function showRun(run) {
   grid = makeGrid(drawn);
   const overview = makeOverview(drawn);
   milestones = overview.milestones;
-  strip = makeStrip(get("strip"), drawn, overview.tracks, chosen => go(chosen, true));
-  lanes = makeLanes(get("lanes"), drawn, chosen => go(chosen, true));
-  hits = [];
+  strip = makeStrip(get("strip"), drawn, overview.tracks, chosen => go(chosen));
+  lanes = makeLanes(get("lanes"), drawn, chosen => go(chosen));
+  findMoments = makeSearch(drawn, lines);
+  look();
+}
+
+/** Limits the list and the search to a server, or to none if the run has no such server. */
+function limitTo(server) {
+  get("only").value = Number.isInteger(server) && 0 < server && server <= drawn.size ? server : 0;
+  lanes.limitTo(chosenServer());
   look();
 }
 
@@ -131,23 +160,12 @@ function scenarioUpTo({ place }) {
   return script.concat(then).slice(0, Math.max(1, steps)).join("") + claim + end;
 }
 
-/** Whether a text has all these words in it. A number is meant whole: t4 is not t40. */
-function finder(query) {
-  const words = query.toLowerCase().split(/\s+/).filter(Boolean).map(word => {
-    const plain = word.replace(/[.*+?^${}()|[\]\\]/g, "\\$&");
-    return new RegExp(/\d$/.test(word) ? `(?<![a-z0-9])${plain}(?!\\d)` : plain);
-  });
-  return text => words.every(word => word.test(text));
-}
-
 /** Looks for what stands in the field. */
 function look() {
   const query = get("search").value;
-  const finds = finder(query);
-  const texts = ({ headings, things }) => headings.concat(things).some(({ text }) => finds(text.toLowerCase()));
-  hits = query.trim() ? drawn.moments.filter(texts) : [];
+  hits = findMoments(query, chosenServer());
   lanes.mark(hits);
-  get("hits").textContent = query.trim() ? `${hits.length} events` : "";
+  get("hits").textContent = query.trim() ? counted(hits.length, "event") : "";
 }
 
 /** Goes to the next hit, or to the one before. */
@@ -156,29 +174,38 @@ function nextHit(step) {
     ? hits.filter(({ place }) => place < moment.place).pop() || hits[hits.length - 1]
     : hits.find(({ place }) => moment.place < place) || hits[0];
   if (next) {
-    go(next, true);
+    go(next);
     get("hits").textContent = `${hits.indexOf(next) + 1} of ${hits.length}`;
   }
 }
 
-async function copy() {
+function copy() {
   const text = drawn.run.scenario ? scenarioUpTo(moment) : drawn.run.command;
   get("copied").value = text;
-  try {
-    await navigator.clipboard.writeText(text);
-    get("copied").hidden = true;
-    get("said").textContent = "Copied.";
-  } catch {
-    // A page from a file may not be allowed to.
+  copyText(text, get("said"), () => {
     get("copied").hidden = false;
     get("copied").select();
-    get("said").textContent = "Press Ctrl+C to copy.";
+  });
+}
+
+/** Switches between the listing and a trace. Both share one window, so the listing would lose its position. */
+function showListing(isShown) {
+  const wasShown = document.body.classList.contains("listing");
+  if (wasShown && !isShown) { leftListingAt = { top: scrollY, focused: document.activeElement }; }
+  document.body.classList.toggle("listing", isShown);
+  if (wasShown && !isShown) { scrollTo(0, 0); }
+  if (!wasShown && isShown && leftListingAt) {
+    leftListingAt.focused.focus({ preventScroll: true });
+    scrollTo(0, leftListingAt.top);
   }
 }
 
 /** To what the address names, or to the table, or to what is wrong. */
 function follow() {
-  if (document.body.classList.toggle("listing", hasListing && !(runs.length && /^#(run|event)=/.test(location.hash)))) {
+  const namesRun = 0 < runs.length && /^#(run|event)=/.test(location.hash);
+  const isListing = hasListing && !namesRun;
+  showListing(isListing);
+  if (isListing) {
     drawn = null;
     return;
   }
@@ -186,22 +213,25 @@ function follow() {
   const event = wanted.get("event");
   // The events of a run are numbered as in its trace; the whole run stands last.
   const run = runs[wanted.has("run") ? Number(wanted.get("run")) - 1 : event === null ? 0 : runs.length - 1] || runs[0];
-  if (!drawn || drawn.run !== run) { showRun(run); }
-  const named = drawn.moments.find(other => Number(event) <= other.event);
-  go(event === null ? end() : named || end(), true);
+  const keepsRows = drawn?.run === run && get("segments").checked === wanted.has("segments");
+  get("segments").checked = wanted.has("segments");
+  if (!keepsRows) { showRun(run); }
+  limitTo(Number(wanted.get("server")));
+  const named = momentsOf(Number(event))[wanted.get("row") - 1] ?? drawn.moments.find(other => Number(event) <= other.event);
+  go(event === null ? end() : named ?? end());
 }
 
 const keys = {
-  ArrowRight: () => go(lanes.beside(moment, 1)),
-  ArrowDown: () => go(lanes.beside(moment, 1)),
-  ArrowLeft: () => go(lanes.beside(moment, -1)),
-  ArrowUp: () => go(lanes.beside(moment, -1)),
+  ArrowRight: () => go(lanes.beside(moment, 1), false),
+  ArrowDown: () => go(lanes.beside(moment, 1), false),
+  ArrowLeft: () => go(lanes.beside(moment, -1), false),
+  ArrowUp: () => go(lanes.beside(moment, -1), false),
   Home: () => go(drawn.moments[0]),
   End: () => go(end()),
-  Enter: () => go(moment, true),
-  c: () => { const before = cause(moment); if (before) { go(before.to, true); } },
-  n: () => go(milestones.find(({ place }) => moment.place < place) || moment, true),
-  p: () => go(milestones.findLast(({ place }) => place < moment.place) || moment, true),
+  Enter: () => go(moment),
+  c: () => { const before = cause(moment); if (before) { go(before.to); } },
+  n: () => go(milestones.find(({ place }) => moment.place < place) || moment),
+  p: () => go(milestones.findLast(({ place }) => place < moment.place) || moment),
   "/": () => get("search").focus(),
 };
 
@@ -210,19 +240,27 @@ document.addEventListener("keydown", event => {
   const isTaken = event.target.matches("input[type=search], select, textarea")
     || (event.key === "Enter" && event.target.matches("button, a, summary"));
   if (!drawn || event.ctrlKey || event.altKey || event.metaKey || isTaken) { return; }
-  if (keys[event.key]) {
+  // The legend shows letters as they are printed on the keys.
+  const act = keys[event.key] ?? keys[event.key.toLowerCase()];
+  if (act) {
     event.preventDefault();
-    keys[event.key]();
+    act();
   }
 });
 get("slider").oninput = () => go(drawn.moments[get("slider").value]);
 get("back").onclick = keys.ArrowLeft;
 get("on").onclick = keys.ArrowRight;
-get("wrong").onclick = () => go(end(), true);
+get("wrong").onclick = () => go(end());
 get("copy").onclick = copy;
 get("segments").onchange = () => {
+  const server = chosenServer();
   showRun(drawn.run);
-  go(drawn.moments.findLast(({ event }) => event <= moment.event) || drawn.moments[0], true);
+  limitTo(server);
+  go(drawn.moments.findLast(({ event }) => event <= moment.event) || drawn.moments[0]);
+};
+get("only").onchange = () => {
+  limitTo(chosenServer());
+  go(moment);
 };
 get("search").oninput = look;
 get("search").onkeydown = event => {
@@ -235,7 +273,7 @@ get("all").hidden = !hasListing;
 if (report) { get("report").append(...makeReport(report, runs)); }
 if (hasTable) { get("table").append(...makeTable(given)); }
 get("run").parentElement.hidden = runs.length === 1;
-get("run").onchange = () => { showRun(runs[get("run").value]); go(end(), true); };
+get("run").onchange = () => { showRun(runs[get("run").value]); go(end()); };
 if (side || report || runs[0].opens_at === null) {
   if (side) { document.querySelector("h1").textContent = runs[0].name; }
   window.onhashchange = follow;
@@ -243,6 +281,8 @@ if (side || report || runs[0].opens_at === null) {
   // The strip's width also changes when it is expanded, and when a scroll bar appears.
   new ResizeObserver(() => drawn && strip.draw()).observe(get("strip"));
   new ResizeObserver(() => drawn && grid.draw()).observe(get("logs-title"));
+  // The story's height depends on the window, on the grid above it, and on whether it is collapsed.
+  new ResizeObserver(() => drawn && story.show(moment)).observe(get("story"));
   follow();
 } else {
   const frames = runs.map(({ name }, place) => make("iframe", { src: `?side=${place + 1}`, title: name }));
