@@ -3,7 +3,10 @@
 mod browser;
 mod findings;
 mod grid;
+mod header;
+mod navigation;
 mod runs;
+mod search;
 mod strip;
 mod table;
 

@@ -43,6 +43,9 @@ pub(crate) const SIGHTS: [Sight; 4] = [
     Sight { width: 400, height: 800, dark: true },
 ];
 
+/// The smallest window in which the first screen must explain a failure.
+pub(crate) const LAPTOP: Sight = Sight { width: 1280, height: 720, dark: false };
+
 /// The page as a browser has it after its scripts have run. No name can be looked up, so that nothing is loaded.
 fn rendered(browser: &str, page: &str, dark: bool) -> String {
     // Tests run at the same time, and no two browsers share a profile.
@@ -89,4 +92,19 @@ pub(crate) fn probe(
     let found = dom.split_once("<pre>FOUND\n").and_then(|(_, rest)| rest.split_once("\nEND"));
     let found = found.unwrap_or_else(|| panic!("the page told nothing: {dom}")).0;
     found.replace("&lt;", "<").replace("&gt;", ">").replace("&amp;", "&").lines().map(str::to_owned).collect()
+}
+
+/// Returns the lines that a script adds to `found`. The script may use `await`, and the helpers of the files below.
+pub(crate) fn finds(name: &str, page: &str, script: &str, sight: Sight) -> Vec<String> {
+    finds_at(name, page, "", script, sight)
+}
+
+/// The same, at an address within the page.
+pub(crate) fn finds_at(name: &str, page: &str, fragment: &str, script: &str, sight: Sight) -> Vec<String> {
+    let helpers = concat!(include_str!("contrast.js"), include_str!("strip.js"), include_str!("grid.js"));
+    let script = format!(
+        "{helpers} const found = [];
+         (async () => {{ {script} }})().catch(error => found.push(error)).then(() => tell(found));"
+    );
+    probe(browser(), name, page, fragment, &script, sight)
 }

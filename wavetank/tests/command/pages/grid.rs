@@ -26,27 +26,16 @@ use wavetank_sim::{
 };
 
 use super::{
-    browser::{SIGHTS, Sight, browser, probe},
+    browser::{LAPTOP, SIGHTS, Sight, finds},
     runs::{drawn, drawn_with},
 };
 
-const FIGURE_8: &str =
+pub(super) const FIGURE_8: &str =
     include_str!("../../../../scenarios/figure_8_entries_of_old_terms_are_not_committed_by_counting.ron");
 const SNAPSHOT: &str =
     include_str!("../../../../scenarios/a_lagging_follower_is_caught_up_by_a_snapshot.ron");
-const PROMOTION: &str = include_str!("../../../../scenarios/a_learner_catches_up_and_is_promoted.ron");
-
-/// The smallest window in which the first screen must explain a failure.
-const LAPTOP: Sight = Sight { width: 1280, height: 720, dark: false };
-
-/// Returns the lines that a script adds to `found`.
-fn finds(name: &str, page: &str, script: &str, sight: Sight) -> Vec<String> {
-    let helpers = concat!(include_str!("contrast.js"), include_str!("strip.js"), include_str!("grid.js"));
-    let script = format!(
-        "{helpers} const found = []; try {{ {script} }} catch (error) {{ found.push(error); }} tell(found);"
-    );
-    probe(browser(), name, page, "", &script, sight)
-}
+pub(super) const PROMOTION: &str =
+    include_str!("../../../../scenarios/a_learner_catches_up_and_is_promoted.ron");
 
 fn raft_core() -> Arc<dyn Implementation> {
     wavetank_built_in::reference()
@@ -172,6 +161,61 @@ fn a_snapshot_spans_the_indexes_that_it_replaces() {
         "flaws: none",
     ];
     assert_eq!(finds("snapshot", &drawn(SNAPSHOT, raft_core()), FIND_SNAPSHOT, LAPTOP), expected);
+}
+
+const FIND_COMPACTIONS: &str = r#"
+slideUntil(() => happened().includes("log compacted"));
+found.push(log(1));
+slideUntil(() => happened().includes("told to compact"));
+found.push(log(1));
+press("ArrowLeft");
+found.push(log(1));
+"#;
+
+#[test]
+#[ignore = "needs chromium"]
+fn a_compaction_shows_in_its_own_event() {
+    let expected = [
+        "n1: [2] snapshot to 1@2, [3] t1 put x=2 committed",
+        "n1: [3] snapshot to 1@3",
+        "n1: [2] snapshot to 1@2, [3] t1 put x=2 committed",
+    ];
+    assert_eq!(finds("compaction", &drawn(SNAPSHOT, raft_core()), FIND_COMPACTIONS, LAPTOP), expected);
+}
+
+/// Writes more long commands than the grid has room for.
+fn long_commands() -> String {
+    let put = |key| format!(r#"put(key: "key-{key}", value: "a rather long value"), settle, "#);
+    let puts = String::from_iter((0..12).map(put));
+    format!(r#"Scenario(story: "s", script: [campaign(n1), settle, {puts} expect(leader(n1))])"#)
+}
+
+const READ_COMMANDS: &str = r##"
+const cutOff = all(".box small").filter(note => note.clientWidth < note.scrollWidth);
+found.push(log(1).split(", ").at(-1), `cut off: ${cutOff.length}`, `fits: ${one("#grid").scrollWidth <= one("#grid").clientWidth}`);
+"##;
+
+#[test]
+#[ignore = "needs chromium"]
+fn a_column_is_as_wide_as_its_command() {
+    let expected = ["[13] t1 put key-11=a rather long value committed", "cut off: 0", "fits: true"];
+    let page = drawn(&long_commands(), raft_core());
+    assert_eq!(finds("long-commands", &page, READ_COMMANDS, LAPTOP), expected);
+}
+
+const UNFOLD: &str = r##"
+for (const control of ["#grid button", "#detail a"]) {
+  one(control).focus();
+  one(control).click();
+  found.push(document.activeElement.id);
+}
+"##;
+
+#[test]
+#[ignore = "needs chromium"]
+fn a_control_that_is_redrawn_leaves_the_focus_in_its_panel() {
+    let page = drawn(&long_commands(), raft_core());
+    assert_eq!(finds("focus", &page, UNFOLD, SIGHTS[2]), ["grid", "detail"]);
 }
 
 const FIND_CHANGE: &str = r##"

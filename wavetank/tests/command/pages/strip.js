@@ -1,4 +1,4 @@
-// What the tests of the strip and of services do on a page.
+// What the tests do on a page.
 const one = selector => document.querySelector(selector);
 const all = selector => Array.from(document.querySelectorAll(selector));
 const text = selector => all(selector).map(({ innerText }) => innerText.replace(/\s+/g, " ").trim()).join("; ");
@@ -19,5 +19,22 @@ const search = words => {
   one("#search").dispatchEvent(new Event("input"));
   press("Enter", one("#search"));
 };
+/** Sets the value of a control, as a reader does. */
+const enter = (selector, value) => {
+  one(selector).value = value;
+  ["input", "change"].forEach(type => one(selector).dispatchEvent(new Event(type)));
+};
+/** Clicks on a link within the page, and waits until the page has followed it. */
+const followLink = link => new Promise(done => {
+  addEventListener("hashchange", done, { once: true });
+  link.click();
+});
+/** Replaces the clipboard, which a page in a frame may not use, by the list that is returned. */
+const fakeClipboard = () => {
+  const copies = [];
+  Object.defineProperty(navigator, "clipboard", { value: { writeText: async copy => { copies.push(copy); } } });
+  return copies;
+};
+const nextTask = () => new Promise(done => setTimeout(done));
 const happened = () => text("#detail li:not(.step, .sends)");
 const flaws = () => faint() + (innerWidth < document.documentElement.scrollWidth ? "too wide" : "") || "none";

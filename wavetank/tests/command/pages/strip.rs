@@ -11,18 +11,15 @@ use wavetank_process::{
 use wavetank_sim::cluster::event::{Event, What};
 
 use super::{
-    browser::{SIGHTS, browser, probe},
+    browser::{LAPTOP, SIGHTS, finds},
+    grid::{FIGURE_8, PROMOTION},
     runs::{drawn, drawn_with},
 };
 
 /// Checks the lines that a script adds to `found`, in a wide and light window and in a narrow and dark one.
 fn assert_finds(name: &str, page: &str, script: &str, expected: &[&str]) {
-    let helpers = concat!(include_str!("contrast.js"), include_str!("strip.js"));
-    let script = format!(
-        "{helpers} const found = []; try {{ {script} }} catch (error) {{ found.push(error); }} tell(found);"
-    );
     for sight in [SIGHTS[0], SIGHTS[3]] {
-        assert_eq!(probe(browser(), name, page, "", &script, sight), expected, "{sight:?}");
+        assert_eq!(finds(name, page, script, sight), expected, "{sight:?}");
     }
 }
 
@@ -94,6 +91,38 @@ fn the_strip_of_a_library_leads_to_leaders_faults_and_results() {
 #[ignore = "needs chromium"]
 fn the_strip_of_a_service_leads_to_leaders_faults_and_results() {
     assert_strip_works("service-strip", black_box::with(&[]));
+}
+
+const FIND_CHANGE: &str = r##"
+click("[data-track=members] .change", 0);
+found.push(text("#detail h2 small").includes("membership change"), text("#members").includes("learner n4"));
+"##;
+
+#[test]
+#[ignore = "needs chromium"]
+fn the_strip_leads_to_a_membership_change() {
+    let page = drawn(PROMOTION, wavetank_built_in::reference());
+    assert_finds("strip-members", &page, FIND_CHANGE, &["true", "true"]);
+}
+
+/// Whether the last label fits depends on the width.
+const FIND_CLIPPED_LABELS: &str = r##"
+const clipped = [];
+for (let width = 150; width < 420; width += 3) {
+  one("#strip").style.width = `${width}px`;
+  strip.draw();
+  const end = one("#strip").getBoundingClientRect().right;
+  const labels = all(".axis span");
+  if (!labels.length || labels.some(label => end < label.getBoundingClientRect().right)) { clipped.push(width); }
+}
+found.push(`clipped at: [${clipped}]`);
+"##;
+
+#[test]
+#[ignore = "needs chromium"]
+fn no_label_of_the_strip_is_clipped() {
+    let page = drawn(FIGURE_8, wavetank_built_in::reference());
+    assert_eq!(finds("strip-labels", &page, FIND_CLIPPED_LABELS, LAPTOP), ["clipped at: []"]);
 }
 
 const READ_SERVICE: &str = r##"
