@@ -34,6 +34,9 @@ pub(super) const MAX_FAILURES: usize = 50;
 /// The size of all traces of failures together. A shrunk one has about 30 KB.
 const MAX_TRACE_BYTES: usize = 4 << 20;
 
+/// Further seeds of one failure are only counted.
+const MAX_SEEDS: usize = 50;
+
 /// A longer script is only shown in the report of its failure.
 const MAX_STEPS: usize = 15;
 
@@ -80,6 +83,9 @@ pub(super) struct Failure {
     pub(super) invariant: Option<String>,
     /// Such as `17 seeds`.
     pub(super) count: String,
+    /// The questions that fail in this way, as positions in the table of the HTML report.
+    pub(super) questions: Vec<usize>,
+    pub(super) seeds: Seeds,
     pub(super) needs: Vec<String>,
     pub(super) steps: Vec<String>,
     pub(super) report: Vec<Line>,
@@ -89,11 +95,37 @@ pub(super) struct Failure {
     pub(super) trace: Option<Box<RawValue>>,
 }
 
+/// The seeds that fail in one way.
+#[derive(Default, Serialize)]
+pub(super) struct Seeds {
+    /// The lowest ones. They are text, since JavaScript would round a large number.
+    listed: Vec<String>,
+    unlisted: usize,
+}
+
 /// A line, and the details that the short forms leave out.
-#[derive(Serialize)]
+#[derive(Default, Serialize)]
 pub(super) struct Item {
     pub(super) text: String,
     pub(super) details: Vec<String>,
+    /// The most frequent reason comes first.
+    pub(super) reasons: Vec<Reason>,
+}
+
+/// The questions of an exam that have no result for the same reason.
+#[derive(Serialize)]
+pub(super) struct Reason {
+    pub(super) text: String,
+    pub(super) questions: Vec<OpenQuestion>,
+}
+
+/// A question, or one of its variants, that neither passed nor failed.
+#[derive(Serialize)]
+pub(super) struct OpenQuestion {
+    /// The position of the question in the table of the HTML report.
+    pub(super) place: usize,
+    /// The name of the variant, if it is not the one that the table shows.
+    pub(super) variant: Option<String>,
 }
 
 /// One aspect of what was tested: a table, lines of text, or both.
@@ -119,7 +151,15 @@ pub(super) struct Counted {
 
 impl From<String> for Item {
     fn from(text: String) -> Self {
-        Self { text, details: Vec::new() }
+        Self { text, ..Self::default() }
+    }
+}
+
+impl FromIterator<u64> for Seeds {
+    fn from_iter<I: IntoIterator<Item = u64>>(seeds: I) -> Self {
+        let seeds = BTreeSet::from_iter(seeds);
+        let listed = Vec::from_iter(seeds.iter().take(MAX_SEEDS).map(u64::to_string));
+        Self { unlisted: seeds.len() - listed.len(), listed }
     }
 }
 
@@ -197,10 +237,10 @@ impl FindingsText {
         for warning in warnings {
             if self.warned_rules.insert(warning.rule().to_owned()) {
                 let details = warning.lines().iter().skip(1).map(Line::to_string).collect();
-                self.notices.push(Item { text: warning.in_a_sentence(), details });
+                self.notices.push(Item { details, ..warning.in_a_sentence().into() });
             }
         }
-        let item = |(text, advice): (String, &str)| Item { text, details: vec![advice.to_owned()] };
+        let item = |(text, advice): (String, &str)| Item { details: vec![advice.to_owned()], ..text.into() };
         self.untested.extend(blind_spots.gaps().map(item));
     }
 
@@ -230,5 +270,11 @@ mod tests {
         assert_eq!(findings.failures.len(), MAX_FAILURES);
         assert_eq!(findings.failures.iter().filter(|failure| failure.trace.is_some()).count(), 2);
         assert_eq!(findings.headline(), "60 distinct failures: 60 new, 0 known");
+    }
+
+    #[test]
+    fn only_the_lowest_seeds_are_listed() {
+        let Seeds { listed, unlisted } = (0..60).rev().collect();
+        assert_eq!((&*listed[0], listed.len(), unlisted), ("0", MAX_SEEDS, 10));
     }
 }

@@ -197,7 +197,9 @@ fn draw<'p>(path: &Path, all: &'p [PlayedFile], implementation: &str) -> Result<
             let title = title(&count(drawings.len() as u64, "scenario"));
             let row = |drawing: Drawing<'p>| Row {
                 chapter: "scenarios",
+                id: None,
                 result: render::word(&drawing.verdict).1,
+                meaning: None,
                 reason: None,
                 drawing,
             };

@@ -12,7 +12,7 @@ use wavetank_sim::{
 use super::{
     blame::{Failure, grouped},
     grading::{Answer, Open, SearchOutcome, UnderTest, why_elections_fail},
-    table::{Detail, Table, row},
+    table::{Detail, NOT_REACHED_MEANING, STOPPED, STOPPED_MEANING, Table, row},
 };
 use crate::{
     determinism,
@@ -81,9 +81,7 @@ impl Ending<'_> {
         let mut last_row = self.runs.map(|runs| report::fitting(&runs.row)).unwrap_or_default();
         last_row.extend(self.legend());
         if self.table.failures.iter().any(|failure| !failure.is_own) {
-            last_row.push(Line::plain(
-                "(stopped: another rule was broken, so the test shows nothing about its own)",
-            ));
+            last_row.push(Line::plain(format!("({STOPPED}: {STOPPED_MEANING})")));
         }
         last_row.extend(origin.map(Line::plain));
         let last_screen = self.last_screen();
@@ -123,8 +121,7 @@ impl Ending<'_> {
     /// Explains the result in the table that may look like a failure.
     fn legend(&self) -> Option<Line> {
         let is_needed = self.table.answers.iter().any(|answer| answer.reason(Open::NotReached).is_some());
-        let meaning = "the test's precondition was not met; this is not a failure";
-        is_needed.then(|| Line::plain(format!("({}: {meaning})", Open::NotReached.words())))
+        is_needed.then(|| Line::plain(format!("({}: {NOT_REACHED_MEANING})", Open::NotReached.words())))
     }
 
     /// The most likely cause, the verdict, and the next command.

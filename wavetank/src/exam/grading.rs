@@ -193,14 +193,24 @@ impl Answer {
         }
     }
 
+    /// The result in a word or two and its reason, if the question neither passed nor failed.
+    pub(crate) fn open_result(&self) -> Option<(&'static str, &str)> {
+        let Grade::Open(open, why) = &self.grade else { return None };
+        Some((open.words(), why))
+    }
+
+    /// The other cases, if the question has a result. Otherwise the question itself counts as untested.
+    pub(crate) fn other_cases(&self) -> &[Self] {
+        if self.open_result().is_some() { &[] } else { &self.others }
+    }
+
     /// Describes the other cases that have no result, if the question has one.
     pub(crate) fn untested_cases(&self) -> Vec<String> {
         let untested = |case: &Self| {
-            let Grade::Open(open, why) = &case.grade else { return None };
-            Some(format!("{}: {}: {why}", case.question.case_name(), open.words()))
+            let (result, why) = case.open_result()?;
+            Some(format!("{}: {result}: {why}", case.question.case_name()))
         };
-        let has_result = !matches!(self.grade, Grade::Open(..));
-        self.others.iter().filter(|_| has_result).filter_map(untested).collect()
+        self.other_cases().iter().filter_map(untested).collect()
     }
 
     /// The rules that its cases have broken as the implementation has declared. A pass says nothing about those.

@@ -37,7 +37,11 @@ pub(crate) struct Table<'a> {
 
 /// The result of a question that has failed by the bug that it asks for, and by another one.
 const FAILED: &str = "FAILED";
-const STOPPED: &str = "stopped";
+pub(super) const STOPPED: &str = "stopped";
+
+/// Explanations of the results that are easy to misread.
+pub(super) const STOPPED_MEANING: &str = "another rule was broken, so the test shows nothing about its own";
+pub(super) const NOT_REACHED_MEANING: &str = "the test's precondition was not met; this is not a failure";
 
 /// The result of a question whose failure is in the file of known failures.
 const KNOWN: &str = "known";
@@ -81,11 +85,14 @@ impl<'a> Table<'a> {
     pub(crate) fn rows(&self) -> Vec<Row<'_>> {
         let rows = self.answers.iter().map(|answer| Row {
             chapter: answer.question.chapter,
+            id: Some(answer.question.name()),
             result: self.result(answer),
-            reason: match &answer.grade {
-                Grade::Open(_, why) => Some(why),
+            meaning: match &answer.grade {
+                Grade::Failed(_) if !self.has_own_bug(answer) => Some(STOPPED_MEANING),
+                Grade::Open(Open::NotReached, _) => Some(NOT_REACHED_MEANING),
                 _ => None,
             },
+            reason: answer.open_result().map(|(_, why)| why),
             drawing: Drawing {
                 name: answer.subject(),
                 verdict: answer.verdict(),

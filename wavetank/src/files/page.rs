@@ -63,8 +63,12 @@ pub struct Drawing<'a> {
 pub(crate) struct Row<'a> {
     /// The heading under which the run is listed, unless it fails.
     pub(crate) chapter: &'a str,
+    /// The name by which commands know the run, if that is not its title.
+    pub(crate) id: Option<&'a str>,
     /// How it came out, in a word or two.
     pub(crate) result: &'a str,
+    /// Explains that result, if it needs an explanation.
+    pub(crate) meaning: Option<&'a str>,
     /// What the table shows instead of the verdict's message, if that would repeat the result.
     pub(crate) reason: Option<&'a str>,
     pub(crate) drawing: Drawing<'a>,
@@ -241,12 +245,14 @@ pub(crate) fn drawn(drawing: &Drawing<'_>) -> Box<serde_json::value::RawValue> {
 /// A page that opens with the data for `report.js`, and then has a table of these runs.
 #[cfg(feature = "cli")]
 pub(crate) fn with_report(title: &str, report: &impl Serialize, rows: &[Row<'_>]) -> String {
-    let runs = rows.iter().map(|Row { chapter, result, reason, drawing }| {
+    let runs = rows.iter().map(|Row { chapter, id, result, meaning, reason, drawing }| {
         let mut run = DrawnRun::from(drawing);
         let reason = reason.or(run.facts.message).and_then(|text| text.lines().next()).unwrap_or_default();
         run.facts.row = Some(serde_json::json!({
             "chapter": chapter,
+            "id": id,
             "result": result,
+            "meaning": meaning,
             "reason": reason,
         }));
         run

@@ -1,12 +1,10 @@
 //! Adds the results of an exam's questions to the findings of its random runs.
 
-use std::{collections::BTreeMap, mem};
-
-use wavetank_sim::random::run::Verdict;
+use std::{cmp::Reverse, collections::BTreeMap, mem};
 
 use crate::{
     command::{
-        findings::{Failure, FindingsText, Item},
+        findings::{Failure, FindingsText, Item, OpenQuestion, Reason},
         render::count,
     },
     exam::{Answer, Ending, catalogue},
@@ -39,8 +37,10 @@ pub(super) fn add_questions(
     let of_runs = mem::take(&mut findings.failures);
     let rows = ending.table.rows();
     let of_questions = ending.table.kinds().into_iter().filter_map(|alike| {
-        let place = answers.iter().position(|answer| std::ptr::eq(answer, alike[0]))?;
-        failure(&rows[place].drawing, &alike)
+        let place = |failed: &&Answer| answers.iter().position(|answer| std::ptr::eq(answer, *failed));
+        let questions = Vec::from_iter(alike.iter().filter_map(place));
+        let failure = failure(&rows[*questions.first()?].drawing, &alike)?;
+        Some(Failure { questions, ..failure })
     });
     for failure in of_questions {
         findings.add_failure(failure);
@@ -51,34 +51,60 @@ pub(super) fn add_questions(
             .iter_mut()
             .find(|listed| listed.kind == failure.kind && listed.signature == failure.signature)
         {
-            Some(listed) => listed.count += &format!(" and {}", failure.count),
+            Some(listed) => {
+                listed.count += &format!(" and {}", failure.count);
+                listed.seeds = failure.seeds;
+                listed.seed_command = failure.seed_command.or(Some(failure.command));
+            }
             None => findings.add_failure(failure),
         }
     }
 
-    let mut open = BTreeMap::<_, Vec<_>>::new();
-    for answer in answers.iter().filter(|answer| matches!(answer.verdict(), Verdict::Inconclusive(_))) {
-        open.entry(ending.table.result(answer)).or_default().push(answer.question.rule().to_owned());
-    }
-    for (result, rules) in open {
-        findings.untested.push(Item {
-            text: format!("{}: {result}", count(rules.len() as u64, "question")),
-            details: rules,
-        });
-    }
+    findings.untested.extend(open_questions(answers));
     findings.untested.extend(ending.deviations().into_iter().map(Item::from));
-    let cases_of = |answer: &Answer| {
-        let with_rule = |case| format!("{} ({case})", answer.question.rule());
-        Vec::from_iter(answer.untested_cases().into_iter().map(with_rule))
-    };
-    let details = Vec::from_iter(answers.iter().flat_map(cases_of));
-    if !details.is_empty() {
-        let text = format!(
-            "{} of the other questions: not reached or not supported",
-            count(details.len() as u64, "variant")
-        );
-        findings.untested.push(Item { text, details });
+    findings.untested.extend(open_variants(answers));
+}
+
+/// An item for each result that is neither a pass nor a failure.
+fn open_questions(answers: &[Answer]) -> impl Iterator<Item = Item> {
+    let mut by_result = BTreeMap::<_, Vec<_>>::new();
+    for (place, answer) in answers.iter().enumerate() {
+        if let Some((result, why)) = answer.open_result() {
+            by_result.entry(result).or_default().push((why, OpenQuestion { place, variant: None }));
+        }
     }
+    by_result.into_iter().map(|(result, questions)| {
+        let text = format!("{}: {result}", count(questions.len() as u64, "question"));
+        by_reason(text, questions)
+    })
+}
+
+/// An item for the variants without a result, among the questions that have one.
+fn open_variants(answers: &[Answer]) -> Option<Item> {
+    let mut variants = Vec::new();
+    for (place, answer) in answers.iter().enumerate() {
+        for case in answer.other_cases() {
+            if let Some((_, why)) = case.open_result() {
+                let variant = Some(case.question.case_name().to_owned());
+                variants.push((why, OpenQuestion { place, variant }));
+            }
+        }
+    }
+    let counted = count(variants.len() as u64, "variant");
+    let text = format!("{counted} of the other questions: not reached or not supported");
+    (!variants.is_empty()).then(|| by_reason(text, variants))
+}
+
+/// Groups questions by the first line of their reason, which is what the table shows.
+fn by_reason(text: String, questions: Vec<(&str, OpenQuestion)>) -> Item {
+    let mut groups = BTreeMap::<_, Vec<_>>::new();
+    for (why, question) in questions {
+        groups.entry(why.lines().next().unwrap_or_default()).or_default().push(question);
+    }
+    let reason = |(why, questions): (&str, _)| Reason { text: why.to_owned(), questions };
+    let mut reasons = Vec::from_iter(groups.into_iter().map(reason));
+    reasons.sort_by_key(|reason| Reverse(reason.questions.len()));
+    Item { reasons, ..text.into() }
 }
 
 fn failure(drawing: &Drawing<'_>, alike: &[&Answer]) -> Option<Failure> {

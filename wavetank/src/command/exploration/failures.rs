@@ -188,6 +188,7 @@ impl<'g> Reported<'g> {
             name: findings::name_of(self.group.violation()),
             signature: findings::signature_of(self.group.violation()),
             count: count(outcomes.len() as u64, "seed"),
+            seeds: outcomes.iter().map(|outcome| outcome.seed).collect(),
             needs: shrunk.iter().flat_map(|shrunk| shrunk.account.needs.clone()).collect(),
             report: self.notice_if_long().into_iter().map(Line::plain).chain(self.report()).collect(),
             command: self.command(),

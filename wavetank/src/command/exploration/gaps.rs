@@ -97,6 +97,7 @@ impl Gaps {
         let item = |alike: &AlikeGaps<'_>| Item {
             text: alike.text(&self.advice),
             details: alike.names.iter().filter_map(meaning).collect(),
+            ..Item::default()
         };
         let [others, unplanned] = overview::by_importance(&self.listed);
         let mut items = Vec::new();

@@ -143,6 +143,7 @@ fn inconclusive(found: &Exploration<'_>) -> Option<Item> {
     Some(Item {
         text: format!("{} without a verdict. The first is {reason}", count(outcomes.len() as u64, "seed")),
         details: outcomes.iter().take(MAX_TOLD).map(replay).collect(),
+        ..Item::default()
     })
 }
 

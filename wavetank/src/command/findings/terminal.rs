@@ -28,7 +28,7 @@ impl FindingsText {
             output.line("");
         }
         output.line("first seed: the lowest seed that adds to a row's last count, for `wavetank replay`");
-        for Item { text, details } in &self.untested {
+        for Item { text, details, .. } in &self.untested {
             output.styled(HEADING, "not tested", format_args!(": {text}"));
             for detail in details {
                 output.report(&report::paragraph(&format!("  {detail}")));

@@ -17,8 +17,39 @@ const capitalised = text => text.charAt(0).toUpperCase() + text.slice(1);
 /** @type {(summary: string, ...content: (Element | string)[]) => Element} */
 const collapsed = (summary, ...content) => make("details", {}, make("summary", {}, summary), ...content);
 
-/** @type {(command: string | null) => Element | null} */
-const commandLine = command => command && make("code", { class: "command", title: "click to select" }, command);
+/**
+ * A command with a button that copies it.
+ * @param {string | null} command
+ */
+function commandLine(command) {
+  if (!command) { return null; }
+  const code = make("code", { class: "command", title: "click to select" }, command);
+  const button = make("button", { type: "button", "aria-label": `Copy ${command}` }, "Copy");
+  const status = make("span", { class: "copy-status", role: "status" });
+  button.onclick = () => copyText(command, status, () => getSelection().selectAllChildren(code));
+  return make("div", { class: "copyable" }, code, status, button);
+}
+
+/**
+ * The questions that fail in one way, each with a link to its trace.
+ * @param {number[]} places their positions among the runs
+ * @param {Listed[]} runs
+ */
+function failedQuestions(places, runs) {
+  if (!places.length) { return null; }
+  const item = place => make("li", {}, resultTag(runs[place]), " ", runLink(runs[place], place), " ", runId(runs[place]));
+  const legend = resultLegend(places.map(place => runs[place]));
+  const list = some => make("ul", { class: "questions" }, ...some.map(item));
+  // One bug may stop most questions, which would push the command off the screen.
+  const further = places.slice(OPEN_DETAILS);
+  const more = further.length ? collapsed(`${further.length} more`, list(further)) : "";
+  return make("div", {}, list(places.slice(0, OPEN_DETAILS)), more, ...legend);
+}
+
+/** @param {{listed: string[], unlisted: number}} seeds */
+function seedList({ listed, unlisted }) {
+  return listed.join(", ") + (unlisted ? ` and ${unlisted.toLocaleString("en")} more` : "");
+}
 
 /**
  * A list of the facts that have a value.
@@ -43,6 +74,8 @@ function failureCard(failure, place, runs) {
     make("p", { class: "cause" }, cause),
     make("div", { class: "lines" }, failure.evidence.join("\n")),
     factList({
+      "Questions": failedQuestions(failure.questions, runs),
+      "Seeds": seedList(failure.seeds),
       "Invariant": failure.invariant,
       "Required faults": failure.needs.join("; "),
       "Steps": steps.length ? make("ol", {}, ...steps.map(step => make("li", {}, step))) : "see the full report",
@@ -60,9 +93,29 @@ function knownCard({ status, reason, example, command }) {
     factList({ "Example": example, "Accepted because": reason, "Unshrunk seed": commandLine(command) }));
 }
 
-/** @param {{text: string, details: string[]}[]} items */
-function itemList(items) {
-  const entry = ({ text, details }) => {
+/**
+ * The questions that have no result for one reason.
+ * @param {{text: string, questions: {place: number, variant: string | null}[]}} reason
+ * @param {Listed[]} runs
+ */
+function reasonGroup({ text, questions }, runs) {
+  const item = ({ place, variant }) => {
+    const run = runs[place];
+    // The page has the trace of only one variant of each question.
+    const name = variant ? `${run.name} (${variant})` : runLink(run, place);
+    return make("li", {}, name, " ", runId(run));
+  };
+  const heading = make("p", {}, make("b", {}, text), ` (${questions.length})`);
+  return make("div", { class: "same-reason" }, heading, make("ul", {}, ...questions.map(item)));
+}
+
+/**
+ * @param {{text: string, details: string[], reasons: object[]}[]} items
+ * @param {Listed[]} runs
+ */
+function itemList(items, runs) {
+  const entry = ({ text, details, reasons }) => {
+    if (reasons.length) { return make("li", {}, collapsed(text, ...reasons.map(reason => reasonGroup(reason, runs)))); }
     const more = make("div", { class: "lines" }, details.join("\n").trimEnd());
     return make("li", {}, ...OPEN_DETAILS < details.length ? [collapsed(text, more)] : [text, more]);
   };
@@ -99,23 +152,25 @@ function failureIndex(failures) {
  */
 function makeReport({ headline, origin, findings }, runs) {
   const { verdict, objection, failures, unlisted_failures: unlisted, known, untested } = findings;
-  const warnings = findings.warnings.map(text => ({ text, details: [] })).concat(findings.notices);
+  const warnings = findings.warnings.map(text => ({ text, details: [], reasons: [] })).concat(findings.notices);
   const cards = failures.map((failure, place) => failureCard(failure, place, runs));
   if (unlisted) { cards.push(make("p", {}, `The output of the command lists ${unlisted} more.`)); }
   const sections = [
     ["new", `New failures (${failures.length + unlisted})`, cards.length ? [make("p", { class: "meaning" }, LEGEND), ...failureIndex(failures), ...cards] : []],
     ["known", "Known failures", known.map(knownCard)],
-    ["untested", "Not tested", itemList(untested)],
-    ["warnings", `Warnings and notes (${warnings.length})`, itemList(warnings)],
+    ["untested", "Not tested", itemList(untested, runs)],
+    ["warnings", `Warnings and notes (${warnings.length})`, itemList(warnings, runs)],
     ["tested", "Tested", [...findings.tested.map(testedSection), ...findings.figures.map(line => make("p", { class: "meaning" }, line))]],
   ].filter(([, , content]) => content.length);
+  const links = sections.map(([id, heading]) => make("a", { href: `#${id}` }, heading));
+  if (runs.some(({ row }) => row)) { links.push(make("a", { href: "#table" }, "All questions")); }
   return [
     make("p", { id: "headline" }, tag(verdict.tone, verdict.marked), capitalised(headline)),
     make("p", {}, capitalised(verdict.marked + verdict.rest)),
     make("p", {}, capitalised(findings.scope.join("; "))),
     make("p", { class: "meaning" }, origin ? `From ${origin}` : ""),
     make("p", { class: "cause" }, objection ?? ""),
-    make("nav", {}, ...sections.map(([id, heading]) => make("a", { href: `#${id}` }, heading))),
+    make("nav", {}, ...links),
     ...sections.map(([id, heading, content]) => make("section", { id }, make("h2", {}, heading), ...content)),
     make("footer", {}, "Each seed determines one random run. A pass does not prove that there is no bug."),
   ];

@@ -5,20 +5,63 @@
  * @typedef {object} Listed
  * @property {string} name
  * @property {"pass" | "fail" | "inconclusive"} verdict
- * @property {{chapter: string, result: string, reason: string}} row
+ * @property {{chapter: string, id: string | null, result: string, meaning: string | null, reason: string}} row
  * @property {object[]} trace
  */
 
+/** @type {(run: Listed) => Element} */
+const resultTag = ({ verdict, row }) => make("span", { class: `verdict ${verdict}` }, row.result);
+
+/** @type {(run: Listed) => Element | string} */
+const runId = ({ row }) => row.id ? make("code", { class: "id" }, row.id) : "";
+
 /**
- * The row of a run. Its name leads to its events, if it has any.
+ * The name of a run, which leads to its events if it has any.
  * @param {Listed} run
- * @param {number} number which run of the page it is, from 1
- * @returns {Element}
+ * @param {number} place its position among the runs of the page
  */
-function tableRow(run, number) {
-  const name = run.trace.length ? make("a", { href: `#run=${number}` }, run.name) : run.name;
-  const result = make("span", { class: `verdict ${run.verdict}` }, run.row.result);
-  return make("tr", {}, make("td", {}, result), make("td", {}, name, make("div", { class: "reason" }, run.row.reason)));
+function runLink({ name, trace }, place) {
+  return trace.length ? make("a", { href: `#run=${place + 1}` }, name) : name;
+}
+
+/**
+ * A line for each result among these runs that needs an explanation.
+ * @param {Listed[]} listed
+ */
+function resultLegend(listed) {
+  const lines = new Set(listed.filter(({ row }) => row.meaning).map(({ row }) => `${row.result}: ${row.meaning}`));
+  return Array.from(lines, line => make("p", { class: "meaning" }, line));
+}
+
+/**
+ * @param {Listed} run
+ * @param {number} place its position among the runs of the page
+ */
+function tableRow(run, place) {
+  const reason = make("div", { class: "reason" }, run.row.reason);
+  return make("tr", {}, make("td", {}, resultTag(run)), make("td", {}, runLink(run, place), " ", runId(run), reason));
+}
+
+/**
+ * A field that hides the rows that do not match it, and the chapters without a match.
+ * @param {Element[]} bodies each begins with its heading
+ * @param {Map<Element, Listed>} runOfRow
+ */
+function tableFilter(bodies, runOfRow) {
+  const field = make("input", { id: "filter", type: "search", placeholder: "Filter: not reached, snapshot", "aria-label": "filter the table" });
+  const matches = make("span", { id: "matches", class: "meaning", role: "status" });
+  field.oninput = () => {
+    const phrase = field.value.trim().toLowerCase();
+    for (const [element, { name, row }] of runOfRow) {
+      const texts = [row.result, row.chapter, row.id ?? "", name, row.reason];
+      element.hidden = !texts.some(text => text.toLowerCase().includes(phrase));
+    }
+    const isMatch = element => runOfRow.has(element) && !element.hidden;
+    bodies.forEach(body => { body.hidden = !Array.from(body.rows).some(isMatch); });
+    const count = Array.from(runOfRow.keys()).filter(isMatch).length;
+    matches.textContent = phrase ? `${count} of ${runOfRow.size}` : "";
+  };
+  return make("p", {}, field, " ", matches);
 }
 
 /**
@@ -31,17 +74,25 @@ function makeTable(listed) {
   const chapters = new Map([["failures", []]]);
   /** @type {Map<string, number>} */
   const counts = new Map([["failed", 0], ["passed", 0]]);
+  /** @type {Map<Element, Listed>} */
+  const runOfRow = new Map();
   listed.forEach((run, place) => {
     const fails = run.verdict === "fail";
     const chapter = fails ? "failures" : run.row.chapter;
     const result = fails ? "failed" : run.row.result;
-    chapters.set(chapter, [...chapters.get(chapter) || [], tableRow(run, place + 1)]);
+    const element = tableRow(run, place);
+    runOfRow.set(element, run);
+    chapters.set(chapter, [...chapters.get(chapter) || [], element]);
     counts.set(result, (counts.get(result) || 0) + 1);
   });
   const worst = ["fail", "inconclusive"].find(verdict => listed.some(run => run.verdict === verdict)) || "pass";
   const sum = Array.from(counts, ([result, count]) => `${count} ${result}`).join(", ");
   const bodies = Array.from(chapters).filter(([, rows]) => rows.length).map(([chapter, rows]) =>
     make("tbody", {}, make("tr", {}, make("th", { colspan: 2, scope: "rowgroup" }, chapter)), ...rows));
-  return [make("p", {}, make("span", { id: "sum", class: `verdict ${worst}` }, sum)), make("table", {}, ...bodies)];
+  return [
+    make("p", {}, make("span", { id: "sum", class: `verdict ${worst}` }, sum)),
+    ...resultLegend(listed),
+    tableFilter(bodies, runOfRow),
+    make("table", {}, ...bodies),
+  ];
 }
-
