@@ -1,6 +1,7 @@
 //! The pages that the command draws, in a real browser without a network: what shows, and what a pointer and keys find.
 
 mod browser;
+mod exam;
 mod findings;
 mod grid;
 mod header;

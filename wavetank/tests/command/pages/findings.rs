@@ -1,6 +1,6 @@
 //! The report of an exploration says what is new, what is known, what was not tested and what to run.
 
-use super::browser::{SIGHTS, Sight, browser, probe};
+use super::browser::{LAPTOP, SIGHTS, Sight, browser, finds, probe};
 use crate::sandbox::{Sandbox, VOTES_TWICE};
 
 /// The report in `night` must be legible, and have these parts in this order.
@@ -43,6 +43,59 @@ fn the_new_failures_of_a_library_come_before_the_known_ones() {
         "trace at the violation: 1",
     ];
     assert_shows(&sandbox, "library-report", SIGHTS[3], &parts);
+}
+
+/// Explores a Raft that fails in several seeds, and returns its report and the JSON of each run.
+fn failing_exploration(name: &str) -> (String, Vec<serde_json::Value>) {
+    let sandbox = Sandbox::with_python(name);
+    let program = sandbox.raft("raft.py", &[(" and up_to_date:", ":")]);
+    let arguments = ["explore", &program, "--seeds=6", "--shrink=0", "--output=night", "--json"];
+    let lines = sandbox.wavetank(&arguments).exited(1).json();
+    (sandbox.read("night/index.html"), lines)
+}
+
+const READ_SEEDS: &str = r##"
+for (const card of all(".failure")) {
+  const term = Array.from(card.querySelectorAll("dt")).find(other => plain(other) === "Seeds");
+  found.push(plain(term.nextElementSibling));
+}
+"##;
+
+#[test]
+#[ignore = "needs chromium and python3"]
+fn a_failure_names_all_its_seeds() {
+    let (page, lines) = failing_exploration("report-seeds");
+    let groups = Vec::from_iter(lines.iter().filter(|line| line["others"].is_number()));
+    let cards = finds("report-seeds", &page, READ_SEEDS, LAPTOP);
+    assert_eq!(cards.len(), groups.len(), "{cards:?}");
+    assert!(groups.iter().any(|group| group["others"] != 0), "no failure has several seeds");
+    for (card, group) in cards.iter().zip(groups) {
+        let seeds = Vec::from_iter(card.split(", "));
+        assert_eq!(group["others"], seeds.len() - 1, "{card}");
+        assert!(seeds.contains(&&*group["seed"].to_string()), "{card}");
+    }
+}
+
+const COPY_COMMAND: &str = r##"
+const copies = fakeClipboard();
+const button = one(".failure button");
+button.click();
+await nextTask();
+found.push(`Tab reaches it: ${button.tabIndex === 0}`, `the command: ${copies[0] === one(".command").textContent}`);
+found.push(text(".failure .copy-status:not(:empty)"));
+navigator.clipboard.writeText = () => Promise.reject(new Error("not allowed"));
+button.click();
+await nextTask();
+found.push(text(".failure .copy-status:not(:empty)"), `selected: ${getSelection().toString().trim() === copies[0]}`);
+"##;
+
+#[test]
+#[ignore = "needs chromium and python3"]
+fn a_button_copies_the_command_of_a_failure() {
+    let (page, _) = failing_exploration("report-copy");
+    let expected =
+        ["Tab reaches it: true", "the command: true", "Copied.", "Press Ctrl+C to copy.", "selected: true"];
+    assert_eq!(finds("report-copy", &page, COPY_COMMAND, LAPTOP), expected);
 }
 
 #[test]

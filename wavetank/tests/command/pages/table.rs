@@ -8,7 +8,7 @@ use crate::{examples, sandbox::VOTES_TWICE};
 /// What is in sight at first, after a click on the first row, and after the way back.
 const WALK: &str = r##"
 const seen = query => Array.from(document.querySelectorAll(query)).filter(element => element.offsetHeight);
-const verdicts = () => seen(".verdict, #verdict").map(({ className, textContent }) => `${className}: ${textContent}`);
+const verdicts = () => seen("#table .verdict, #verdict").map(({ className, textContent }) => `${className}: ${textContent}`);
 const found = [...verdicts(), `too faint: ${faint()}`, `too wide: ${innerWidth < document.documentElement.scrollWidth}`];
 const click = query => new Promise(done => {
   addEventListener("hashchange", done, { once: true });
