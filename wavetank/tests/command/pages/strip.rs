@@ -2,7 +2,10 @@
 
 use std::sync::Arc;
 
-use planted::black_box::{self, Bug};
+use planted::{
+    adapters::CommitsAnyTerm,
+    black_box::{self, Bug},
+};
 use wavetank::implementation::Implementation;
 use wavetank_process::{
     logging::{Level, Line},
@@ -121,7 +124,7 @@ found.push(`clipped at: [${clipped}]`);
 #[test]
 #[ignore = "needs chromium"]
 fn no_label_of_the_strip_is_clipped() {
-    let page = drawn(FIGURE_8, wavetank_built_in::reference());
+    let page = drawn(FIGURE_8, planted::adapter::<CommitsAnyTerm>());
     assert_eq!(finds("strip-labels", &page, FIND_CLIPPED_LABELS, LAPTOP), ["clipped at: []"]);
 }
 
