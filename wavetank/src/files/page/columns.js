@@ -97,8 +97,8 @@ function chooseColumns(rows, pinned, room, leastWidth, commandWidth) {
       .sort((one, other) => distance(one.index) - distance(other.index) || other.index - one.index);
     if (!next) { break; }
     const wider = columns.flatMap(column => column === next.fold ? unfolded(column, next.index) : [column]);
-    // The last entry of a log is worth a column even if a command then has to be shortened.
-    const needed = anchors.includes(next.index) ? width : wholeWidth;
+    // The newest entry is worth a column even if a command then has to be shortened.
+    const needed = next.index === columns.at(-1).to ? width : wholeWidth;
     if (room < totalWidth(wider, needed)) { break; }
     columns = wider;
   }
