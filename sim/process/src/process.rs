@@ -419,7 +419,7 @@ pub trait Process {
 
     /// Returns the id of the entry that precedes the [log](Self::log), together with the entries
     /// after `index`. All entries are returned if the log starts after `index`, and none if it ends
-    /// earlier. While a trace is being recorded, this is called after every input, so a process
+    /// earlier. While a trace is being recorded, this can be called after every input, so a process
     /// with a long log should copy only the requested entries.
     fn log_behind(&self, index: LogIndex) -> Option<(EntryId, LogSlice)> {
         self.log().map(|log| part_behind(&log, index))

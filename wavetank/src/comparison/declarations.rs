@@ -39,7 +39,15 @@ fn properties(declared: &Declaration) -> impl Iterator<Item = String> {
         commit_quorum,
         recovery_factor
     );
-    let others = fields!(declared, members_change, endures, enforces, is_preemptible, claims_snapshots);
+    let others = fields!(
+        declared,
+        members_change,
+        endures,
+        enforces,
+        is_preemptible,
+        claims_snapshots,
+        leases_assume_no_drift
+    );
     semantics.into_iter().chain(setup).chain(others).map(|(name, value)| format!("{name}: {value:?}"))
 }
 
@@ -51,6 +59,8 @@ pub(super) fn differing(declarations: [&Declaration; 2]) -> Option<[Vec<String>;
         // These only concern reports.
         relevant.moments = Default::default();
         relevant.vocabulary = Default::default();
+        relevant.untold_settings = Vec::new();
+        relevant.has_chosen_configuration = false;
         relevant
     });
     let changed = properties(&old).zip(properties(&new)).filter(|(old, new)| old != new);

@@ -150,7 +150,7 @@ impl Progress {
     pub(crate) fn open_request(&self, client: ClientId, cluster: &[ObservedServer]) -> Option<String> {
         let is_of_client =
             |it: &&Obligation| it.duty.request().is_some_and(|request| request.id.client == client);
-        let obligation = self.obligations.iter().find(is_of_client)?;
+        let obligation = self.obligations.iter().filter(is_of_client).min_by_key(|it| it.began.event)?;
         let leader = cluster.iter().position(|server| server.id == obligation.server)?;
         Some(obligation.age(&self.servers[leader].moment))
     }

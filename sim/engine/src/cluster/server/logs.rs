@@ -3,7 +3,7 @@
 use std::mem;
 
 use wavetank_process::{
-    Role,
+    Role, branches,
     raft_core::{Entry, EntryId, LogIndex, LogSlice, Payload},
     request_in,
 };
@@ -117,6 +117,12 @@ impl SimulatedServer {
     /// `last`. An event of its own would make each stored JSON trace differ from a replay of its run.
     #[cold]
     pub(super) fn trace_compaction(&mut self, world: &mut World, last: EntryId) {
+        // An adapter may copy its whole log for each reading, and a log without snapshots can be long.
+        let is_whole = |log: &DurableState| log.snapshot.is_none() && log.base == EntryId::ORIGIN;
+        let has_snapshots = world.statistics.branches().contains_key(branches::TAKEN);
+        if !has_snapshots && world.observed[self.id].written().is_some_and(is_whole) {
+            return;
+        }
         // A run without a trace does not read the log here, so a panic must not end this one.
         let shown = self.inspect(|process| panics::catch(|| process.log_behind(last.index)).ok()?);
         let written_base = || world.observed[self.id].written().map(|written| written.base);
