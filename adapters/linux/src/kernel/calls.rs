@@ -87,8 +87,7 @@ calls! { |kernel, call|
     // These are older forms of other calls.
     Loader __NR_open | __NR_creat | __NR_stat | __NR_lstat | __NR_access | __NR_readlink | __NR_mkdir | __NR_rmdir
         | __NR_unlink | __NR_rename | __NR_link | __NR_symlink | __NR_chmod | __NR_chown | __NR_lchown
-        | __NR_readahead | __NR_pipe | __NR_accept | __NR_eventfd | __NR_epoll_create | __NR_nanosleep
-        | __NR_tkill: Full,
+        | __NR_pipe | __NR_accept | __NR_eventfd | __NR_epoll_create | __NR_nanosleep | __NR_tkill: Full,
     Loader __NR_ppoll | __NR_pselect6 | __NR_epoll_pwait | __NR_epoll_pwait2 | __NR_sched_yield | __NR_exit
         | __NR_exit_group | __NR_set_tid_address | __NR_getcpu | __NR_getresuid | __NR_getresgid | __NR_getpgrp
         | __NR_getpgid | __NR_getsid | __NR_close_range: Full,
@@ -194,6 +193,7 @@ calls! { |kernel, call|
     All __NR_ftruncate: Full => kernel.ftruncate(call.int(0), call.offset(1)?),
     All __NR_fallocate: Partial("Fallbacks") => kernel.fallocate(call),
     All __NR_fadvise64: Full => kernel.fadvise(call),
+    All __NR_readahead: Full => kernel.readahead(call),
     All __NR_fsync: Full => kernel.fsync(call.int(0), false),
     All __NR_fdatasync: Full => kernel.fsync(call.int(0), true),
     All __NR_sync_file_range: Full => kernel.sync_file_range(call),

@@ -92,6 +92,15 @@ impl Kernel {
         Ok(0)
     }
 
+    /// This is only advice, and all files are in memory already.
+    pub(super) fn readahead(&mut self, call: &Call<'_>) -> Outcome {
+        let open = self.descriptors.usable(call.int(0))?;
+        ensure(open.may_read(), EBADF)?;
+        ensure(open.node().is_some_and(|node| !self.disk.is_folder(node)), EINVAL)?;
+        call.offset(2)?;
+        Ok(0)
+    }
+
     pub(super) fn mmap(&mut self, call: &Call<'_>) -> Outcome {
         let offset = call.offset(5)?;
         ensure(offset.is_multiple_of(PAGE as u64), EINVAL)?;

@@ -85,7 +85,6 @@ impl Call {
             __NR_chmod => (__NR_fchmodat, &[HERE, first, second]),
             __NR_chown => (__NR_fchownat, &[HERE, first, second, third]),
             __NR_lchown => (__NR_fchownat, &[HERE, first, second, third, LINK]),
-            __NR_readahead => (__NR_fadvise64, &[first, second, third, POSIX_FADV_WILLNEED.into()]),
             __NR_pipe => (__NR_pipe2, &[first]),
             __NR_accept => (__NR_accept4, &[first, second, third]),
             __NR_eventfd => (__NR_eventfd2, &[first]),

@@ -71,10 +71,11 @@ pub(super) fn resize(pair: &mut Pair<'_>, dice: &mut Dice) -> Compared {
 
 pub(super) fn sync(pair: &mut Pair<'_>, dice: &mut Dice) -> Compared {
     let file = pair.choose(dice, ON_DISK);
-    let request = match dice.below(4) {
+    let request = match dice.below(5) {
         0 => request!(__NR_fsync, file),
         1 => request!(__NR_fdatasync, file),
         2 => request!(__NR_sync_file_range, file, offset(dice), offset(dice), dice.below(8)),
+        3 => request!(__NR_readahead, file, offset(dice), offset(dice)),
         _ => request!(__NR_fadvise64, file, offset(dice), offset(dice), dice.below(6)),
     };
     pair.call(request).map(drop)
