@@ -129,8 +129,6 @@ pub(super) enum Activity<'a> {
     Reached(&'static str),
     /// The server is permanently lost.
     Abandoned,
-    /// The disk has completed all remaining operations of the process at once, and reports none of them.
-    FinishedFileOperations,
     /// The process is about to be killed.
     Crashes,
     SwitchedOff {

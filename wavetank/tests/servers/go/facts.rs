@@ -41,6 +41,16 @@ fn what_a_killed_process_has_not_synced_needs_a_sync_after_the_restart() {
 }
 
 #[test]
+fn a_stop_makes_only_what_its_process_syncs_durable() {
+    let until_sync =
+        r#"put(to: n1, key: "x", value: "1"), run_until_disk(server: n2, begins: "sync b", within: "1s")"#;
+    let after = |steps| play(&raft("reopens-unsynced"), &[N1_CAMPAIGNS, until_sync, steps, HEARTBEAT]);
+    // A stop completes the sync that a kill abandons.
+    after("stop(n2), restart(n2)").passes();
+    after("crash(n2), restart(n2), stop(n2), restart(n2)").violates("Promises", &["page cache"]);
+}
+
+#[test]
 fn founders_need_the_same_members_in_any_order() {
     let steps = [N1_CAMPAIGNS, r#"run_for("5s")"#];
     play(&raft(""), &steps).passes();

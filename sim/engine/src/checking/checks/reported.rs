@@ -20,10 +20,7 @@ use wavetank_process::{
     service::{RaftFact, ReportedEntry, ReportedMembers, ReportedPromise},
 };
 
-pub(crate) use self::{
-    breach::Loss,
-    member::{Ending, Moment},
-};
+pub(crate) use self::{breach::Loss, member::Moment};
 use self::{configuration::Configuration, member::Member};
 use super::{
     BuiltIn, ElectionSafety, Fact, Finding, LeaderCompleteness, LogMatching, ObservedServer,
@@ -136,12 +133,12 @@ impl Group {
         self.members.iter_mut().filter(|member| member.server == server).for_each(|it| it.is_running = false);
     }
 
-    /// The process of this server ends otherwise than by a kill.
-    pub(crate) fn note_ending(&mut self, server: NodeId, ending: Ending) {
+    /// This server has lost power, and so its page cache.
+    pub(crate) fn note_power_loss(&mut self, server: NodeId) {
         self.members
             .iter_mut()
             .filter(|member| member.server == server)
-            .for_each(|it| it.ending = it.ending.max(ending));
+            .for_each(|it| it.has_lost_power = true);
     }
 
     /// This server's state is deleted or damaged, so its promises no longer bind it.

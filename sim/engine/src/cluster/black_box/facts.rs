@@ -15,7 +15,7 @@ use crate::{
     checking::{
         checks::{
             About, Finding, ObservedServer, ViolationDetails,
-            reported::{Ending, Group, Property, Reporter},
+            reported::{Group, Property, Reporter},
         },
         names,
     },
@@ -75,10 +75,10 @@ pub(super) fn take(
     world.service.facts.groups.insert(name, group);
 }
 
-/// After such an ending, no later sync is needed for what the server's next process finds on its disk.
-pub(super) fn trust_disk(server: NodeId, ending: Ending, world: &mut World) {
+/// After a power loss, no later sync is needed for what the server's next process finds on its disk.
+pub(super) fn note_power_loss(server: NodeId, world: &mut World) {
     let facts = &mut world.service.facts;
-    facts.groups.values_mut().for_each(|group| group.note_ending(server, ending));
+    facts.groups.values_mut().for_each(|group| group.note_power_loss(server));
     if let Some(writes) = facts.writes_of(server) {
         writes.forget_unsynced();
     }

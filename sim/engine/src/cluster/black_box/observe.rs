@@ -10,13 +10,10 @@ use wavetank_process::{
 };
 
 use super::{budget, facts, findings, history, inspection, setup, statuses};
-use crate::{
-    checking::checks::reported::Ending,
-    cluster::{
-        black_box_state::CHECK_NOT_RUN,
-        server::{Activity, SimulatedServer, halves},
-        world::World,
-    },
+use crate::cluster::{
+    black_box_state::CHECK_NOT_RUN,
+    server::{Activity, SimulatedServer, halves},
+    world::World,
 };
 
 pub(super) fn observe(
@@ -58,7 +55,6 @@ pub(super) fn observe(
                 writes.end_sync(node, later, &server.disk);
             }
         }
-        Activity::FinishedFileOperations => facts::trust_disk(server.id(), Ending::Clean, world),
         Activity::Notified(notice) => take_notice(notice, service, server, world),
         Activity::Gets(input) => {
             if matches!(input, Input::Start) {
@@ -84,7 +80,7 @@ pub(super) fn observe(
             world.service.history.positions.retain(|(caller, _), _| *caller != server.id());
             world.service.facts.groups.values_mut().for_each(|group| group.stop(server.id()));
             if has_lost_power {
-                facts::trust_disk(server.id(), Ending::PowerLoss, world);
+                facts::note_power_loss(server.id(), world);
             }
             world.service.outages.since.insert(server.id(), world.now());
             world.service.statuses.pasts.switched_off(server.id(), has_lost_power);

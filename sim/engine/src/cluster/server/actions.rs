@@ -151,24 +151,29 @@ impl SimulatedServer {
         self.orphan_sockets();
         let incarnation = self.incarnation.as_mut().ok_or(Impossible::NotRunning)?;
         let closed = incarnation.sandbox.end_process();
-        for sync in incarnation.syncs.drain() {
-            _ = self.disk.complete(sync);
-        }
         let BlockedInput { waits_for, later_outputs, .. } = incarnation.blocked.take().unwrap_or_default();
-        if waits_for.is_some() {
-            // A failure has been reported to the process already.
-            _ = self.disk.complete(BLOCKING);
-        }
         let begun = later_outputs.into_iter().filter_map(|output| match output {
             Output::File(operation) => Some(operation),
             _ => None,
         });
         let closing = iter::from_fn(|| incarnation.sandbox.files.borrow_mut().take_operation(u64::MAX));
-        for operation in begun.chain(closing).collect::<Vec<_>>() {
-            self.disk.submit_blocking(world.now(), BLOCKING, operation, 0, &mut Choices::quiet());
-            _ = self.disk.complete(BLOCKING);
+        let remaining = Vec::from_iter(begun.chain(closing));
+        // The view follows each operation, because it must know which writes remain unsynced.
+        self.finish_syncs(world);
+        if waits_for.is_some() {
+            // A failure has been reported to the process already.
+            let is_ok = self.disk.complete(BLOCKING).is_ok();
+            self.end_blocking_operation(world, is_ok);
         }
-        self.notify_view(Activity::FinishedFileOperations, world);
+        for operation in remaining {
+            self.notify_view(Activity::BeganFileOperation(&operation), world);
+            let synced = operation.synced_node();
+            self.disk.submit_blocking(world.now(), BLOCKING, operation, 0, &mut Choices::quiet());
+            let is_ok = self.disk.complete(BLOCKING).is_ok();
+            if let Some(node) = synced.filter(|_| is_ok) {
+                self.notify_view(Activity::EndedSync { node, later: 0 }, world);
+            }
+        }
         if let Err(panic) = closed
             && !self.has_seen_disk_error()
         {

@@ -41,11 +41,6 @@ impl Syncs {
     pub(super) fn last_trace_event(&self) -> Option<&What> {
         self.in_flight.last()?.trace_event.as_ref()
     }
-
-    /// Forgets the syncs in flight, and returns their ids at the disk.
-    pub(super) fn drain(&mut self) -> impl Iterator<Item = RequestId> {
-        self.in_flight.drain(..).map(|sync| sync.id)
-    }
 }
 
 impl SimulatedServer {
@@ -114,6 +109,16 @@ impl SimulatedServer {
             self.notify_view(Activity::EndedSync { node: sync.node, later }, world);
         }
         Some(sync.own_id)
+    }
+
+    /// Completes the background syncs in flight immediately, without telling the process.
+    pub(super) fn finish_syncs(&mut self, world: &mut World) {
+        for sync in std::mem::take(&mut self.running().syncs.in_flight) {
+            if self.disk.complete(sync.id).is_ok() {
+                let later = self.begun_syncs() - sync.own_id.0;
+                self.notify_view(Activity::EndedSync { node: sync.node, later }, world);
+            }
+        }
     }
 
     /// When the file operation at this position began, if it is a background sync in flight.

@@ -34,16 +34,6 @@ pub(crate) struct Moment {
     pub(crate) is_recovered: bool,
 }
 
-/// How the process of a member ends. Of several endings before its next start, the highest counts.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Ending {
-    /// It is killed or exits, and leaves its unsynced writes in the page cache.
-    Kill,
-    /// Its remaining file operations are completed first.
-    Clean,
-    PowerLoss,
-}
-
 #[derive(Clone)]
 struct Promised {
     subject: Subject,
@@ -99,7 +89,8 @@ pub(super) struct Member {
     /// The last entry of a snapshot that it is writing, and when that began.
     pub(super) begun_snapshot: Option<(EntryId, Moment)>,
     pub(super) configuration: Configuration,
-    pub(super) ending: Ending,
+    /// Any other end of its process leaves its unsynced writes in the page cache.
+    pub(super) has_lost_power: bool,
     promises: BTreeMap<ReportedPromise, Promised>,
     /// Whether it has made promises that were forgotten on purpose.
     pub(super) has_past: bool,
@@ -159,7 +150,7 @@ impl Member {
             first_stored: BTreeMap::new(),
             begun_snapshot: None,
             configuration: Configuration::default(),
-            ending: Ending::Kill,
+            has_lost_power: false,
             promises: BTreeMap::new(),
             has_past: false,
         }
@@ -176,10 +167,10 @@ impl Member {
 
     /// Takes over the promises from before a restart, and checks that it has kept them.
     pub(super) fn inherit(&mut self, before: Self, log: &DurableState) -> Finding {
-        if before.ending == Ending::Kill {
+        if !before.has_lost_power {
             self.inherit_changes(&before, log);
         }
-        let symptom = if before.ending == Ending::PowerLoss { "after-power-loss" } else { "after-restart" };
+        let symptom = if before.has_lost_power { "after-power-loss" } else { "after-restart" };
         let mut promises = before.promises;
         let mut finding = Finding::Unconcerned;
         for (promise, promised) in promises.iter_mut().filter(|(_, promised)| promised.breach.is_none()) {

@@ -15,6 +15,12 @@ struct Bench {
     found: Vec<(&'static str, About)>,
 }
 
+#[derive(Clone, Copy)]
+enum Ending {
+    Kill,
+    PowerLoss,
+}
+
 impl Bench {
     fn new() -> Self {
         let mut bench = Self {
@@ -60,7 +66,9 @@ impl Bench {
     }
 
     fn end_n1(&mut self, ending: Ending) -> &mut Self {
-        self.group.note_ending(NodeId::new(1).unwrap(), ending);
+        if let Ending::PowerLoss = ending {
+            self.group.note_power_loss(NodeId::new(1).unwrap());
+        }
         self
     }
 
