@@ -94,6 +94,8 @@ struct Change {
     names: Vec<(Entry, Option<u64>)>,
     /// The file or folder that was removed.
     removed: Option<u64>,
+    /// Whether this is a rename to a name that was in use.
+    replaces: bool,
     /// The position among all changes, from 1.
     number: u64,
 }
@@ -101,6 +103,7 @@ struct Change {
 impl Hash for Change {
     fn hash<H: Hasher>(&self, state: &mut H) {
         // `number` is left out: it matters only while a sync is in flight.
+        // So is `replaces`, which follows from the earlier names.
         self.names.hash(state);
         self.removed.hash(state);
     }
@@ -341,7 +344,7 @@ impl Tree {
         }
         let under_old_name = if how == Rename::Exchange { replaced } else { None };
         let names = vec![(old.clone(), under_old_name), (new.clone(), Some(node))];
-        self.record(Change { names, ..Change::default() });
+        self.record(Change { names, replaces: replaced.is_some(), ..Change::default() });
         Ok(replaced)
     }
 
@@ -465,6 +468,17 @@ impl Tree {
     /// Returns the number of changes so far.
     pub fn changes(&self) -> u64 {
         self.changes
+    }
+
+    /// If this file has replaced another by a rename that is not durable, returns the number of earlier changes.
+    pub fn changes_before_replacement(&self, file: u64) -> Option<u64> {
+        // Most syncs are of a file whose name has long been durable.
+        if self.index.of(file).unsynced == 0 {
+            return None;
+        }
+        let puts_file_in_place =
+            |change: &&Change| change.replaces && change.named().any(|named| named == file);
+        self.unsynced.iter().find(puts_file_in_place).map(|rename| rename.number - 1)
     }
 
     /// Returns `true` if the change with this number has been made, and survives a power loss.

@@ -189,6 +189,8 @@ pub struct SectorDisk {
     faults: Faults<FileName>,
     /// Whether the sync of a new file also makes its name durable, as on ext4, unless the disk is strict.
     pub(crate) keeps_new_names: bool,
+    /// Whether that excludes a name that the file has taken from another one by a rename.
+    pub(crate) loses_renames: bool,
     /// What the last power loss has undone, if the trace is to show that.
     pub(crate) undone: Option<Vec<undone::Undone>>,
 }
@@ -374,6 +376,7 @@ impl SectorDisk {
             return self.complete_sync(position.unwrap_or_else(|| panic!("{id:?} is not in flight")));
         };
         let name_guarantees = self.guarantees_for_own_name();
+        let last_covered_name = self.last_covered_name(&name);
         let strict = self.options.strict;
         let FileSystem { failed_syncs, copies_on_write, .. } = self.options.file_system;
         let file = file::find_mut(&mut self.files, &name).expect("a request makes its file");
@@ -407,7 +410,12 @@ impl SectorDisk {
         if let (FileOperation::Sync { is_data_only }, Some(number), false) = (operation, number, owes_error) {
             let writes_journal =
                 strict == Some(Guarantees::Ext4) && file.content.writes_journal(*is_data_only);
-            self.names.sync(number, name_guarantees, writes_journal, *is_data_only);
+            match last_covered_name {
+                Some(last) => {
+                    self.names.sync_up_to(last, number, name_guarantees, writes_journal, *is_data_only)
+                }
+                None => self.names.sync(number, name_guarantees, writes_journal, *is_data_only),
+            }
         }
         let is_manual = number.is_none_or(|number| self.names.is_durable(number));
         if kind == DiskOperation::Sync && is_manual {
@@ -440,6 +448,14 @@ impl SectorDisk {
     /// The guarantees that decide which names the sync of a file makes durable.
     fn guarantees_for_own_name(&self) -> Option<Guarantees> {
         self.options.strict.or(self.keeps_new_names.then_some(Guarantees::Ext4))
+    }
+
+    /// The last directory change that the sync of this file may make durable, if it must leave out later ones.
+    fn last_covered_name(&self, file: &FileName) -> Option<u64> {
+        if !self.loses_renames || self.options.strict.is_some() {
+            return None;
+        }
+        self.names.changes_before_replacement(blocking::number_of(file)?)
     }
 
     /// Carries out a change or a sync of names.

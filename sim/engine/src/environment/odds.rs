@@ -66,7 +66,7 @@ drawn! {
         /// than one that is reached once.
         decay: u64 = 1..=2,
         /// A power loss waits for a record that it can tear. Most records fit into one sector.
-        tear: Percent = 0..=30,
+        tear: Percent = 10..=50,
         /// A crash strikes all servers. Nothing else destroys every copy of an unsynced write.
         outage: Percent = 0..=20,
         /// A crashed server stays down for long enough to fall behind.
@@ -85,7 +85,9 @@ drawn! {
         stall: u64 = 3..=9,
         /// The same for a preempted thread, and for the wait until it reaches a rare place.
         preemption: u64 = 2..=14,
-        /// How often an episode repeats its step: it deposes a leader, or damages a file.
+        /// How often an episode repeats its step: it deposes a leader, tears an append, or damages a file.
         repetitions: u64 = 1..=3,
+        /// The writes that a leader gets after it is cut off, so that its log outgrows that of its successor.
+        uncommitted_writes: u64 = 8..=24,
     }
 }

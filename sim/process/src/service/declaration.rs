@@ -74,6 +74,9 @@ named_fields! {
         pub repeated_changes: bool,
         /// Whether a power loss may destroy nearly everything that the man pages allow.
         pub strict_disks: bool,
+        /// Whether the sync of a file also makes its rename over another file durable.
+        #[serde(skip_serializing_if = "std::ops::Not::not")]
+        pub durable_renames: bool,
         pub failing_syncs: bool,
         /// The damage that a minority may get.
         pub flipped_bits: bool,

@@ -26,6 +26,8 @@ pub(super) fn observe(
         Activity::Created => {
             // etcd and HashiCorp's Raft rely on this.
             server.disk.keeps_new_names = true;
+            // Only a sync of the folder promises a rename. But NATS relies on ext4 for those that replace nothing.
+            server.disk.loses_renames = !service.durable_renames;
             for (name, value) in service.settings_with(&world.options.settings) {
                 world.statistics.increment(Counter::Setting { name, value });
             }

@@ -77,7 +77,8 @@ impl SectorDisk {
 
     pub(crate) fn wipe(&mut self) {
         let undone = self.undone.take();
-        self.exchange(Self { keeps_new_names: self.keeps_new_names, undone, ..Self::default() });
+        let Self { keeps_new_names, loses_renames, .. } = *self;
+        self.exchange(Self { keeps_new_names, loses_renames, undone, ..Self::default() });
     }
 
     /// Counts an operation that was refused before it reached this disk, because the disk is full.

@@ -10,6 +10,7 @@
 mod progress;
 mod plans;
 mod restarts;
+mod durability;
 mod operations;
 mod faults;
 

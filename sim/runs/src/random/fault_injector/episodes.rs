@@ -92,6 +92,9 @@ pub(super) enum Goal {
     Synced(NodeId, u64),
     /// The same for all its file operations.
     UsedFiles(NodeId, usize),
+    /// This server has applied more than this index.
+    #[cfg(feature = "services")]
+    Applied(NodeId, wavetank_process::raft_core::LogIndex),
     /// The cluster has restored more than this number of snapshots.
     #[cfg(feature = "services")]
     Restored(u64),
@@ -115,6 +118,10 @@ impl Goal {
             Self::Synced(server, before) => before < cluster.server(server).begun_syncs(),
             Self::UsedFiles(server, before) => before < cluster.server(server).file_operations().len(),
             Self::Custom(condition, server) => condition(cluster, server),
+            #[cfg(feature = "services")]
+            Self::Applied(server, before) => {
+                cluster.shown(server).is_some_and(|shown| before < shown.applied)
+            }
             #[cfg(feature = "services")]
             Self::Restored(before) => before < cluster.as_service().restored_snapshots(),
         }

@@ -194,6 +194,10 @@ pub(super) fn running(cluster: &Cluster) -> impl Iterator<Item = NodeId> {
     cluster.ids().filter(|server| *cluster.status(position(*server)) == Status::Up)
 }
 
+pub(super) fn is_appending_across_sectors(cluster: &Cluster, server: NodeId) -> bool {
+    cluster.pending_file_operation(server).is_some() && cluster.server(server).disk.has_tearable_append()
+}
+
 impl Turn<'_> {
     /// Injects the first fault whose event and phase have come.
     pub(super) fn strike_due(&mut self, is_in_episode: bool) {
@@ -234,10 +238,9 @@ impl Turn<'_> {
                     .shown(*id)
                     .is_some_and(|state| matches!(state.role, Role::PreCandidate | Role::Candidate))
             }),
-            Phase::TearableAppend => cluster.ids().find(|&server| {
-                cluster.pending_file_operation(server).is_some()
-                    && cluster.server(server).disk.has_tearable_append()
-            }),
+            Phase::TearableAppend => {
+                cluster.ids().find(|server| is_appending_across_sectors(cluster, *server))
+            }
             Phase::Place => self.tactics.victim_at_place(self.choices),
             Phase::WholeCluster => cluster.ids().next(),
             Phase::End | Phase::EndAfterElection => None,

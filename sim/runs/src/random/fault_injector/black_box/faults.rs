@@ -2,7 +2,7 @@
 
 use wavetank_process::raft_core::{MemberChange, NodeId};
 
-use super::{SITE, UPGRADE_PROGRESS, happens, operations, plans, restarts};
+use super::{SITE, UPGRADE_PROGRESS, durability, happens, operations, plans, restarts};
 use crate::random::{
     fault_injector::{
         Armed, Fault, FaultKind, Phase, Proof, Spec, Strike, Turn, disks, episodes::Plan, members, operator,
@@ -41,6 +41,9 @@ fn crash(turn: &mut Turn<'_>, server: NodeId, _: Phase) -> Option<Strike> {
 fn lose_power(turn: &mut Turn<'_>, server: NodeId, phase: Phase) -> Option<Strike> {
     if phase == Phase::Any && happens(turn.odds.usual, turn.choices) {
         return Some(Strike::ExclusiveEpisode(plans::cut_power_after_write));
+    }
+    if phase == Phase::TearableAppend && happens(turn.odds.usual, turn.choices) {
+        return Some(Strike::Episode(durability::tear_appends));
     }
     Some(take_down(turn, server, |server| Action::LosePower { server, fate: None }))
 }
@@ -81,6 +84,10 @@ fn split(turn: &mut Turn<'_>, server: NodeId, phase: Phase) -> Option<Strike> {
     let can_lag = has_minority(turn) && operations::lag_for_snapshot(turn.cluster.options()).is_some();
     if can_lag && happens(turn.odds.either, turn.choices) {
         return Some(Strike::ExclusiveEpisode(operations::restore_amid_work));
+    }
+    let can_restart = 0 < turn.budget.crashes + turn.budget.power_losses;
+    if has_minority(turn) && can_restart && happens(turn.odds.either, turn.choices) {
+        return Some(Strike::ExclusiveEpisode(durability::shorten_log));
     }
     partition::split(turn, server, phase)
 }
