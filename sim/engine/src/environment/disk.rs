@@ -412,7 +412,7 @@ impl SectorDisk {
                 strict == Some(Guarantees::Ext4) && file.content.writes_journal(*is_data_only);
             match last_covered_name {
                 Some(last) => {
-                    self.names.sync_up_to(last, number, name_guarantees, writes_journal, *is_data_only)
+                    self.names.sync_up_to(last, number, name_guarantees, writes_journal, *is_data_only);
                 }
                 None => self.names.sync(number, name_guarantees, writes_journal, *is_data_only),
             }
