@@ -154,6 +154,9 @@ impl Group {
             *self = Self { highest_index: self.highest_index, ..Self::default() };
             known = None;
         }
+        if let Some(position) = known {
+            self.complete_snapshot(*snapshot, position, reporter.moment);
+        }
         let mut fresh = Member::new(reporter.server, id, *in_memory || reporter.in_memory, *term, vote);
         fresh.configuration = Configuration::at_start(self.highest_index);
         let position = known.unwrap_or(self.members.len());
@@ -186,6 +189,17 @@ impl Group {
             [Fact::Crashed, Fact::Wrote { kept: Some(LogIndex(0)) }, Fact::Recovered { now: &now, log: None }]
         {
             self.compare(&fact, position);
+        }
+    }
+
+    /// A process may end after it has stored a received snapshot, and before it reports that. The snapshot has then
+    /// replaced the entries that conflict with it.
+    fn complete_snapshot(&mut self, recovered: EntryId, position: usize, moment: Moment) {
+        let member = &self.members[position];
+        let was_begun = member.begun_snapshot.is_some_and(|(begun, _)| begun == recovered);
+        let is_unreported = log::of(&mut self.observed[position]).base.index < recovered.index;
+        if was_begun && is_unreported && !member.is_deleted {
+            self.install(recovered, position, moment);
         }
     }
 

@@ -119,6 +119,22 @@ fn a_recovered_entry_may_be_from_before_its_removal() {
 }
 
 #[test]
+fn removed_entries_must_not_return_behind_their_replacement() {
+    let first_kind = |recovered: &str| {
+        let mut bench = Bench::new();
+        bench.report(&[APPENDS, r#"1 "fact":"appended","index":2,"term":1"#]).report(&[
+            r#"1 "fact":"state","term":2,"role":"follower""#,
+            r#"1 "fact":"appended","index":1,"term":2"#,
+            &format!(r#"1 "fact":"started","id":1,"term":2,"entries":[{recovered}]"#),
+        ]);
+        bench.kinds().first().copied().unwrap_or_default().to_owned()
+    };
+    assert_eq!(first_kind(r#"{"index":1,"term":2}"#), "");
+    assert_eq!(first_kind(r#"{"index":1,"term":1},{"index":2,"term":1}"#), "");
+    assert_eq!(first_kind(r#"{"index":1,"term":2},{"index":2,"term":1}"#), "predecessors-differ");
+}
+
+#[test]
 fn a_snapshot_may_be_synced_between_its_beginning_and_its_report() {
     let kinds = |begun: &str| {
         let mut bench = Bench::new();
@@ -127,6 +143,21 @@ fn a_snapshot_may_be_synced_between_its_beginning_and_its_report() {
     };
     assert_eq!(kinds(r#""index":1,"term":1"#), "");
     assert_eq!(kinds(r#""index":2,"term":1"#), "snapshot-not-synced");
+}
+
+#[test]
+fn a_snapshot_that_was_stored_but_not_reported_replaces_conflicting_entries() {
+    let kinds = |begun: &str| {
+        let mut bench = Bench::new();
+        bench.report(&[APPENDS]).report(ACKNOWLEDGES).report(&[
+            r#"1 "fact":"state","term":2,"role":"follower""#,
+            &format!(r#"1 "fact":"snapshot_begun",{begun}"#),
+            r#"1 "fact":"started","id":1,"term":2,"snapshot":{"index":1,"term":2}"#,
+        ]);
+        bench.kinds().join(" ")
+    };
+    assert_eq!(kinds(r#""index":1,"term":2"#), "");
+    assert_eq!(kinds(r#""index":2,"term":2"#), "entries-lost");
 }
 
 #[test]

@@ -124,6 +124,19 @@ fn a_replacement_needs_a_sync_of_its_content_and_of_its_name() {
 }
 
 #[test]
+fn the_sync_of_a_renamed_file_covers_its_name_unless_it_replaces_another() {
+    let lack = |name, loses_renames| {
+        let mut bench = Bench::new();
+        bench.disk.loses_renames = loses_renames;
+        bench.create("new").write("new").rename("new", name).apply(name, SYNC);
+        (bench.lack(), bench.disk.names().unsynced())
+    };
+    assert_eq!(lack("log", true), (Some(Loss::RenameNotSynced), 1));
+    assert_eq!(lack("unused", true), (None, 0));
+    assert_eq!(lack("log", false), (None, 0));
+}
+
+#[test]
 fn a_synced_log_may_be_rotated_without_a_sync() {
     assert_eq!(Bench::new().write("log").apply("log", SYNC).rename("log", "other").lack(), None);
 }
