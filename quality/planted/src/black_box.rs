@@ -3,12 +3,14 @@
 //! It is the reference Raft with its state hidden: the simulator sees only its files, its answers, its
 //! status and the membership changes that it confirms.
 
+mod storage;
+
 use std::{collections::BTreeMap, io::Write as _, sync::Arc};
 
 use wavetank_process::{
     BlackBox, Boot, Choose, Context, Control, Declaration, Input, Label, LocalTime, Observation, Outcome,
     Output, Process, Role, Service, ServiceProcess, branches, fs,
-    raft_core::{LogIndex, MemberChange},
+    raft_core::{EntryId, LogIndex, MemberChange},
     service::{Instruction, Notice, Pending, Status},
     service_branches,
 };
@@ -65,6 +67,14 @@ pub enum Bug {
     ClaimsLostDisks,
     /// A server panics when it gets SIGTERM.
     PanicsAtShutdown,
+    /// A server appends to its journal behind a torn record, and panics when a later start finds that.
+    KeepsTornRecord,
+    /// A server panics if it starts while its log is shorter than it was in an earlier term.
+    KeepsRemovedEntries,
+    /// A server syncs a renamed file but not its folder, and panics if a power loss undoes the rename.
+    UnsyncedRename,
+    /// The service declares that the sync of a file makes its rename durable.
+    ClaimsDurableRenames,
 }
 
 /// Returns a service of three servers with these bugs.
@@ -90,6 +100,7 @@ impl BlackBox for Hidden {
             election_timeout: ELECTION_TIMEOUT.0,
             requests: Some([Get, Put, Delete, Append].into_iter().chain(status).collect()),
             lost_disks: self.bugs.contains(&Bug::ClaimsLostDisks),
+            durable_renames: self.bugs.contains(&Bug::ClaimsDurableRenames),
             retries: true,
             snapshot_logs: vec!["took a snapshot".to_owned()],
             restore_logs: vec!["restored a snapshot".to_owned()],
@@ -110,6 +121,7 @@ impl BlackBox for Hidden {
             started: LocalTime(0),
             is_terminating: false,
             requested: None,
+            journalled: None,
             notices: Vec::new(),
         })
     }
@@ -127,6 +139,8 @@ struct HiddenProcess {
     is_terminating: bool,
     /// The membership change that the operator waits for.
     requested: Option<MemberChange>,
+    /// The end of the log after the last input.
+    journalled: Option<EntryId>,
     notices: Vec<Pending<Notice>>,
 }
 
@@ -155,7 +169,27 @@ impl HiddenProcess {
         if !self.has(Bug::UnsyncedIdentity) {
             file.sync_all()?;
         }
-        fs::rename(NEXT_IDENTITY, IDENTITY)
+        fs::rename(NEXT_IDENTITY, IDENTITY)?;
+        for bug in &self.bugs {
+            match bug {
+                Bug::KeepsTornRecord => storage::recover_without_truncation()?,
+                Bug::KeepsRemovedEntries => storage::recover_without_removals(),
+                Bug::UnsyncedRename => storage::replace_generation(self.boot.incarnation)?,
+                _ => (),
+            }
+        }
+        Ok(())
+    }
+
+    /// Records a new end of the log, if a bug needs the journal.
+    fn update_journal(&mut self) {
+        if !self.has(Bug::KeepsTornRecord) && !self.has(Bug::KeepsRemovedEntries) {
+            return;
+        }
+        let Some(Observation { last, .. }) = self.replica.observe() else { return };
+        if self.journalled.replace(last).is_some_and(|before| before != last) {
+            storage::append_to_journal(last).expect("the disk does not fail");
+        }
     }
 
     fn refuses(&self, command: &Command, now: LocalTime) -> bool {
@@ -239,6 +273,7 @@ impl Process for HiddenProcess {
             _ => (),
         }
         self.pass_on(input, context);
+        self.update_journal();
         if let Some(change) = self.requested.filter(|change| self.is_applied(*change)) {
             self.requested = None;
             self.notices.push(context.pending(Notice::Confirmed(change)));

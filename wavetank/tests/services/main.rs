@@ -5,6 +5,7 @@ mod child;
 #[path = "../common/conditions.rs"]
 mod conditions;
 mod anomalies;
+mod durability;
 mod keys;
 mod search;
 mod verdicts;
