@@ -137,8 +137,9 @@ type Service struct {
 	// StrictDisks lets a power loss destroy nearly all that the manual pages of Linux do not promise,
 	// such as the name of a new file whose folder was not synced.
 	StrictDisks bool
-	// DurableRenames declares that the service only runs on file systems such as ext4, where the sync of
-	// a file also makes its rename over another file durable. By default, that takes a sync of the folder.
+	// DurableRenames declares that the service only runs on file systems such as ext4, where the fsync of
+	// a file also makes its rename over another file durable. By default, that takes a sync of the folder,
+	// as it always does with StrictDisks or fdatasync.
 	DurableRenames bool
 	// FailingSyncs lets syncs fail. The service may then exit, but must not lose acknowledged writes.
 	FailingSyncs bool

@@ -34,8 +34,9 @@ pub(super) fn tear_appends(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
 fn tear_append(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
     let mut stages = Vec::new();
     let mut fate = None;
-    // Chance often leaves all of a record or nothing. But fates only reach the record if nothing else is unsynced.
-    if turn.happens(turn.odds.usual) {
+    // Chance often leaves all of a record or nothing, so the fates keep its first sector and lose the rest. They miss
+    // it if anything else is unsynced, and on a strict disk, where a fate applies to a whole file.
+    if turn.happens(turn.odds.usual) && turn.cluster.options().disk.strict.is_none() {
         // Fates apply to completed writes.
         let has_written =
             Goal::Custom(|cluster, server| !is_appending_across_sectors(cluster, server), server);
