@@ -65,7 +65,7 @@ fn errors_say_what_to_write() {
         ("keep_dropping(kind: TimeoutNow), wake(n1)", "no message matched this rule"),
         ("keep_holding(), lift(), wake(n1)", "no message matched this rule"),
         ("keep_holding(nth: 1)", "expected only `kind`"),
-        ("keep_holding(from: n1), lift(to: n2)", "no such rule"),
+        ("keep_holding(from: n1), lift(to: n2)", "no such filter"),
         ("expect(sent(at_mots: 1))", "did you mean `at_most`?"),
         ("expect(sent(to: n7))", "n7 does not exist"),
         (r#"expect(outage_at_most("1s"))"#, "`start_load()`"),
