@@ -34,7 +34,7 @@ impl Progress {
         match (self.obligations.has(step.position, is_campaign), must_campaign) {
             (false, true) => self.obligations.begin(step.position, id, Duty::Campaign, watched.moment),
             (true, true) if has_restarted => {
-                self.obligations.begin_again(step.position, is_campaign, watched.moment)
+                self.obligations.begin_again(step.position, is_campaign, watched.moment);
             }
             (true, false) => self.obligations.excuse(step.position, is_campaign),
             _ => (),
