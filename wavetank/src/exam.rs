@@ -7,7 +7,7 @@
 
 pub(crate) mod catalogue;
 mod grading;
-mod earlier_checks;
+mod same_rules;
 mod blame;
 mod table;
 mod ending;

@@ -22,8 +22,8 @@ use wavetank_sim::{
 };
 
 use super::{
-    earlier_checks,
     grading::{Answer, is_same_failure},
+    same_rules,
 };
 
 /// Puts together what has failed in the same way. The order stays, within groups and of their first members.
@@ -132,7 +132,7 @@ fn fits(answer: &Answer, violation: &Violation) -> bool {
     if !answer.was_decisive {
         return false;
     }
-    if earlier_checks::notices(answer.question.name(), violation) {
+    if same_rules::breaks_rule_of(answer.question.name(), violation) {
         return true;
     }
     if violation.check != names::EXPECTATION {

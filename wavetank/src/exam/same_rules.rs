@@ -61,7 +61,7 @@ const SAME_RULES: &[(&str, &[&str])] = &[
 ];
 
 /// Whether this violation shows that the rule of this question is broken.
-pub(super) fn notices(question: &str, Violation { check, about, .. }: &Violation) -> bool {
+pub(super) fn breaks_rule_of(question: &str, Violation { check, about, .. }: &Violation) -> bool {
     let names = [about.rule.as_deref(), about.kind.as_deref(), Some(check)];
     SAME_RULES.iter().any(|(name, questions)| names.contains(&Some(name)) && questions.contains(&question))
 }

@@ -33,8 +33,8 @@ const LATEST_END: usize = 3;
 /// How many recoveries are tried after each end.
 const RECOVERIES: u64 = 4;
 
-/// How many recoveries are tried without any faults before them, which makes them short.
-const BARE_RECOVERIES: u64 = 128;
+/// How many recoveries are tried without any faults before them. These runs are short, so there can be many.
+const FAULTLESS_RECOVERIES: u64 = 128;
 
 /// The recordings from which a search may begin, the run's own first.
 ///
@@ -48,10 +48,10 @@ pub(super) fn variants<'r>(recording: &'r [Entry], check: &str) -> Box<dyn Itera
     let other_ends = (1..=OTHER_ENDS).map(move |nth| latest_end * nth / OTHER_ENDS);
     let after = |end| (0..RECOVERIES).map(move |seed| (end, seed));
     let starts = recording.iter().take_while(|entry| matches!(entry.action, Action::Start(_))).count();
-    let bare_recoveries = if fails_at_request(recording) { BARE_RECOVERIES } else { 0 };
-    let bare = (1..=bare_recoveries).map(move |seed| (starts, seed));
+    let faultless_recoveries = if fails_at_request(recording) { FAULTLESS_RECOVERIES } else { 0 };
+    let faultless = (1..=faultless_recoveries).map(move |seed| (starts, seed));
     let stop = &recording[own_end];
-    let all = after(own_end).chain(bare).chain(other_ends.flat_map(after));
+    let all = after(own_end).chain(faultless).chain(other_ends.flat_map(after));
     Box::new(all.map(move |(end, seed)| recovering(recording, end, stop, seed)))
 }
 

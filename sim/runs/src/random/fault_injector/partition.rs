@@ -22,9 +22,7 @@ pub(super) fn split(turn: &mut Turn<'_>, server: NodeId, _: Phase) -> Option<Str
 /// Cuts the links between a server and the others, in one direction.
 pub(super) fn cut_one_way(turn: &mut Turn<'_>, server: NodeId, _: Phase) -> Option<Strike> {
     let is_outbound = turn.choices.chance(SITE, 1, 2);
-    let mut links = links_of(server, turn.cluster);
-    links.retain(|(from, _)| (*from == server) == is_outbound);
-    cut_for_a_while(links)
+    cut_for_a_while(one_way_links(server, is_outbound, turn.cluster))
 }
 
 fn cut_for_a_while(links: Vec<Link>) -> Option<Strike> {
@@ -43,12 +41,26 @@ pub(super) fn links_of(server: NodeId, cluster: &Cluster) -> Vec<Link> {
     others.flat_map(|other| [(server, other), (other, server)]).collect()
 }
 
+fn one_way_links(server: NodeId, is_outbound: bool, cluster: &Cluster) -> Vec<Link> {
+    let mut links = links_of(server, cluster);
+    links.retain(|(from, _)| (*from == server) == is_outbound);
+    links
+}
+
 pub(super) fn cut(links: &[Link]) -> Vec<Action> {
     links.iter().map(|&(from, to)| Action::Cut { from, to }).collect()
 }
 
 pub(super) fn mend(links: &[Link]) -> Vec<Action> {
     links.iter().map(|&(from, to)| Action::Mend { from, to }).collect()
+}
+
+pub(super) fn cut_stages(links: &[Link]) -> impl Iterator<Item = Stage> {
+    cut(links).into_iter().map(Stage::Do)
+}
+
+pub(super) fn mend_stages(links: &[Link]) -> impl Iterator<Item = Stage> {
+    mend(links).into_iter().map(Stage::Do)
 }
 
 /// Returns these stages, with a server cut off while they last.
@@ -58,14 +70,11 @@ pub(super) fn while_isolated(server: NodeId, cluster: &Cluster, stages: Vec<Stag
 
 /// Returns these stages, with a server that can receive but not send while they last.
 pub(super) fn while_mute(server: NodeId, cluster: &Cluster, stages: Vec<Stage>) -> Vec<Stage> {
-    let mut links = links_of(server, cluster);
-    links.retain(|(from, _)| *from == server);
-    while_cut(&links, stages)
+    while_cut(&one_way_links(server, true, cluster), stages)
 }
 
 fn while_cut(links: &[Link], stages: Vec<Stage>) -> Vec<Stage> {
-    let [before, after] = [cut(links), mend(links)].map(|actions| actions.into_iter().map(Stage::Do));
-    before.chain(stages).chain(after).collect()
+    cut_stages(links).chain(stages).chain(mend_stages(links)).collect()
 }
 
 /// Cuts a server off until all faults are healed.

@@ -5,11 +5,11 @@
 
 use wavetank_process::raft_core::NodeId;
 
-use super::plans::{REQUEST_HOPS, cut, mend};
+use super::plans::REQUEST_HOPS;
 use crate::random::fault_injector::{
     Turn,
     episodes::{Goal, SUCCESSION_TIMEOUTS, Stage},
-    partition::links_of,
+    partition::while_isolated,
     schedule::is_appending_across_sectors,
 };
 use wavetank_engine::{
@@ -31,11 +31,13 @@ pub(super) fn tear_appends(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
     stages
 }
 
+/// Cuts the power during one append, and waits until the restarted server has applied a new entry.
 fn tear_append(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
     let mut stages = Vec::new();
     let mut fate = None;
-    // Chance often leaves all of a record or nothing, so the fates keep its first sector and lose the rest. They miss
-    // it if anything else is unsynced, and on a strict disk, where a fate applies to a whole file.
+    // A random power loss often keeps or loses the whole record. So this usually keeps the first unsynced sector and
+    // loses the others, which tears the record if nothing else is unsynced. A strict disk cannot be told that,
+    // because there a fate applies to a whole file.
     if turn.happens(turn.odds.usual) && turn.cluster.options().disk.strict.is_none() {
         // Fates apply to completed writes.
         let has_written =
@@ -55,18 +57,17 @@ fn tear_append(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
 /// Gives a leader many entries that it cannot commit, and restarts it once its successor has replaced them by fewer.
 pub(super) fn shorten_log(turn: &mut Turn<'_>, victim: NodeId) -> Vec<Stage> {
     let leader = turn.leader().unwrap_or(victim);
-    let links = links_of(leader, turn.cluster);
-    let mut stages = Vec::from_iter(cut(&links));
+    let mut isolated = Vec::new();
     // The writes do not wait for answers, because a leader without a quorum soon steps down.
     for _ in 0..turn.odds.uncommitted_writes {
-        stages.extend([Stage::Write(leader), Stage::Sleep(turn.latency() / REQUEST_HOPS)]);
+        isolated.extend([Stage::Write(leader), Stage::Sleep(turn.latency() / REQUEST_HOPS)]);
     }
-    stages.extend([
+    isolated.extend([
         turn.await_successor(leader),
         Stage::Proof(Goal::LeaderOtherThan(leader)),
         Stage::commit(Some(leader)),
     ]);
-    stages.extend(mend(&links));
+    let mut stages = while_isolated(leader, turn.cluster, isolated);
     stages.push(Stage::Then(restart_after_repair, leader));
     stages
 }

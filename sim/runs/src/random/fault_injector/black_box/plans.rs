@@ -8,7 +8,7 @@ use wavetank_process::{
 use crate::random::fault_injector::{
     Turn,
     episodes::{Goal, Plan, SITE, Stage},
-    partition::{self, Link, links_of},
+    partition::{cut_stages, links_of, mend_stages},
 };
 use wavetank_engine::{
     cluster::action::Action,
@@ -20,14 +20,6 @@ pub(super) const REQUEST_HOPS: u64 = 4;
 
 /// Limits how often `sleep_on_any_scale` halves its maximum duration.
 const MAX_HALVINGS: u64 = 8;
-
-pub(super) fn cut(links: &[Link]) -> impl Iterator<Item = Stage> {
-    partition::cut(links).into_iter().map(Stage::Do)
-}
-
-pub(super) fn mend(links: &[Link]) -> impl Iterator<Item = Stage> {
-    partition::mend(links).into_iter().map(Stage::Do)
-}
 
 /// Waits for at most `patience` until a thread of this server is held. If one is, the episode has taken
 /// effect, and `plan` follows. In either case, the server is then resumed.
@@ -94,9 +86,9 @@ pub(super) fn hold_links(turn: &mut Turn<'_>, victim: NodeId) -> Vec<Stage> {
     let held = lagging.iter().map(|follower| (leader, *follower)).collect::<Vec<_>>();
     let all = links_of(leader, turn.cluster);
 
-    let mut stages = Vec::from_iter(cut(&held));
+    let mut stages = Vec::from_iter(cut_stages(&held));
     stages.extend([Stage::Write(leader), Stage::Await(Goal::Answered, turn.timeout() / 2)]);
-    stages.extend(cut(&all));
+    stages.extend(cut_stages(&all));
     match current.first().filter(|_| turn.happens(turn.odds.either)) {
         Some(follower) => stages.extend(turn.restart(*follower)),
         None => stages.push(Stage::Write(leader)),
@@ -109,9 +101,9 @@ pub(super) fn hold_links(turn: &mut Turn<'_>, victim: NodeId) -> Vec<Stage> {
     stages.push(Stage::Read(leader));
     // Heal the held links first, so that the old leader's messages arrive before it learns of its
     // successor.
-    stages.extend(mend(&held));
+    stages.extend(mend_stages(&held));
     stages.push(turn.sleep_up_to(turn.timeout()));
-    stages.extend(mend(&all));
+    stages.extend(mend_stages(&all));
     stages
 }
 
@@ -130,7 +122,7 @@ fn depose(turn: &mut Turn<'_>, victim: NodeId) -> Vec<Stage> {
     if turn.happens(turn.odds.either) {
         stages.extend([Stage::Write(leader), turn.sleep_up_to(turn.timeout() / 4)]);
     }
-    stages.extend(cut(&links_of(leader, turn.cluster)));
+    stages.extend(cut_stages(&links_of(leader, turn.cluster)));
     stages.extend([Stage::Write(leader), turn.await_successor(leader)]);
     stages.push(Stage::Proof(Goal::LeaderOtherThan(leader)));
     stages

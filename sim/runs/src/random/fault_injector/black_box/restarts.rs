@@ -2,11 +2,10 @@
 
 use wavetank_process::{preemption::PlaceClass, raft_core::NodeId};
 
-use super::plans::{cut, mend};
 use crate::random::fault_injector::{
     Turn,
     episodes::{Goal, SITE, Stage},
-    partition::links_of,
+    partition::{cut_stages, links_of, mend_stages},
 };
 use wavetank_engine::{
     cluster::{action::Action, position},
@@ -126,12 +125,12 @@ fn restart_damaged(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
     let held = Vec::from_iter(lagging.into_iter().take(minority).map(|follower| (leader, follower)));
     let all = links_of(leader, turn.cluster);
 
-    let mut stages = Vec::from_iter(cut(&held));
+    let mut stages = Vec::from_iter(cut_stages(&held));
     stages.extend([Stage::Write(leader), Stage::Await(Goal::Answered, turn.timeout() / 2)]);
-    stages.extend(cut(&all));
+    stages.extend(cut_stages(&all));
     stages.extend(restart);
     stages.push(turn.await_successor(leader));
-    stages.extend(mend(&all));
+    stages.extend(mend_stages(&all));
     stages
 }
 
