@@ -10,7 +10,10 @@
 //! `docs/protocol.md`. During a rolling upgrade, the cluster uses the old version's value
 //! unless `Derived::declaration` combines the two.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt::Debug,
+};
 
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
@@ -160,7 +163,57 @@ pub trait DeclaredFields {
     fn names(&mut self, name: &'static str, value: &mut &'static [&'static str]);
 }
 
+/// Returns the fields of a struct with their names. It does not compile unless each field is listed or ignored.
+macro_rules! named_fields {
+    ($value:expr, $type:ident { $($field:ident),+ } $(ignoring { $($ignored:ident),+ })?) => {{
+        let $type { $($field,)+ $($($ignored: _),+)? } = $value;
+        [$((stringify!($field), $field as &dyn Debug)),+]
+    }};
+}
+
 impl Declaration {
+    /// The properties that a user can declare and that affect a run, each with its name.
+    #[doc(hidden)] // Internal.
+    pub fn properties(&self) -> Vec<(&'static str, &dyn Debug)> {
+        let semantics = named_fields!(
+            &self.semantics,
+            Semantics {
+                configuration,
+                writes,
+                acknowledgement,
+                links,
+                removed_server,
+                removed_leader_stays,
+                steps_down_as_etcd,
+                confirms_answers,
+                answers_every_request,
+                deviations,
+                notices
+            }
+        );
+        let setup = named_fields!(
+            &self.setup,
+            Setup {
+                election_ticks,
+                cluster_sizes,
+                founding_entry,
+                lacks_learners,
+                lacks_persistence,
+                never_reuses_ids,
+                allows_empty_rejoin,
+                commit_quorum,
+                recovery_factor
+            }
+        );
+        let others = named_fields!(self, Declaration {
+            members_change, endures, enforces, is_preemptible, claims_snapshots, leases_assume_no_drift
+        } ignoring {
+            semantics, setup, moments, vocabulary, is_program, is_plain_raft, shares_subprocess, untold_settings,
+            has_chosen_configuration, service, integration
+        });
+        [&semantics[..], &setup, &others].concat()
+    }
+
     /// Whether the implementation has said that it supports membership changes. For an `Adapter` and a `Server`,
     /// [`members_change`](Self::members_change) is only the default.
     pub fn claims_changes(&self) -> bool {

@@ -25,7 +25,11 @@ use serde_json::Value;
 use wavetank_process::MessageKind;
 use wavetank_sim::{
     checking::invariants::Warnings,
-    cluster::{Keep, event::OWN_CLOCK},
+    cluster::{
+        Keep,
+        backdrop::Annotation,
+        event::{Event, OWN_CLOCK},
+    },
 };
 
 use super::{
@@ -118,9 +122,9 @@ pub(super) fn diff(arguments: &Arguments, output: &mut Output) -> Result<Exit, M
     // If both are the same run on two implementations, these are their names.
     let names = runs.each_ref().map(|run| if first == second { &*run.implementation } else { &*run.text });
     let draw = |path: &PathBuf, difference: &Difference<'_>| {
-        let sides = [0, 1].map(|side| difference.side(side, names[side], &runs[side].lines));
+        let sides = [0, 1].map(|side| difference.side(side, names[side], &runs[side]));
         let title = format!("{} and {} differ", names[0], names[1]);
-        files::write(OutputKind::Page, path, &page::side_by_side(&title, &sides))
+        files::write_page(path, &page::side_by_side(&title, &sides))
     };
     let drawn = html.as_ref().zip(difference.as_ref()).map(|(path, difference)| draw(path, difference));
     if *json {
@@ -216,6 +220,7 @@ struct TracedRun {
     /// The implementation, if it is known.
     implementation: String,
     lines: Vec<Value>,
+    annotations: Option<Vec<Annotation>>,
     /// `None` for a trace without its verdict.
     ending: Option<Ending>,
     /// If the run was played here: its source, and the rules that it has broken without failing.
@@ -234,6 +239,7 @@ impl TracedRun {
                 text: text.to_owned(),
                 implementation: String::new(),
                 lines,
+                annotations: None,
                 ending,
                 played: None,
             });
@@ -260,9 +266,10 @@ impl TracedRun {
             .filter(|event| event.what.is_in_json())
             .map(|event| serde_json::to_value(event).expect("events are data"))
             .collect();
+        let annotations = Event::annotations(&report.trace).map(<[_]>::to_vec);
         let ending = Some(Ending::of(&report.verdict));
         let played = Some((target.clone(), report.tally.warnings));
-        Ok(Self { text: text.to_owned(), implementation, lines, ending, played })
+        Ok(Self { text: text.to_owned(), implementation, lines, annotations, ending, played })
     }
 
     fn warnings(&self) -> Vec<Warning> {
@@ -479,12 +486,18 @@ impl<'a> Difference<'a> {
     }
 
     /// One of the runs, for the HTML page.
-    fn side(&self, side: usize, name: &'a str, trace: &'a [Value]) -> Side<'a> {
+    fn side(&self, side: usize, name: &'a str, run: &'a TracedRun) -> Side<'a> {
         let mut knows = Vec::new();
         if self.said.is_empty() {
             knows.push(self.then[side].first().copied().unwrap_or("the run ends here").to_owned());
         }
         knows.extend(self.all_said().map(|said| format!("{}: {}", said.about, said.words(side))));
-        Side { name, trace, parts_at: self.events[side], knows: knows.join("\n") }
+        Side {
+            name,
+            trace: &run.lines,
+            annotations: run.annotations.as_deref(),
+            parts_at: self.events[side],
+            knows: knows.join("\n"),
+        }
     }
 }

@@ -2,10 +2,12 @@
 
 use std::{
     fs,
+    io::Write as _,
     path::{Path, PathBuf},
 };
 
 use clap::builder::{PathBufValueParser, TypedValueParser};
+use linearizability::printable::printable;
 
 use super::mistake::Mistake;
 pub(super) use crate::files::output::{FOLDER, FOLDER_FOR_LONG, OutputKind};
@@ -45,6 +47,16 @@ pub(super) fn written_file(kind: OutputKind) -> impl TypedValueParser<Value = Pa
 fn awaits_folder(path: &Path) -> bool {
     let is_usual = |folder: &Path| [FOLDER, FOLDER_FOR_LONG].map(Path::new).contains(&folder);
     path.parent().is_some_and(|folder| is_usual(folder) && !folder.exists())
+}
+
+/// Writes an HTML page, and prints its path to standard error, because standard output has to end with the verdict.
+///
+/// # Errors
+/// When the file cannot be written.
+pub(super) fn write_page(path: &Path, page: &str) -> Result<(), Mistake> {
+    write(OutputKind::Page, path, page)?;
+    _ = writeln!(anstream::stderr(), "HTML report: {}", printable(&path.display().to_string()));
+    Ok(())
 }
 
 /// Reads a text file of at most this many bytes.

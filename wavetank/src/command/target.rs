@@ -183,7 +183,12 @@ impl Target {
             if implementation.is_some() || !text.contains(name) {
                 return mistake;
             }
-            in_file(name, mistake.in_a_line(), "select a different implementation with --implementation")
+            let advice = format!(
+                "select a different implementation with --implementation. If a Rust test has saved this file, run \
+                 that test with WAVETANK_SCENARIO={}",
+                quoted(path)
+            );
+            in_file(name, mistake.in_a_line(), &advice)
         })?;
         binaries::note_changed_files(path, text, &options.programs);
         let saved_seed = text.lines().find_map(|line| input::seed(line.trim().strip_prefix(SEED_COMMENT)?));

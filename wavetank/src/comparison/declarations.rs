@@ -1,55 +1,6 @@
 //! Finds the properties that two builds declare differently.
 
-use std::fmt::Debug;
-
 use wavetank_process::Declaration;
-
-/// Lists the given fields of a value, each with its name.
-macro_rules! fields {
-    ($value:expr, $($field:ident),+) => {
-        [$((stringify!($field), &$value.$field as &dyn Debug)),+]
-    };
-}
-
-/// The properties that a user can declare, each as a line with its value.
-fn properties(declared: &Declaration) -> impl Iterator<Item = String> {
-    let semantics = fields!(
-        declared.semantics,
-        configuration,
-        writes,
-        acknowledgement,
-        links,
-        removed_server,
-        removed_leader_stays,
-        steps_down_as_etcd,
-        confirms_answers,
-        answers_every_request,
-        deviations,
-        notices
-    );
-    let setup = fields!(
-        declared.setup,
-        election_ticks,
-        cluster_sizes,
-        founding_entry,
-        lacks_learners,
-        lacks_persistence,
-        never_reuses_ids,
-        allows_empty_rejoin,
-        commit_quorum,
-        recovery_factor
-    );
-    let others = fields!(
-        declared,
-        members_change,
-        endures,
-        enforces,
-        is_preemptible,
-        claims_snapshots,
-        leases_assume_no_drift
-    );
-    semantics.into_iter().chain(setup).chain(others).map(|(name, value)| format!("{name}: {value:?}"))
-}
 
 /// Returns each build's values of the properties that differ, or `None` if the builds declare the same.
 /// Both lists are empty if only the kind of integration differs.
@@ -63,7 +14,10 @@ pub(super) fn differing(declarations: [&Declaration; 2]) -> Option<[Vec<String>;
         relevant.has_chosen_configuration = false;
         relevant
     });
-    let changed = properties(&old).zip(properties(&new)).filter(|(old, new)| old != new);
+    let lines = |declaration: &Declaration| {
+        Vec::from_iter(declaration.properties().into_iter().map(|(name, value)| format!("{name}: {value:?}")))
+    };
+    let changed = lines(&old).into_iter().zip(lines(&new)).filter(|(old, new)| old != new);
     let (old_lines, new_lines) = changed.unzip();
     (old != new).then_some([old_lines, new_lines])
 }

@@ -38,6 +38,8 @@ pub(super) enum Act {
     StepDown(NodeId),
     /// A server discards its entries up to this index.
     Compact(NodeId, LogIndex),
+    /// A clock jumps or changes its speed. A test has no clocks, and fires each timer by an act of its own.
+    Skew,
     /// All faults are healed, and time passes.
     Recover,
     /// What only sentences can say.

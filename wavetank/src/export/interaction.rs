@@ -258,6 +258,7 @@ impl<'s> Writer<'s> {
                 | Action::MendAll,
             )
             | Act::Cut(_)
+            | Act::Skew
             | Act::Ignore(..) => self.comment(&format!("{}.", self.schedule.sentence(done))),
             // Any other action ends the file, so none is left out silently.
             Act::Do(_) | Act::Read(_) | Act::Settle | Act::Recover | Act::Other => return None,

@@ -304,10 +304,9 @@ impl Listener {
 
     fn hear_action(&mut self, event: &Event, action: &Action) {
         match action {
-            // Clocks show in the timers that fire. What is compacted is an act of its own.
-            Action::Skew { .. } | Action::Order { control: Control::Snapshot | Control::Compact, .. } => {
-                return;
-            }
+            // What is compacted is an act of its own.
+            Action::Order { control: Control::Snapshot | Control::Compact, .. } => return,
+            Action::Skew { .. } => return self.push(event.event, Act::Skew, &event.what.to_string()),
             Action::Cut { from, to } => {
                 match self.heard.acts.last_mut() {
                     Some(Done { act: Act::Cut(links), .. }) => links.push((*from, *to)),

@@ -52,7 +52,7 @@ impl Schedule {
         let mut gaps = Vec::<Gap>::new();
         for done in conversation::settled(&self.acts, &self.messages) {
             let sentence = self.sentence(&done);
-            if let Act::Ignore(..) = done.act {
+            if let Act::Ignore(..) | Act::Skew = done.act {
                 body += &commented("//", &format!("{sentence}."));
             } else if let Some(call) = self.call(&done) {
                 let remark = if done.leaders.is_empty() {
@@ -153,7 +153,7 @@ impl Schedule {
             }
             Act::Do(Action::MendAll) => "cuts().clear()".to_owned(),
             // Any other action is a gap, so none is left out silently.
-            Act::Do(_) | Act::Other | Act::Ignore(..) => return None,
+            Act::Do(_) | Act::Other | Act::Ignore(..) | Act::Skew => return None,
             Act::Propose(server, command) => {
                 format!("server({}).propose(vec![], {command:?}.into()).unwrap()", server.number())
             }

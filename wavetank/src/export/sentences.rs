@@ -62,7 +62,7 @@ impl Schedule {
     /// An act in words.
     pub(super) fn sentence(&self, Done { act, words, .. }: &Done) -> String {
         match act {
-            Act::Do(_) | Act::Other => words.clone(),
+            Act::Do(_) | Act::Skew | Act::Other => words.clone(),
             Act::Propose(server, command) => format!("{server} receives the command {command:?}"),
             Act::Read(server) => format!("{server} receives a read request"),
             Act::Ignore(server, command) => {

@@ -82,6 +82,8 @@ pub(crate) struct Side<'a> {
     pub name: &'a str,
     /// The run's events, in the same format as `--json`.
     pub trace: &'a [Value],
+    /// A stored trace has none.
+    pub annotations: Option<&'a [Annotation]>,
     /// The first event that differs, or `None` if this run had already ended.
     pub parts_at: Option<u64>,
     /// A description of how this run differs from the other one at that event.
@@ -149,6 +151,7 @@ impl<'a> From<&'a Side<'a>> for DrawnRun<'a, Value> {
             verdict: "differs",
             opens_at: Some(side.parts_at.unwrap_or(u64::MAX)),
             message: Some(&side.knows),
+            annotations: side.annotations,
             ..Facts::default()
         };
         // A stored trace ends with a summary, which has no kind. Earlier versions wrote `begun` before each step.
@@ -161,7 +164,6 @@ impl<'a> From<&'a Drawing<'a>> for DrawnRun<'a, Event> {
     fn from(drawing: &'a Drawing<'a>) -> Self {
         let Drawing { name, verdict, members, trace, scenario, command } = drawing;
         let shown = trace.iter().filter(|event| event.what.is_in_json()).collect::<Vec<_>>();
-        let backdrop = Event::backdrop(trace);
         let mut facts = Facts {
             name,
             command,
@@ -171,7 +173,7 @@ impl<'a> From<&'a Drawing<'a>> for DrawnRun<'a, Event> {
             later_members: later_members(&shown),
             settings: settings(drawing),
             is_service: service_report::is_of_service(trace),
-            annotations: backdrop.map(|backdrop| &*backdrop.annotations),
+            annotations: Event::annotations(trace),
             ..Facts::default()
         };
         match verdict {

@@ -338,7 +338,7 @@ fn a_page_has_every_remark_that_the_terminal_has() {
     );
     let told = wavetank(&["check", &history, "--html", &page]).exited(1);
     let remark = "If `:read nil` means that the value is unknown, the verdict is linearizable. Check with: --nil-unknown";
-    told.says(remark);
+    told.says(remark).complains(&format!("HTML report: {page}"));
     assert!(fs::read_to_string(page).expect("it was written").contains(remark));
 }
 

@@ -51,6 +51,14 @@ fn a_scenario_is_written_for_a_bug_report_and_as_tests() {
 }
 
 #[test]
+fn an_export_mentions_a_skewed_clock() {
+    let skewed = scenario("skewed.ron", "skew(server: n1, ppm: -900000), put(key: \"x\", value: \"1\")");
+    for form in ["sentences", "etcd-raft", "raft-rs"] {
+        wavetank(&["export", &skewed, "--as", form]).exited(0).says("clock of n1");
+    }
+}
+
+#[test]
 fn a_history_of_clients_is_no_run() {
     let lines = file("no-run.jsonl", &history("\"1\""));
     let edn = file("no-run.edn", "{:process 0, :type :invoke, :f :read, :value nil}\n");

@@ -25,7 +25,7 @@ use crate::{
     },
     cluster::{
         action::{Action, Effect},
-        backdrop::Backdrop,
+        backdrop::{Annotation, Backdrop},
     },
     environment::{network::Endpoint, time::Time},
     language::Step,
@@ -343,6 +343,11 @@ impl Serialize for Event {
 }
 
 impl Event {
+    /// Returns what the HTML trace shows in addition to these events.
+    pub fn annotations(trace: &[Self]) -> Option<&[Annotation]> {
+        Self::backdrop(trace).map(|backdrop| &*backdrop.annotations)
+    }
+
     /// Returns the cluster information that reports need, or `None` if the trace was not produced
     /// by a run.
     pub fn backdrop(trace: &[Self]) -> Option<&Backdrop> {

@@ -187,12 +187,32 @@ pub struct SectorDisk {
     synced: Option<FileName>,
     counters: DiskCounters,
     faults: Faults<FileName>,
-    /// Whether the sync of a new file also makes its name durable, as on ext4, unless the disk is strict.
-    pub(crate) keeps_new_names: bool,
-    /// Whether that excludes a name that the file has taken from another one by a rename.
-    pub(crate) loses_renames: bool,
+    /// A strict disk ignores this, and follows its own guarantees.
+    pub(crate) name_sync: NameSync,
     /// What the last power loss has undone, if the trace is to show that.
     pub(crate) undone: Option<Vec<undone::Undone>>,
+}
+
+/// Whether the sync of a file also makes its name durable.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum NameSync {
+    /// Only the sync of its folder does.
+    #[default]
+    Never,
+    /// It does, unless the file has got that name by a rename over another file.
+    UnlessReplacing,
+    /// It does, as on ext4.
+    Always,
+}
+
+impl NameSync {
+    /// The last directory change that the sync of this file may make durable, if it must leave out later ones.
+    fn last_covered_change(self, file: u64, names: &Tree, strict: Option<Guarantees>) -> Option<u64> {
+        if self != Self::UnlessReplacing || strict.is_some() {
+            return None;
+        }
+        names.changes_before_replacement(file)
+    }
 }
 
 /// Request counters for a disk.
@@ -376,7 +396,6 @@ impl SectorDisk {
             return self.complete_sync(position.unwrap_or_else(|| panic!("{id:?} is not in flight")));
         };
         let name_guarantees = self.guarantees_for_own_name();
-        let last_covered_name = self.last_covered_name(&name);
         let strict = self.options.strict;
         let FileSystem { failed_syncs, copies_on_write, .. } = self.options.file_system;
         let file = file::find_mut(&mut self.files, &name).expect("a request makes its file");
@@ -410,7 +429,7 @@ impl SectorDisk {
         if let (FileOperation::Sync { is_data_only }, Some(number), false) = (operation, number, owes_error) {
             let writes_journal =
                 strict == Some(Guarantees::Ext4) && file.content.writes_journal(*is_data_only);
-            match last_covered_name {
+            match self.name_sync.last_covered_change(number, &self.names, strict) {
                 Some(last) => {
                     self.names.sync_up_to(last, number, name_guarantees, writes_journal, *is_data_only);
                 }
@@ -447,15 +466,7 @@ impl SectorDisk {
 
     /// The guarantees that decide which names the sync of a file makes durable.
     fn guarantees_for_own_name(&self) -> Option<Guarantees> {
-        self.options.strict.or(self.keeps_new_names.then_some(Guarantees::Ext4))
-    }
-
-    /// The last directory change that the sync of this file may make durable, if it must leave out later ones.
-    fn last_covered_name(&self, file: &FileName) -> Option<u64> {
-        if !self.loses_renames || self.options.strict.is_some() {
-            return None;
-        }
-        self.names.changes_before_replacement(blocking::number_of(file)?)
+        self.options.strict.or((self.name_sync != NameSync::Never).then_some(Guarantees::Ext4))
     }
 
     /// Carries out a change or a sync of names.

@@ -2,12 +2,10 @@
 
 use std::{
     env,
-    io::Write as _,
     path::{Path, PathBuf},
 };
 
 use clap::Args;
-use linearizability::printable::printable;
 
 use super::FindingsText;
 use crate::{
@@ -70,9 +68,7 @@ impl ReportFiles {
                 .with("headline", findings.headline())
                 .with("origin", origin())
                 .with("findings", findings);
-            files::write(OutputKind::Page, path, &page::with_report(&findings.title, &report, questions))?;
-            // Standard output has to end with the verdict.
-            _ = writeln!(anstream::stderr(), "HTML report: {}", printable(&path.display().to_string()));
+            files::write_page(path, &page::with_report(&findings.title, &report, questions))?;
         }
         summarised
     }

@@ -105,6 +105,15 @@ fn search_works_in_a_stored_trace() {
     assert_eq!(finds_at("search-stored", &sandbox.read("both.html"), "?side=1", script, LAPTOP), ["true"]);
 }
 
+#[test]
+#[ignore = "needs chromium"]
+fn a_run_in_a_diff_has_the_counts_of_its_summary() {
+    let sandbox = Sandbox::new("search-diff");
+    sandbox.wavetank(&["diff", "11", "4", "--html=both.html"]).exited(1);
+    let found = finds_at("search-diff", &sandbox.read("both.html"), "?side=1", COUNT_AS_THE_SUMMARY, LAPTOP);
+    sandbox.wavetank(&["replay", "11"]).says(&format!(" {}, crashes", found[0]));
+}
+
 const LIMIT_TO_N4: &str = r##"
 const strangers = () => all(".row:not(.step, .fold) .number:not(:empty)").map(({ parentElement }) => drawn.moments[parentElement.dataset.place])
   .filter(({ things, sent }) => !things.concat(sent).some(thing => /\bn4\b|all links/.test(thing.text)));

@@ -127,7 +127,7 @@ impl CheckSet {
         let mut first = None;
         let wanted_by = match fact.kind() {
             FactKind::Unchanged if !cluster[server].log_changed => &self.wanted.when_idle,
-            FactKind::Sent if !is_part_of_election(fact) => &self.wanted.all_sent,
+            FactKind::Sent if !is_vote_or_pre_vote(fact) => &self.wanted.all_sent,
             kind => &self.wanted.by_kind[kind as usize],
         };
         // The vector would be read again after each call.
@@ -171,7 +171,7 @@ impl CheckSet {
 }
 
 /// Whether a server sends a vote, or a request or a reply of a pre-vote.
-fn is_part_of_election(fact: &Fact<'_>) -> bool {
+fn is_vote_or_pre_vote(fact: &Fact<'_>) -> bool {
     let Fact::Sent { message, .. } = fact else { return false };
     matches!(message.promise, Promise::Vote { .. })
         || message.is_named(MessageKind::RequestPreVote)

@@ -75,7 +75,8 @@ pub(super) fn take(
     world.service.facts.groups.insert(name, group);
 }
 
-/// After a power loss, no later sync is needed for what the server's next process finds on its disk.
+/// Forgets the server's unsynced writes. A power loss empties the page cache, so whatever its next process finds on
+/// the disk is durable.
 pub(super) fn note_power_loss(server: NodeId, world: &mut World) {
     let facts = &mut world.service.facts;
     facts.groups.values_mut().for_each(|group| group.note_power_loss(server));

@@ -10,10 +10,13 @@ use wavetank_process::{
 };
 
 use super::{budget, facts, findings, history, inspection, setup, statuses};
-use crate::cluster::{
-    black_box_state::CHECK_NOT_RUN,
-    server::{Activity, SimulatedServer, halves},
-    world::World,
+use crate::{
+    cluster::{
+        black_box_state::CHECK_NOT_RUN,
+        server::{Activity, SimulatedServer, halves},
+        world::World,
+    },
+    environment::disk::NameSync,
 };
 
 pub(super) fn observe(
@@ -24,10 +27,10 @@ pub(super) fn observe(
 ) {
     match activity {
         Activity::Created => {
-            // etcd and HashiCorp's Raft rely on this.
-            server.disk.keeps_new_names = true;
-            // Only a sync of the folder promises a rename. But NATS relies on ext4 for those that replace nothing.
-            server.disk.loses_renames = !service.durable_renames;
+            // POSIX makes a name durable only with its folder. But etcd and HashiCorp's Raft rely on ext4 for the
+            // names of new files, and NATS does for renames that replace nothing.
+            server.disk.name_sync =
+                if service.durable_renames { NameSync::Always } else { NameSync::UnlessReplacing };
             for (name, value) in service.settings_with(&world.options.settings) {
                 world.statistics.increment(Counter::Setting { name, value });
             }

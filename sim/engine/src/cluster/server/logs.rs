@@ -26,6 +26,14 @@ pub(super) struct TracedLogs {
     disk: TracedLog,
     /// The index of the last compacted entry in memory, according to events and annotations.
     compacted_to: LogIndex,
+    /// Whether the server has taken or installed a snapshot, which its disk may not have yet.
+    has_snapshot: bool,
+}
+
+impl TracedLogs {
+    pub(super) fn note_branch(&mut self, branch: &str) {
+        self.has_snapshot |= matches!(branch, branches::TAKEN | branches::INSTALLED);
+    }
 }
 
 #[derive(Clone, Debug, Default)]
@@ -119,8 +127,7 @@ impl SimulatedServer {
     pub(super) fn trace_compaction(&mut self, world: &mut World, last: EntryId) {
         // An adapter may copy its whole log for each reading, and a log without snapshots can be long.
         let is_whole = |log: &DurableState| log.snapshot.is_none() && log.base == EntryId::ORIGIN;
-        let has_snapshots = world.statistics.branches().contains_key(branches::TAKEN);
-        if !has_snapshots && world.observed[self.id].written().is_some_and(is_whole) {
+        if !self.traced_logs.has_snapshot && world.observed[self.id].written().is_some_and(is_whole) {
             return;
         }
         // A run without a trace does not read the log here, so a panic must not end this one.

@@ -43,7 +43,8 @@ impl SectorDisk {
             reports_error: false,
         };
         if let Operation::File(_, operation) = operation {
-            sync.covered_names = self.last_covered_name(&name_of(node)).unwrap_or(sync.covered_names);
+            let last_change = self.name_sync.last_covered_change(node, &self.names, self.options.strict);
+            sync.covered_names = last_change.unwrap_or(sync.covered_names);
             self.begin_file_sync(&mut sync, operation);
         }
         // A sync also waits for what earlier ones are still writing.

@@ -77,8 +77,7 @@ impl SectorDisk {
 
     pub(crate) fn wipe(&mut self) {
         let undone = self.undone.take();
-        let Self { keeps_new_names, loses_renames, .. } = *self;
-        self.exchange(Self { keeps_new_names, loses_renames, undone, ..Self::default() });
+        self.exchange(Self { name_sync: self.name_sync, undone, ..Self::default() });
     }
 
     /// Counts an operation that was refused before it reached this disk, because the disk is full.

@@ -74,6 +74,7 @@ impl Shown {
         let sides = [0, 1].map(|side| Side {
             name: &drawn[side].name,
             trace: &traces[side],
+            annotations: Event::annotations(&drawn[side].trace),
             parts_at: event,
             knows: drawn[side].words.clone(),
         });

@@ -89,7 +89,8 @@ pub(super) struct Member {
     /// The last entry of a snapshot that it is writing, and when that began.
     pub(super) begun_snapshot: Option<(EntryId, Moment)>,
     pub(super) configuration: Configuration,
-    /// Any other end of its process leaves its unsynced writes in the page cache.
+    /// Whether a power loss has ended its process. After a mere crash, its unsynced writes are still in the page
+    /// cache, so the next process must sync them before it relies on them.
     pub(super) has_lost_power: bool,
     promises: BTreeMap<ReportedPromise, Promised>,
     /// Whether it has made promises that were forgotten on purpose.

@@ -5,7 +5,7 @@ use wavetank_process::{disk::RequestId, fs::disk::TOP};
 use super::*;
 use crate::environment::{
     choices::Choices,
-    disk::{DiskOptions, FailedSyncs, FileSystem},
+    disk::{DiskOptions, FailedSyncs, FileSystem, NameSync},
     time::Time,
 };
 
@@ -28,7 +28,7 @@ impl Bench {
         let file_system = FileSystem { failed_syncs: FailedSyncs::Forgotten, ..FileSystem::default() };
         let mut disk = SectorDisk::new(DiskOptions { file_system, ..DiskOptions::default() });
         disk.syncs_in_background = true;
-        disk.keeps_new_names = true;
+        disk.name_sync = NameSync::Always;
         let mut bench = Self { disk, writes: Writes::default(), change: Moment::default() };
         for name in ["log", "other"] {
             bench.create(name).write(name).apply(name, SYNC);
@@ -125,15 +125,15 @@ fn a_replacement_needs_a_sync_of_its_content_and_of_its_name() {
 
 #[test]
 fn the_sync_of_a_renamed_file_covers_its_name_unless_it_replaces_another() {
-    let lack = |name, loses_renames| {
+    let lack = |name, name_sync| {
         let mut bench = Bench::new();
-        bench.disk.loses_renames = loses_renames;
+        bench.disk.name_sync = name_sync;
         bench.create("new").write("new").rename("new", name).apply(name, SYNC);
         (bench.lack(), bench.disk.names().unsynced())
     };
-    assert_eq!(lack("log", true), (Some(Loss::RenameNotSynced), 1));
-    assert_eq!(lack("unused", true), (None, 0));
-    assert_eq!(lack("log", false), (None, 0));
+    assert_eq!(lack("log", NameSync::UnlessReplacing), (Some(Loss::RenameNotSynced), 1));
+    assert_eq!(lack("unused", NameSync::UnlessReplacing), (None, 0));
+    assert_eq!(lack("log", NameSync::Always), (None, 0));
 }
 
 #[test]
