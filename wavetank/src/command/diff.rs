@@ -124,7 +124,7 @@ pub(super) fn diff(arguments: &Arguments, output: &mut Output) -> Result<Exit, M
     let draw = |path: &PathBuf, difference: &Difference<'_>| {
         let sides = [0, 1].map(|side| difference.side(side, names[side], &runs[side]));
         let title = format!("{} and {} differ", names[0], names[1]);
-        files::write_page(path, &page::side_by_side(&title, &sides))
+        files::write_page("HTML trace", path, &page::side_by_side(&title, &sides))
     };
     let drawn = html.as_ref().zip(difference.as_ref()).map(|(path, difference)| draw(path, difference));
     if *json {

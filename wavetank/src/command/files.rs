@@ -49,13 +49,14 @@ fn awaits_folder(path: &Path) -> bool {
     path.parent().is_some_and(|folder| is_usual(folder) && !folder.exists())
 }
 
-/// Writes an HTML page, and prints its path to standard error, because standard output has to end with the verdict.
+/// Writes an HTML trace or report, and prints this label and its path. They go to standard error, because standard
+/// output has to end with the verdict.
 ///
 /// # Errors
 /// When the file cannot be written.
-pub(super) fn write_page(path: &Path, page: &str) -> Result<(), Mistake> {
+pub(super) fn write_page(label: &str, path: &Path, page: &str) -> Result<(), Mistake> {
     write(OutputKind::Page, path, page)?;
-    _ = writeln!(anstream::stderr(), "HTML report: {}", printable(&path.display().to_string()));
+    _ = writeln!(anstream::stderr(), "{label}: {}", printable(&path.display().to_string()));
     Ok(())
 }
 

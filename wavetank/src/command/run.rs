@@ -206,7 +206,7 @@ fn draw<'p>(path: &Path, all: &'p [PlayedFile], implementation: &str) -> Result<
             page::with_table(&title, &drawings.into_iter().map(row).collect::<Vec<_>>())
         }
     };
-    files::write_page(path, &page)
+    files::write_page("HTML trace", path, &page)
 }
 
 impl Counts {

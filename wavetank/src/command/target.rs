@@ -183,12 +183,9 @@ impl Target {
             if implementation.is_some() || !text.contains(name) {
                 return mistake;
             }
-            let advice = format!(
-                "select a different implementation with --implementation. If a Rust test has saved this file, run \
-                 that test with WAVETANK_SCENARIO={}",
-                quoted(path)
-            );
-            in_file(name, mistake.in_a_line(), &advice)
+            let advice = "select a different implementation with --implementation. If a Rust test has saved this \
+                          file, run that test with WAVETANK_SCENARIO set to the file's absolute path";
+            in_file(name, mistake.in_a_line(), advice)
         })?;
         binaries::note_changed_files(path, text, &options.programs);
         let saved_seed = text.lines().find_map(|line| input::seed(line.trim().strip_prefix(SEED_COMMENT)?));

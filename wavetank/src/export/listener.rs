@@ -55,6 +55,7 @@ pub(super) fn hear(scenario: &Scenario, subject: Subject<'_>) -> Result<Heard, M
         if player.cluster().violation().is_some() {
             break;
         }
+        listener.is_skewing = step.all().iter().any(|step| matches!(step, Step::Skew { .. }));
         // Steps under `then` may be impossible.
         let is_taken = player.take(&step).is_ok();
         // `Act::Recover` already stands for the messages that this step drops.
@@ -92,6 +93,8 @@ struct Listener {
     started: BTreeSet<NodeId>,
     /// The index up to which each log is discarded.
     bases: BTreeMap<NodeId, LogIndex>,
+    /// Whether the current step is, or contains, a `skew`.
+    is_skewing: bool,
 }
 
 impl Listener {
@@ -306,6 +309,8 @@ impl Listener {
         match action {
             // What is compacted is an act of its own.
             Action::Order { control: Control::Snapshot | Control::Compact, .. } => return,
+            // Steps such as `elect` and `wake` move clocks only to fire timers, which are acts of their own.
+            Action::Skew { .. } if !self.is_skewing => return,
             Action::Skew { .. } => return self.push(event.event, Act::Skew, &event.what.to_string()),
             Action::Cut { from, to } => {
                 match self.heard.acts.last_mut() {

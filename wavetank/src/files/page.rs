@@ -82,7 +82,7 @@ pub(crate) struct Side<'a> {
     pub name: &'a str,
     /// The run's events, in the same format as `--json`.
     pub trace: &'a [Value],
-    /// A stored trace has none.
+    /// What the HTML trace shows in addition to the events. A stored trace has none.
     pub annotations: Option<&'a [Annotation]>,
     /// The first event that differs, or `None` if this run had already ended.
     pub parts_at: Option<u64>,

@@ -51,11 +51,14 @@ fn a_scenario_is_written_for_a_bug_report_and_as_tests() {
 }
 
 #[test]
-fn an_export_mentions_a_skewed_clock() {
+fn an_export_mentions_only_the_clocks_that_a_step_skews() {
     let skewed = scenario("skewed.ron", "skew(server: n1, ppm: -900000), put(key: \"x\", value: \"1\")");
     for form in ["sentences", "etcd-raft", "raft-rs"] {
         wavetank(&["export", &skewed, "--as", form]).exited(0).says("clock of n1");
     }
+    let elected = scenario("elected.ron", "elect(n2), settle, elect(n3)");
+    let exported = wavetank(&["export", &elected]).exited(0);
+    assert!(!exported.stdout.contains("clock"), "{}", exported.stdout);
 }
 
 #[test]

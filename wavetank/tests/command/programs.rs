@@ -121,7 +121,8 @@ fn a_scenario_is_played_on_the_implementation_that_it_names() {
     wavetank(&["replay", &file("of_another.ron", &naming("tides"))])
         .exited(2)
         .complains("tides")
-        .complains("select a different implementation with --implementation");
+        .complains("select a different implementation with --implementation")
+        .complains("WAVETANK_SCENARIO");
 }
 
 #[test]

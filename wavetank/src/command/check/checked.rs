@@ -86,7 +86,7 @@ impl CheckedHistory<'_> {
         let title = self.task.path.display().to_string();
         let doubt = self.doubt.map(|doubt| format!("The result is inconclusive: {doubt}."));
         let text = self.recorded.page(&title, doubt.as_deref(), remarks, &self.report);
-        files::write_page(page, &text)
+        files::write_page("HTML report", page, &text)
     }
 
     fn print_json(&self, remarks: &[String], output: &mut Output) {

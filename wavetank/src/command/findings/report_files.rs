@@ -68,7 +68,7 @@ impl ReportFiles {
                 .with("headline", findings.headline())
                 .with("origin", origin())
                 .with("findings", findings);
-            files::write_page(path, &page::with_report(&findings.title, &report, questions))?;
+            files::write_page("HTML report", path, &page::with_report(&findings.title, &report, questions))?;
         }
         summarised
     }

@@ -36,8 +36,8 @@ fn tear_append(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
     let mut stages = Vec::new();
     let mut fate = None;
     // A random power loss often keeps or loses the whole record. So this usually keeps the first unsynced sector and
-    // loses the others, which tears the record if nothing else is unsynced. A strict disk cannot be told that,
-    // because there a fate applies to a whole file.
+    // loses the others, which tears the record if nothing else is unsynced. On a strict disk, a fate applies to
+    // a whole file, so the outcome stays random.
     if turn.happens(turn.odds.usual) && turn.cluster.options().disk.strict.is_none() {
         // Fates apply to completed writes.
         let has_written =
