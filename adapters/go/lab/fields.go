@@ -65,6 +65,21 @@ func fieldsOf(root reflect.Value) []field {
 	return found
 }
 
+// checkTags refuses a misspelt tag, which would otherwise seem to apply.
+func checkTags(fields []field) error {
+	known := []string{
+		soughtTerm.tag, soughtVote.tag, soughtCommit.tag, soughtLog.tag, soughtCommand.tag,
+		tagSuccess, tagMatch, tagNext,
+	}
+	for _, f := range fields {
+		if f.tag != "" && !slices.Contains(known, f.tag) {
+			return fmt.Errorf("the field %s has the unknown tag `wavetank:%q`. Use one of: %s",
+				f.name, f.tag, strings.Join(known, ", "))
+		}
+	}
+	return nil
+}
+
 // sentFields lists the fields of a message that reach the receiver.
 func sentFields(message reflect.Value) []field {
 	return slices.DeleteFunc(fieldsOf(message), func(f field) bool { return f.isLost })

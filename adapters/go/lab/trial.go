@@ -274,17 +274,34 @@ func (t *trial) replicate() {
 
 const exampleLog = "log []struct{ Term int; Command any }"
 
+// withRelatedFields adds the fields of log entries and of replies to those of a Raft.
+func (t *trial) withRelatedFields(fields []field) []field {
+	all := slices.Clone(fields)
+	for _, f := range fields {
+		if entry, isList := entryType(f.value); isList {
+			all = append(all, fieldsOf(reflect.Zero(entry))...)
+		}
+	}
+	for _, e := range t.exchanges {
+		all = append(all, fieldsOf(e.reply)...)
+	}
+	return all
+}
+
 // recognise finds the fields in the leader, and by their names alone if there is none.
 func (t *trial) recognise() error {
 	model := t.peers[max(0, t.leader)]
 	fields := fieldsOf(reflect.ValueOf(model))
+	if err := checkTags(t.withRelatedFields(fields)); err != nil {
+		return err
+	}
 	var missing []string
 	find := func(s sought, example string, fits, behaves func(field) bool) field {
 		f, ok := s.among(fields, fits, func(f field) bool { return t.leader >= 0 && behaves(f) })
 		// The first part of the lab is about elections alone.
 		comesLater := t.onlyElects() && (s.tag == soughtLog.tag || s.tag == soughtCommit.tag)
 		if !ok && !comesLater {
-			missing = append(missing, fmt.Sprintf("\tthe %s: %s", s.tag, s.whyMissing(fields, example)))
+			missing = append(missing, fmt.Sprintf("\t%s: %s", s.tag, s.whyMissing(fields, example)))
 		}
 		return f
 	}

@@ -72,6 +72,10 @@ func TestTheAdviceNamesWhatIsMissing(t *testing.T) {
 		Team    int
 		Command any
 	}
+	type misspeltTerm struct {
+		Term    int `wavetank:"trem"`
+		Command any
+	}
 	type taggedTerm struct {
 		Team    int `wavetank:"term"`
 		Command any
@@ -93,6 +97,7 @@ func TestTheAdviceNamesWhatIsMissing(t *testing.T) {
 		{&withLog[[]oddTerm]{}, "log: the term field of its entries was not recognised. In the struct lab.oddTerm"},
 		{&withTaggedLog[[]*oddTerm]{}, "journal: the term field of its entries was not recognised"},
 		{&withLog[[]taggedTerm]{}, ""},
+		{&withLog[[]misspeltTerm]{}, "the field Term has the unknown tag `wavetank:\"trem\"`"},
 		{&withLog[[]oddCommand]{}, "lab.oddCommand needs a field of type any"},
 		{&withTaggedLog[[]int]{}, "journal has the tag, but needs a type like this: log []struct"},
 		{&oddVote{}, "choice has the tag, but needs a type like this: votedFor int"},
