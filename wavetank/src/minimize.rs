@@ -46,6 +46,8 @@ use wavetank_sim::{
     script::Script,
 };
 
+#[cfg(feature = "cli")]
+pub(crate) use found::ALL_FAULTS;
 pub use found::{Account, Found, find};
 pub(crate) use limit::{Effort, Limit};
 pub(crate) use wavetank_sim::failure::shrink::FailingRun;

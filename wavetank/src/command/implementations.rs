@@ -23,10 +23,10 @@ use super::{
     rules::RuleFlags,
     shell::quoted,
 };
-use crate::{minimize::Effort, tested::Tested};
-
-/// Stands for every kind of fault in `--without`.
-pub(super) const ALL_FAULTS: &str = "all";
+use crate::{
+    minimize::{ALL_FAULTS, Effort},
+    tested::Tested,
+};
 
 /// The implementations that can be named, the model of their faults, and the checks.
 #[derive(Clone)]

@@ -17,7 +17,7 @@ use wavetank_sim::{
     },
     random::{
         run::{self, Report, Verdict},
-        swarm::RunOptions,
+        swarm::{FaultModel, RunOptions},
     },
     script::{Script, Step},
 };
@@ -27,6 +27,9 @@ use crate::{
     files::scenario::{Scenario, text},
     play::{Outcome, play, player},
 };
+
+/// Stands for every kind of fault, in `--without` and in reports.
+pub(crate) const ALL_FAULTS: &str = "all";
 
 /// A result with more steps is [long](Found::is_long).
 const MAX_READABLE_STEPS: usize = 50;
@@ -132,7 +135,13 @@ impl Found {
     /// as text, if a scenario was found.
     pub(crate) fn settings(&self) -> Option<String> {
         let scenario = self.scenario.as_ref()?;
-        scenario.cluster().settings_without(&scenario.untold_settings)
+        let mut cluster = scenario.cluster().clone();
+        let is_off = |fault: &&str| cluster.without.iter().any(|name| name == fault);
+        // Their names would fill many lines.
+        if FaultModel::reported_names().iter().all(is_off) {
+            cluster.without = vec![ALL_FAULTS.to_owned()];
+        }
+        cluster.settings_without(&scenario.untold_settings)
     }
 }
 

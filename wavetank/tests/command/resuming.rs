@@ -180,7 +180,10 @@ fn a_merge_has_the_doubts_of_the_search_with_and_without_the_implementation() {
 #[test]
 fn a_shard_without_results_is_inconclusive_and_hides_no_failure() {
     let sandbox = Sandbox::new("empty-shard");
-    sandbox.wavetank(&["explore", "--seeds=1", "--without=all", "--output=passed"]).exited(0);
+    sandbox
+        .wavetank(&["explore", "--seeds=1", "--without=all", "--output=passed"])
+        .exited(0)
+        .says("all faults are turned off");
     for folder in ["failed", "created", "opened"] {
         fs::create_dir(sandbox.0.join(folder)).expect("it can be made");
     }

@@ -21,6 +21,7 @@ use super::{
 use crate::protocol::{Ending, Fork, Report};
 
 const ADVICE: &str = "another process (fork). If it runs as a daemon, start it in the foreground\n  \
+    if it is a start script that runs other commands, copy its last command into `command`\n  \
     if it can do without the child, set `fork: fails`. If the child only has to exist, set `fork: idle`\n  \
     a child that does real work cannot be simulated";
 

@@ -475,8 +475,8 @@ impl Audit<'_> {
         ];
         self.property("a new member catches up", "new members", &requirements);
         // A change that keeps failing violates liveness. So these mean that no run has requested one.
-        self.expect(members_change, branches::VOTER_ADDED, "`AddMember` never succeeded");
-        self.expect(members_change, branches::MEMBER_REMOVED, "`RemoveMember` never succeeded");
+        self.expect(members_change, branches::VOTER_ADDED, "no run has tried `AddMember`");
+        self.expect(members_change, branches::MEMBER_REMOVED, "no run has tried `RemoveMember`");
     }
 
     fn own_checks(&mut self) {

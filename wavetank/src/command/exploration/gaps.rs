@@ -125,7 +125,9 @@ pub(super) fn cluster_sizes(summary: &Summary, tested: &Tested) -> Option<String
 pub(in crate::command) fn about_runs(found: &Exploration<'_>) -> Vec<String> {
     let mut warnings = Vec::from_iter(no_preemption(found.summary, found.is_of_binary()));
     let without = implementations::turned_off();
-    if !without.is_empty() {
+    if implementations::are_all_faults_off() {
+        warnings.push("all faults are turned off, and therefore not tested".to_owned());
+    } else if !without.is_empty() {
         warnings.push(format!("{}: turned off, and therefore not tested", without.join(", ")));
     }
     warnings.extend_from_slice(&found.caveats);
