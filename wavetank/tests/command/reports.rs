@@ -167,3 +167,12 @@ fn a_service_gets_no_hint_about_the_lab() {
     let upgrade = ["./old", "./new"].join(wavetank_sim::implementation::UPGRADED_TO);
     sandbox.wavetank(&["explore", &upgrade]).exited(2).complains("hint: an upgrade needs");
 }
+
+#[test]
+#[ignore = "needs python3"]
+fn a_report_does_not_list_every_fault_that_is_turned_off() {
+    let sandbox = Sandbox::with_python("without-all");
+    let program = sandbox.raft("raft.py", &[VOTES_TWICE]);
+    let told = sandbox.wavetank(&["explore", &program, "--without=all", "--seeds=12", "--shrink=1s"]);
+    assert!(!told.exited(1).says(r#"without: ["all"]"#).stdout.contains("clock_drift"));
+}

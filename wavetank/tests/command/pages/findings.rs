@@ -144,7 +144,6 @@ fn the_report_of_a_service_lists_its_unchecked_properties() {
 
     let replayed = sandbox.wavetank(&["replay", "0", "./service.ron", "--without=all"]);
     assert!(!replayed.says("\nseen ").stdout.contains("0 elections"), "there is no status: {replayed:?}");
-    replayed.says(r#"["all"]"#);
 }
 
 /// Follows each line of the story without opening a fold.
