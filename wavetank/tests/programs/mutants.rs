@@ -91,6 +91,7 @@ fn a_loss_of_availability_is_a_warning_unless_its_rule_is_enforced() {
         ("own-leader-refused-a-pre-vote", "former-leader-admitted"),
         ("read-forwarded-twice-is-lost", "answer-prompt"),
         ("entries-back-off-too-long", "catch-up-prompt"),
+        ("empty-log-searched-slowly", "catch-up-prompt"),
         ("write-spoils-a-transfer", "transfer-prompt"),
         ("failed-transfer-leaves-the-cluster-joint", "joint-left"),
         ("request-to-a-candidate-hangs", "operator-answered"),

@@ -94,8 +94,6 @@ fn each_of_these_bugs_fails_its_question() {
         let (code, line) = ask(&mutant(bug, None), question);
         assert!(code == Some(1) && line["result"] == "FAILED", "{line}");
     }
-    let (code, line) = ask(&mutant("empty-log-searched-slowly", None), "empty-log-searched-slowly");
-    assert!(code == Some(0) && line["warnings"][0]["rule"] == "catch-up-prompt", "{line}");
 }
 
 #[test]
