@@ -19,6 +19,12 @@ pub(crate) fn answers(program: &str, seed: u64) -> BTreeMap<String, Value> {
     lines.filter_map(|line| Some((line["question"].as_str()?.to_owned(), line))).collect()
 }
 
+/// The result of a question, and the rules that it warns about. Other timers may move a warning to another event.
+fn outcome(line: &Value) -> (&Value, Vec<&Value>) {
+    let warnings = line["warnings"].as_array().into_iter().flatten();
+    (&line["result"], warnings.map(|warning| &warning["rule"]).collect())
+}
+
 /// Compares the results and warnings for some timer seeds with those for the default.
 /// `WAVETANK_TIMER_SEEDS` says for how many. A line that `is_excused` may differ.
 fn assert_same_results(program: &str, is_excused: fn(&Value) -> bool) {
@@ -28,8 +34,7 @@ fn assert_same_results(program: &str, is_excused: fn(&Value) -> bool) {
     let mut differences = Vec::new();
     for seed in 1..=seeds {
         for (question, line) in answers(program, seed) {
-            let differs = |field: &str| line[field] != usual[&question][field];
-            if (differs("result") || differs("warnings")) && !is_excused(&line) {
+            if outcome(&line) != outcome(&usual[&question]) && !is_excused(&line) {
                 differences.push(format!("--timer-seed {seed}: {line}"));
             }
         }
