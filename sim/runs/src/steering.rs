@@ -75,12 +75,16 @@ impl<'a> Steering<'a> {
         };
         let mut passed = Span::ZERO;
         let mut deliveries = 0;
+        // Responses are sent later, so each search continues after the last delivered message. Otherwise
+        // servers that flood the network would make it skip thousands of messages for each delivery.
+        let mut last = None;
         while self.cluster.violation().is_none()
             && !self.cluster.scheduler().is_spinning()
             && !goal(self.cluster)
         {
-            let next = self.cluster.network().in_flight().find(arrives).map(|message| message.id);
+            let next = self.cluster.network().in_flight_after(last).find(arrives).map(|message| message.id);
             if let Some(message) = next {
+                last = Some(message.original());
                 self.deliver_or_lose(message);
                 deliveries += 1;
                 if self.cluster.scheduler().most_deliveries() <= deliveries {

@@ -605,7 +605,7 @@ impl<P: Clone> Network<P> {
 
     /// All messages in flight after this one, in the order of [`in_flight`](Self::in_flight). All
     /// messages if `id` is `None`.
-    pub(crate) fn in_flight_after(&self, id: Option<MessageId>) -> impl Iterator<Item = &InFlight<P>> {
+    pub fn in_flight_after(&self, id: Option<MessageId>) -> impl Iterator<Item = &InFlight<P>> {
         let after = |id| self.slots.find_index(&id).map_or_else(|place| place, |place| place + 1);
         self.slots.as_slice()[id.map_or(0, after)..].iter().map(|(_, slot)| &slot.message)
     }
