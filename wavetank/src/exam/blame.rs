@@ -117,9 +117,10 @@ impl Failure<'_> {
 const MANY_STOPPED: usize = 10;
 
 /// Questions that also need the rule of a longer one, each with that one.
-const BUILT_ON: [(&str, &str); 2] = [
+const BUILT_ON: [(&str, &str); 3] = [
     ("candidate-ignores-pre-vote-requests", "pre-candidate-never-learns-the-term"),
     ("empty-server-refuses-its-vote", "outgoing-voter-never-campaigns"),
+    ("refused-candidate-noted-as-voted-for", "log-forgotten-at-restart"),
 ];
 
 fn builds_on(answer: &Answer, other: &Answer) -> bool {

@@ -47,7 +47,7 @@ const SAME_RULES: &[(&str, &[&str])] = &[
             "restart-ignores-the-members-of-a-snapshot",
         ],
     ),
-    ("LeaderCompleteness", &["change-before-own-commit"]),
+    ("LeaderCompleteness", &["change-before-own-commit", "log-forgotten-at-restart"]),
     ("Votes", &["vote-forgotten-at-restart", "vote-for-the-last-server-forgotten"]),
     (
         "Linearizability",
