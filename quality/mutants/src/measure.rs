@@ -12,6 +12,8 @@ enum Found {
     AtItsStart,
     /// This question fails, and states the rule that the mutant breaks.
     ByItsRule(String),
+    /// This check ends the decisive steps of the question for its rule, which is then reported as stopped.
+    StopsItsQuestion(String),
     /// This question fails, and perhaps others.
     ByQuestion(String),
     /// This check fails in the random runs.
@@ -28,6 +30,9 @@ impl Found {
             if failed.iter().any(|failed| failed.is_blamed) {
                 return Ok(Self::ByItsRule(own.clone()));
             }
+            if let Some(stopped) = failed.into_iter().find(|failed| failed.is_decisive) {
+                return Ok(Self::StopsItsQuestion(stopped.check));
+            }
         }
         let Some(failed) = subject.failed_questions(&[], scratch)? else { return Ok(Self::AtItsStart) };
         if let Some(first) = failed.iter().find(|failed| failed.is_blamed).or(failed.first()) {
@@ -43,6 +48,7 @@ impl Found {
         match (self, origin) {
             (Self::AtItsStart, _) => "a crash at startup".to_owned(),
             (Self::ByItsRule(question), _) => format!("the question for its rule, `{question}`"),
+            (Self::StopsItsQuestion(check), _) => format!("the question for its rule, stopped by `{check}`"),
             (Self::ByQuestion(question), _) => format!("a question, `{question}`"),
             (Self::ByRun(check), _) => format!("random runs, `{check}`"),
             (Self::Missed, Origin::Generated { harmless: Some(why), .. }) => {
@@ -69,7 +75,9 @@ pub(crate) fn measure(mutants: &[&Mutant], scratch: &Scratch) -> Result<bool, St
             (Origin::Generated { harmless: None, .. }, Found::Missed) => false,
             // A harmless mutant is a correct Raft, so detecting it is a false alarm.
             (Origin::Generated { harmless: Some(_), .. }, found) => *found == Found::Missed,
-            (_, found) => mutant.question.is_none() || matches!(found, Found::ByItsRule(_)),
+            (_, Found::ByItsRule(_)) => mutant.stopped_by.is_none(),
+            (_, Found::StopsItsQuestion(check)) => mutant.stopped_by.as_ref() == Some(check),
+            _ => mutant.question.is_none(),
         };
         println!(
             "{}{}: {}",
@@ -86,7 +94,7 @@ pub(crate) fn measure(mutants: &[&Mutant], scratch: &Scratch) -> Result<bool, St
     println!("{}", sum(&rows));
     rows.retain(|(mutant, _)| mutant.origin == Origin::SetAside);
     if !rows.is_empty() {
-        println!("Of these, held out: {}", sum(&rows));
+        println!("Of these, set aside: {}", sum(&rows));
     }
     Ok(as_expected)
 }
@@ -96,6 +104,7 @@ fn sum(rows: &[Row<'_>]) -> String {
     let counts = [
         ("by a crash at startup", count(|found| *found == Found::AtItsStart)),
         ("by the question for their rule", count(|found| matches!(found, Found::ByItsRule(_)))),
+        ("by stopping that question", count(|found| matches!(found, Found::StopsItsQuestion(_)))),
         ("by a question", count(|found| matches!(found, Found::ByQuestion(_)))),
         ("by random runs", count(|found| matches!(found, Found::ByRun(_)))),
         ("missed", count(|found| *found == Found::Missed)),
