@@ -333,7 +333,9 @@ fn a_killed_test_leaves_no_mount_behind() {
     }
     let root = env::temp_dir().join(format!("power loss, left by {}", std::process::id()));
     let mut child = Command::new(env::current_exe().unwrap());
-    child.args(["a_killed_test_leaves_no_mount_behind", "--exact", "--nocapture"]).env(LEAVES_MOUNT, &root);
+    child
+        .args(["a_killed_test_leaves_no_mount_behind", "--exact", "--ignored", "--nocapture"])
+        .env(LEAVES_MOUNT, &root);
     let output = child.stdin(Stdio::null()).output().unwrap();
     assert!(String::from_utf8_lossy(&output.stdout).contains("mounted"), "{output:?}");
     let is_gone = (0..1_000).any(|_| {

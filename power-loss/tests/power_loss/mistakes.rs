@@ -107,7 +107,10 @@ fn leftover_subprocesses_of_the_store_do_not_block_the_test() {
 /// Runs a test of this program again.
 fn again(test: &str, variable: &str, value: &str) -> Output {
     let mut command = Command::new(env::current_exe().unwrap());
-    command.args([test, "--exact", "--nocapture"]).env(variable, value).stdin(Stdio::null());
+    command
+        .args([test, "--exact", "--include-ignored", "--nocapture"])
+        .env(variable, value)
+        .stdin(Stdio::null());
     command.output().unwrap()
 }
 
