@@ -88,6 +88,9 @@ pub(crate) fn measure(mutants: &[&Mutant], scratch: &Scratch) -> Result<bool, St
         if !is_expected && let Origin::Generated { by, harmless: Some(why) } = &mutant.origin {
             println!("  Fix this false alarm, or remove the mutant from {}, which says: {why}", by.reasons);
         }
+        if !is_expected && mutant.question.is_some() {
+            println!("  This disagrees with the `Question:` or `Stopped by:` line of its file");
+        }
         as_expected &= is_expected;
         rows.push((mutant, found));
     }

@@ -107,6 +107,21 @@ fn a_loss_of_availability_is_a_warning_unless_its_rule_is_enforced() {
     }
 }
 
+/// The question about votes restarts a server, so a lost log violates the same check there.
+#[test]
+#[ignore = "needs node"]
+fn a_lost_log_is_blamed_on_the_restart() {
+    let (restart, vote) = ("log-forgotten-at-restart", "refused-candidate-noted-as-voted-for");
+    let mut wavetank = Command::new(env!("CARGO_BIN_EXE_wavetank"));
+    wavetank.current_dir(env!("CARGO_TARGET_TMPDIR"));
+    wavetank.args(["exam", &mutant(restart, None), "--json", "--only", restart, "--only", vote]);
+    let output = wavetank.output().expect("the command is there");
+    let lines = serde_json::Deserializer::from_slice(&output.stdout).into_iter::<Value>();
+    let lines: Vec<_> = lines.map(|line| line.expect("it is JSON")).collect();
+    let result = |question| &lines.iter().find(|line| line["question"] == question).expect("asked")["result"];
+    assert_eq!([result(restart), result(vote)], ["FAILED", "stopped"]);
+}
+
 #[test]
 #[ignore = "needs node"]
 fn a_bug_that_needs_small_limits_is_found() {
