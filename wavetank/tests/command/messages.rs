@@ -56,7 +56,8 @@ fn an_export_mentions_only_the_clocks_that_a_step_skews() {
     for form in ["sentences", "etcd-raft", "raft-rs"] {
         wavetank(&["export", &skewed, "--as", form]).exited(0).says("clock of n1");
     }
-    let manual = r#"Scenario(story: "s", cluster: (by_hand: []), script: [run_for("1s")])"#;
+    let manual =
+        r#"Scenario(story: "s", cluster: (by_hand: []), script: [run_for("1s"), expect(no_leader)])"#;
     wavetank(&["export", &file("waits.ron", manual), "--as", "sentences"]).exited(0).says("clock of n1");
     let elected = scenario("elected.ron", "elect(n2), settle, elect(n3)");
     let exported = wavetank(&["export", &elected]).exited(0);
