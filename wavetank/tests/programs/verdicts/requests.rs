@@ -122,6 +122,22 @@ fn a_former_leader_fails_if_it_commits_by_itself() {
 
 #[test]
 #[ignore = "needs node"]
+fn a_former_leader_may_learn_of_a_commit_that_its_leader_does_not_show_yet() {
+    let shows_at_ticks = [
+        ("  step(line) {\n", "  step(line) {\n    if ('ticks' in line) this.shown = this.commit;\n"),
+        (
+            "    const answer = { role, term, vote, leader, commit,",
+            "    if (role !== 'leader') this.shown = commit;\n    \
+             const answer = { role, term, vote, leader, commit: this.shown,",
+        ),
+    ];
+    let steps = r#"elect(n1), run_for("50ms"), elect(server: n2, by: [n3]), settle,
+        put(to: n2, key: "x", value: "1"), settle, put(to: n2, key: "x", value: "2"), settle"#;
+    assert_passes(&raft("shows-commits-late", &shows_at_ticks, ""), "voters: 3", steps);
+}
+
+#[test]
+#[ignore = "needs node"]
 fn a_read_that_is_dropped_for_lack_of_a_leader_gets_a_warning() {
     let drops = ("  read(id) {\n", "  read(id) {\n    if (this.leader === null) return;\n");
     let steps = r#"get(to: n3, key: "x"), deliver(from: c1), elect(n1), run_for("1s")"#;

@@ -8,7 +8,7 @@ use crate::checking::checks::{About, ObservedServer};
 
 impl Progress {
     /// Notes how far a leader may have committed. Some implementations show a commit index only once their writes
-    /// are durable, but tell their followers immediately.
+    /// are durable, or once they have applied it, but tell their followers immediately.
     pub(super) fn note_leaders_commit(&mut self, step: &Step<'_>) {
         let (server, now) = (step.server, step.now);
         let watched = &mut self.servers[step.position];
@@ -16,7 +16,11 @@ impl Progress {
             watched.last_when_heard = now.last.index;
         }
         self.possible_commit = self.possible_commit.max(now.commit);
-        if now.last.index <= self.possible_commit || step.is_idle && !step.may_be_late {
+        if now.last.index <= self.possible_commit {
+            return;
+        }
+        let may_hide_commit = watched.office.as_ref().is_some_and(|office| office.may_hide_commit(step));
+        if step.is_idle && !step.may_be_late && !may_hide_commit {
             return;
         }
         let quorum = server.declared.setup.commit_quorum;

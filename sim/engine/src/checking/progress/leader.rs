@@ -159,6 +159,11 @@ impl Office {
         (is_owed && self.members.is_quorum(holds) && step.has_settled_members()).then_some(index)
     }
 
+    /// Whether the leader may have committed more than it shows. While its members change, its quorum is unknown.
+    pub(super) fn may_hide_commit(&self, step: &Step<'_>) -> bool {
+        self.uncommitted(step).is_some() || !step.has_settled_members()
+    }
+
     /// Whether a report is consistent, and has the same match index as the last one.
     fn knows(&self, report: &FollowerProgress) -> bool {
         // There are too few followers for a binary search to pay.
