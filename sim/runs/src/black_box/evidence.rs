@@ -474,9 +474,8 @@ impl Audit<'_> {
             (self.has(seen::APPLIED_GREW), "only a `Status` shows that a new member catches up"),
         ];
         self.property("a new member catches up", "new members", &requirements);
-        // A change that keeps failing violates liveness. So these mean that no run has requested one.
-        self.expect(members_change, branches::VOTER_ADDED, "no run has tried `AddMember`");
-        self.expect(members_change, branches::MEMBER_REMOVED, "no run has tried `RemoveMember`");
+        self.expect(members_change, branches::VOTER_ADDED, "no run has added a member");
+        self.expect(members_change, branches::MEMBER_REMOVED, "no run has removed a member");
     }
 
     fn own_checks(&mut self) {
