@@ -26,7 +26,7 @@ part_scopes() {
 
 part_other_seeds() {
     step "optimised runs are the same" .ci/test_optimised_hashes
-    local explore=(cargo run -p wavetank --release --locked --features wavetank/raft-rs -- explore)
+    local explore=(cargo run -p wavetank --release --locked --features raft-rs -- explore)
     explore+=(--seeds "$(amount 2000 20)")
     # Not new seeds: some of its known bugs are too rare to have an entry in the file.
     step "TiKV's raft" with_known adapters/raft-rs/known.ron "${explore[@]}" raft-rs

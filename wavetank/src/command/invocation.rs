@@ -51,7 +51,8 @@ fn built_in_with_cargo() -> Option<String> {
         profile => command += &format!(" --profile {profile}"),
     }
     if cfg!(feature = "raft-rs") {
-        command += " --features wavetank/raft-rs";
+        // `wavetank/raft-rs` would name the dev-dependency on this package, which `cargo run` does not build.
+        command += " --features raft-rs";
     }
     Some(command + " --")
 }

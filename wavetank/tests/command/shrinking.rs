@@ -117,7 +117,7 @@ fn the_failure_in_the_guide_shrinks_as_shown() {
     shell.args(["-c", r#"CARGO_PKG_NAME=wavetank "$0" "$@"; exit $?"#, env!("CARGO_BIN_EXE_wavetank")]);
     let told = crate::sandbox::told(shell.args(["shrink", &path]).args(options.split(' '))).exited(1);
     // A printed command has the features of the build that prints it.
-    let features = if cfg!(feature = "raft-rs") { " --features wavetank/raft-rs" } else { "" };
+    let features = if cfg!(feature = "raft-rs") { " --features raft-rs" } else { "" };
     for line in lines.filter(|line| line.trim() != "...") {
         told.says(&line.replace("-p wavetank", &format!("-p wavetank{features}")));
     }
