@@ -123,7 +123,13 @@ fn a_former_leader_fails_if_it_commits_by_itself() {
 #[test]
 #[ignore = "needs node"]
 fn a_former_leader_may_learn_of_a_commit_that_its_leader_does_not_show_yet() {
-    let shows_at_ticks = [
+    let shows_late = [
+        // A leader tells its followers immediately, but shows its commit index only at the next tick.
+        (
+            "  advanceCommit() {\n",
+            "  advanceCommit() {\n    const before = this.commit;\n    this.count();\n    \
+             if (before < this.commit && this.role === 'leader') this.broadcast();\n  }\n  count() {\n",
+        ),
         ("  step(line) {\n", "  step(line) {\n    if ('ticks' in line) this.shown = this.commit;\n"),
         (
             "    const answer = { role, term, vote, leader, commit,",
@@ -131,9 +137,15 @@ fn a_former_leader_may_learn_of_a_commit_that_its_leader_does_not_show_yet() {
              const answer = { role, term, vote, leader, commit: this.shown,",
         ),
     ];
+    let hides_acknowledgements = [
+        ("reply({ ok: true, holds });", "reply({ ok: true, upTo: holds });"),
+        ("      const isProgress =", "      reply.holds ??= reply.upTo;\n      const isProgress ="),
+    ];
     let steps = r#"elect(n1), run_for("50ms"), elect(server: n2, by: [n3]), settle,
-        put(to: n2, key: "x", value: "1"), settle, put(to: n2, key: "x", value: "2"), settle"#;
-    assert_passes(&raft("shows-commits-late", &shows_at_ticks, ""), "voters: 3", steps);
+        put(to: n2, key: "x", value: "1"), settle"#;
+    assert_passes(&raft("shows-commits-late", &shows_late, ""), "voters: 3", steps);
+    let both = [&shows_late[..], &hides_acknowledgements].concat();
+    assert_passes(&raft("hides-acknowledgements", &both, ""), "voters: 3", steps);
 }
 
 #[test]

@@ -19,8 +19,8 @@ impl Progress {
         if now.last.index <= self.possible_commit {
             return;
         }
-        let may_hide_commit = watched.office.as_ref().is_some_and(|office| office.may_hide_commit(step));
-        if step.is_idle && !step.may_be_late && !may_hide_commit {
+        let may_hide_commit = || watched.office.as_ref().is_some_and(|office| office.may_hide_commit(step));
+        if step.is_idle && !step.may_be_late && !may_hide_commit() {
             return;
         }
         let quorum = server.declared.setup.commit_quorum;

@@ -159,9 +159,21 @@ impl Office {
         (is_owed && self.members.is_quorum(holds) && step.has_settled_members()).then_some(index)
     }
 
-    /// Whether the leader may have committed more than it shows. While its members change, its quorum is unknown.
+    /// Whether the leader may have committed more than it shows.
     pub(super) fn may_hide_commit(&self, step: &Step<'_>) -> bool {
-        self.uncommitted(step).is_some() || !step.has_settled_members()
+        // While its members change, its quorum is unknown.
+        if !step.has_settled_members() {
+            return true;
+        }
+        let Some(own_entry) = self.own_entry else { return false };
+        let index = own_entry.max(step.now.commit.next());
+        let may_hold = |follower: &Follower| {
+            // Some adapters do not describe what a reply acknowledges.
+            let is_unknown = follower.acknowledged == LogIndex(0) && follower.doubtful.is_some();
+            index <= follower.acknowledged || is_unknown
+        };
+        let agrees = |id| id == step.server.id || self.followers.get(&id).is_some_and(may_hold);
+        self.members.is_commit_quorum(step.server.declared.setup.commit_quorum, agrees)
     }
 
     /// Whether a report is consistent, and has the same match index as the last one.
