@@ -72,9 +72,9 @@ pub(crate) fn measure(mutants: &[&Mutant], scratch: &Scratch) -> Result<bool, St
     for &mutant in mutants {
         let found = Found::of(mutant, scratch).map_err(|error| format!("{}: {error}", mutant.name))?;
         let is_expected = match (&mutant.origin, &found) {
-            (Origin::Generated { harmless: None, .. }, Found::Missed) => false,
             // A harmless mutant is a correct Raft, so detecting it is a false alarm.
             (Origin::Generated { harmless: Some(_), .. }, found) => *found == Found::Missed,
+            (_, Found::Missed) => false,
             (_, Found::ByItsRule(_)) => mutant.stopped_by.is_none(),
             (_, Found::StopsItsQuestion(check)) => mutant.stopped_by.as_ref() == Some(check),
             _ => mutant.question.is_none(),
