@@ -55,12 +55,7 @@ pub(super) fn hear(scenario: &Scenario, subject: Subject<'_>) -> Result<Heard, M
         if player.cluster().violation().is_some() {
             break;
         }
-        listener.is_skewing = step.all().iter().any(|step| match step {
-            Step::Skew { .. } => true,
-            // With manual scheduling, time passes without firing any timer.
-            Step::RunFor(_) => settings.by_hand.is_some(),
-            _ => false,
-        });
+        listener.is_skewing = step.all().iter().any(|step| matches!(step, Step::Skew { .. }));
         // Steps under `then` may be impossible.
         let is_taken = player.take(&step).is_ok();
         // `Act::Recover` already stands for the messages that this step drops.
@@ -98,7 +93,7 @@ struct Listener {
     started: BTreeSet<NodeId>,
     /// The index up to which each log is discarded.
     bases: BTreeMap<NodeId, LogIndex>,
-    /// Whether the current step is, or contains, one that only moves clocks.
+    /// Whether the current step is, or contains, a `skew`.
     is_skewing: bool,
 }
 

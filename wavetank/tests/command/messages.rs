@@ -58,7 +58,8 @@ fn an_export_mentions_only_the_clocks_that_a_step_skews() {
     }
     let manual =
         r#"Scenario(story: "s", cluster: (by_hand: []), script: [run_for("1s"), expect(no_leader)])"#;
-    wavetank(&["export", &file("waits.ron", manual), "--as", "sentences"]).exited(0).says("clock of n1");
+    let waits = wavetank(&["export", &file("waits.ron", manual)]).exited(0);
+    assert!(!waits.says("Time passes for 1s").stdout.contains("clock"), "{}", waits.stdout);
     let elected = scenario("elected.ron", "elect(n2), settle, elect(n3)");
     let exported = wavetank(&["export", &elected]).exited(0);
     assert!(!exported.stdout.contains("clock"), "{}", exported.stdout);
