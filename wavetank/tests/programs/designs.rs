@@ -206,7 +206,9 @@ fn nightly_each_way_to_replicate_passes() {
 }
 
 /// Bugs that do no harm with a switch.
-const HARMLESS: [(&str, &str); 1] = [
+const HARMLESS: [(&str, &str); 2] = [
+    // The bug is in the handling of a request to campaign, which such a Raft never gets.
+    ("campaigning-leader-beats-on", "no-campaign"),
     // A removed server that wins no pre-vote never asks for votes.
     ("removed-server-deposes-leaders", "pre-votes"),
 ];
