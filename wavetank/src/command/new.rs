@@ -90,14 +90,21 @@ fn new_raft(folder: &Path, interpreter: &str, file: Starter<'_>, output: &mut Ou
     Ok(())
 }
 
+/// The folder of this executable's sources.
+#[cfg(not(feature = "wheel"))]
+const SOURCES: Option<&str> = Some(env!("CARGO_MANIFEST_DIR"));
+
+/// A wheel runs on other machines, where that path could name anything.
+#[cfg(feature = "wheel")]
+const SOURCES: Option<&str> = None;
+
 /// Where Cargo finds this version of wavetank: in the sources of this executable, or else in the repository.
 fn dependency() -> String {
     // A string of JSON is also one of TOML.
     let string = |text: &str| serde_json::Value::from(text).to_string();
-    let sources = env!("CARGO_MANIFEST_DIR");
-    match Path::new(sources).join("Cargo.toml").is_file() {
-        true => format!("path = {}", string(sources)),
-        false => format!("git = {}", string(manual::address().unwrap_or("ADDRESS"))),
+    match SOURCES.filter(|sources| Path::new(sources).join("Cargo.toml").is_file()) {
+        Some(sources) => format!("path = {}", string(sources)),
+        None => format!("git = {}", string(manual::address().unwrap_or("ADDRESS"))),
     }
 }
 
