@@ -148,6 +148,9 @@ type Program struct {
 	// Endures lists the lasting faults that the library tolerates on a minority of servers, such as
 	// "hanging_disk". See docs/reference.md for the names.
 	Endures []string `json:"endures,omitempty"`
+	// Options lists the [Limits] that the library follows: "pre_vote", "check_quorum" and
+	// "max_message_bytes". A search fails if one of them has no effect.
+	Options []string `json:"options,omitempty"`
 	// Semantics describes how the library's design differs from etcd's.
 	Semantics Semantics `json:"semantics"`
 	// Vocabulary lets reports use the library's own terminology.

@@ -74,6 +74,7 @@ type declaration struct {
 	MembersChange bool           `json:"members_change"`
 	Supports      []string       `json:"supports"`
 	Endures       []string       `json:"endures"`
+	Options       []string       `json:"options"`
 	Enforces      []string       `json:"enforces,omitempty"`
 	Semantics     map[string]any `json:"semantics"`
 }
@@ -149,6 +150,7 @@ func declare() *declaration {
 	d := &declaration{
 		MembersChange: true,
 		Supports:      []string{"limits", "read", "repeated_read", "apply_later", "update", "unreachable"},
+		Options:       []string{"pre_vote", "check_quorum", "max_message_bytes"},
 		Endures:       []string{"slow_disk", "deaf", "mute", "bad_link", "pauses", "load"},
 		Semantics: map[string]any{
 			"confirms_answers":     !*leases,

@@ -50,6 +50,7 @@ func main() {
 		Reads:         *reads,
 		MembersChange: *members,
 		FoundingEntry: true,
+		Options:       []string{"pre_vote", "check_quorum"},
 		Moments:       []string{momentPipeline, momentSnapshotTaken, momentSnapshotReceived},
 		Semantics: wavetank.Semantics{
 			Configuration: "when_appended",

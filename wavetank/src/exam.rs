@@ -16,7 +16,7 @@ pub(crate) use blame::{Directness, grouped_by};
 pub(crate) use ending::{Ending, Overall};
 #[cfg(feature = "cli")]
 pub(crate) use ending::{Explanation, RandomRuns};
-pub(crate) use grading::{Answer, ExamLimits, SearchOutcome, UnderTest};
+pub(crate) use grading::{Answer, ExamLimits, UnderTest};
 #[cfg(feature = "cli")]
 pub(crate) use table::{Counts, row};
 pub(crate) use table::{Detail, Table};

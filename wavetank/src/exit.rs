@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 use wavetank_sim::random::run::Verdict;
 
-use crate::exam::SearchOutcome;
+use crate::evidence::JobVerdict;
 
 /// An outcome. If there are several, the greatest counts, so a violation is never hidden.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -30,12 +30,12 @@ impl Exit {
     }
 }
 
-impl From<SearchOutcome> for Exit {
-    fn from(outcome: SearchOutcome) -> Self {
+impl From<JobVerdict> for Exit {
+    fn from(outcome: JobVerdict) -> Self {
         match outcome {
-            SearchOutcome::Passed => Self::Passed,
-            SearchOutcome::Inconclusive => Self::Inconclusive,
-            SearchOutcome::Failed => Self::Violation,
+            JobVerdict::Passed => Self::Passed,
+            JobVerdict::Inconclusive => Self::Inconclusive,
+            JobVerdict::Failed => Self::Violation,
         }
     }
 }

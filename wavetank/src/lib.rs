@@ -62,6 +62,7 @@ mod play;
 mod model_check;
 mod minimize;
 mod report;
+mod evidence;
 mod known;
 mod warning;
 mod determinism;

@@ -2,6 +2,7 @@
 //! location in the file.
 
 mod situation;
+mod effects;
 
 use std::cell::{Cell, LazyCell, OnceCell, RefCell};
 
@@ -19,6 +20,7 @@ use crate::files::{
     mistake::{Cause, Mistake, Place},
     scenario::{Refuser, Scenario, Scripted, given},
 };
+use effects::{Awaited, Effect};
 use situation::Situation;
 
 /// Keeps only the trace.
@@ -162,6 +164,7 @@ pub(crate) fn ask(question: &Scenario, subject: Subject<'_>) -> Asked {
     let situation = Situation::of(question);
     let unmet = Cell::new(None);
     let needless_defeat = OnceCell::new();
+    let awaited = Awaited::default();
     let take = |player: &mut Player, position, scripted: &Scripted| {
         if position < question.script.len() {
             return set_the_scene(question, player, scripted);
@@ -196,7 +199,9 @@ pub(crate) fn ask(question: &Scenario, subject: Subject<'_>) -> Asked {
         played
     };
     let take_and_watch = |player: &mut Player, position: usize, scripted: &Scripted| {
+        let effect = Effect::of(&scripted.step, player);
         let played = take(player, position, scripted);
+        awaited.after_step(scripted, effect, player);
         // If the next step waits for a leader, that step decides.
         let next = question.script.iter().chain(&question.then).nth(position + 1);
         let is_decided_later =
@@ -223,7 +228,7 @@ pub(crate) fn ask(question: &Scenario, subject: Subject<'_>) -> Asked {
         outcome.verdict = Err(mistake);
     }
     if outcome.verdict == Ok(Verdict::Pass)
-        && let Some(mistake) = situation.unmet(&outcome.trace, declared)
+        && let Some(mistake) = situation.unmet(&outcome.trace, declared).or_else(|| awaited.unmet(question))
     {
         outcome.verdict = Err(mistake);
     }

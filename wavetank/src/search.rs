@@ -9,7 +9,6 @@
     expect(dead_code, reason = "only the command uses some limits and findings")
 )]
 
-pub(crate) mod gaps;
 pub(crate) mod overview;
 mod earlier;
 pub(crate) mod groups;
@@ -25,11 +24,13 @@ use wavetank_sim::{
     limits::{cutoff::Cutoff, stopwatch::Stopwatch},
     random::{
         explore::{Outcome, Summary},
-        run::{Doubt, Report},
+        run::Report,
+        trial::Feature,
     },
 };
 
 use crate::{
+    evidence::{self, Evidence, features, messages},
     exam::{
         Answer, ExamLimits, UnderTest,
         catalogue::{self, Question},
@@ -39,13 +40,12 @@ use crate::{
     known::{Conclusion, Gate},
     minimize::Effort,
     tested::Tested,
-    warning::{self, Warning, blind_spot::BlindSpots},
+    warning::{self, Warning},
 };
-use gaps::Gap;
 use groups::{Group, Shrinking, TIME_WITHOUT_SHRINKING};
 use seeds::{Enough, Runs, Seeds};
 
-/// How long after a time limit or a signal trials may continue. Without them, blind spots and gaps may be missed.
+/// How long after a time limit or a signal trials may continue. Without them, less is listed as not tested.
 const TIME_FOR_TRIALS: Duration = Duration::from_secs(1);
 
 pub(crate) struct Search<'a> {
@@ -89,8 +89,8 @@ pub(crate) trait Observer: Sync {
     /// No more seeds are run. What follows can take minutes.
     fn all_seeds_ended(&mut self) {}
 
-    /// Returns `true` if as many seeds again are to be run, since these gaps may be bad luck.
-    fn wants_more_seeds(&self, _summary: &Summary, _gaps: &[Gap]) -> bool {
+    /// Returns `true` if as many seeds again are to be run, since what these runs lack may be bad luck.
+    fn wants_more_seeds(&self, _summary: &Summary, _evidence: &Evidence) -> bool {
         false
     }
 
@@ -111,6 +111,14 @@ pub(crate) struct Asked {
     pub(crate) warnings: Vec<Warning>,
     /// Whether the implementation is too broken for random runs to show anything else.
     pub(crate) is_hopeless: bool,
+    /// The features that the questions use, and whose requests the implementation accepts and ignores.
+    ignored: Vec<Feature>,
+}
+
+impl Asked {
+    pub(crate) fn has_failed(&self) -> bool {
+        self.answers.iter().any(|answer| answer.violation().is_some())
+    }
 }
 
 /// All that a search has found.
@@ -123,17 +131,10 @@ pub(crate) struct Findings {
     pub(crate) groups: Vec<Group>,
     /// The warnings of the runs.
     pub(crate) warnings: Vec<Warning>,
-    pub(crate) blind_spots: BlindSpots,
-    /// The faults and checks that have tested nothing in the runs.
-    pub(crate) gaps: Vec<Gap>,
-    /// Whether a time limit or a signal has cut off the trials for blind spots and gaps.
+    /// What was and was not tested.
+    pub(crate) evidence: Evidence,
+    /// Whether a time limit or a signal has cut off the trials that explain what was not tested.
     pub(crate) lacks_trials: bool,
-    /// Why the search is inconclusive even if nothing has failed. Each is a sentence for the user.
-    pub(crate) doubts: Vec<Doubt>,
-    /// Whether the user has accepted the reason of every inconclusive run.
-    pub(crate) accepts_inconclusive_runs: bool,
-    /// A sentence about each feature that the implementation declares, but always refuses.
-    pub(crate) refused_features: Vec<String>,
     pub(crate) known: Conclusion,
     /// Why the file of known failures could not be updated.
     pub(crate) unaccepted: Option<Mistake>,
@@ -151,15 +152,16 @@ impl Search<'_> {
         if has_runs {
             let runs = self.run_seeds(stored.unwrap_or_default(), observer);
             self.examine(&runs.summary, &mut found, observer);
-            found.doubts = self.doubts(&runs.summary);
+            self.doubt_work(&runs.summary, &mut found.evidence);
             found.runs = Some(runs);
         }
-        found.refused_features = self.refused_features(&found);
+        self.try_features(&mut found);
         let proves_nothing = |runs: &Runs| {
             runs.unrepeatable.is_some() || runs.summary.inconclusive.len() as u64 == runs.summary.runs()
         };
         // Such a test fails, and leaves its known failures alone.
         if self.is_of_test() && found.runs.as_ref().is_some_and(proves_nothing) {
+            found.record_end();
             return found;
         }
         found.concluded(self.gate)
@@ -176,15 +178,16 @@ impl Search<'_> {
         let first_run = &|case: &Question, run: &dyn Fn() -> Option<Answer>| observer.run_question(case, run);
         let cutoff = self.interrupt.clone();
         let limits = ExamLimits { cutoff, hangs: Hangs::default(), progress, first_run };
-        let answers = under_test.answer(self.questions, &limits);
+        let (answers, ignored) = under_test.answer(self.questions, &limits);
         let warnings = Answer::warnings(&answers, &*self.tested.program);
-        found.blind_spots = limits.end().apply(|| under_test.blind_spots(&answers)).unwrap_or_default();
+        found.evidence = Answer::evidence(&answers);
+        found.evidence.append(limits.end().apply(|| under_test.messages(&answers)).unwrap_or_default());
         let is_hopeless = limits.hangs.are_too_many()
             || answers.iter().any(|answer| answer.is_unrepeatable || answer.ends_exam());
         if !is_hopeless && self.questions.len() == catalogue::names().len() {
-            found.gaps.extend(limits.end().enter(|| gaps::unsplit_batches(self.tested)));
+            limits.end().enter(|| features::list_ignored_options(self.tested, &mut found.evidence));
         }
-        found.asked = Asked { answers, warnings, is_hopeless };
+        found.asked = Asked { answers, warnings, is_hopeless, ignored };
     }
 
     fn run_seeds(&self, mut runs: Runs, observer: &mut dyn Observer) -> Runs {
@@ -200,7 +203,7 @@ impl Search<'_> {
         if is_clean
             && has_judged
             && seeds.may_double
-            && observer.wants_more_seeds(&runs.summary, &self.gaps_of(&runs.summary))
+            && observer.wants_more_seeds(&runs.summary, &self.evidence_of(&runs.summary))
         {
             seeds.doubled().run(self, &mut runs, observer);
         }
@@ -212,12 +215,12 @@ impl Search<'_> {
         runs
     }
 
-    fn gaps_of(&self, summary: &Summary) -> Vec<Gap> {
-        gaps::of(summary, self.tested, &self.blind_spots(summary))
+    fn evidence_of(&self, summary: &Summary) -> Evidence {
+        evidence::runs::of(summary, self.tested, &self.messages(summary))
     }
 
-    fn blind_spots(&self, summary: &Summary) -> BlindSpots {
-        BlindSpots::of(self.tested, &self.tested.options(summary.first_seed).cluster)
+    fn messages(&self, summary: &Summary) -> Evidence {
+        messages::of(self.tested, &self.tested.options(summary.first_seed).cluster)
     }
 
     /// Explains the failures and warnings of the runs, and finds out what they have not tested.
@@ -225,8 +228,7 @@ impl Search<'_> {
         let Shrinking { effort, is_of_all, has_warnings, .. } = self.shrinking;
         let stopwatch = Stopwatch::start();
         // A failed question shows its bug more directly than a run does.
-        let has_cause = found.asked.answers.iter().any(|answer| answer.violation().is_some());
-        found.groups = self.groups(summary, has_cause, observer);
+        found.groups = self.groups(summary, found.asked.has_failed(), observer);
 
         // Failures matter more, so warnings get the time that is left. Without shrinking, there are still trials.
         let left = effort.after(stopwatch.elapsed());
@@ -238,10 +240,12 @@ impl Search<'_> {
         let is_no_crash = |outcome: &Outcome| outcome.check() != Some(names::PANIC);
         let has_worked = 0 < summary.passed + summary.known || summary.failed.iter().any(is_no_crash);
         if has_worked && self.questions.is_empty() {
-            found.blind_spots = trials.apply(|| self.blind_spots(summary)).unwrap_or_default();
+            found.evidence.append(trials.apply(|| self.messages(summary)).unwrap_or_default());
+            trials.enter(|| features::list_ignored_options(self.tested, &mut found.evidence));
         }
-        let for_gaps = if has_worked { trials.clone() } else { Cutoff::after(Duration::ZERO) };
-        found.gaps = for_gaps.enter(|| gaps::of(summary, self.tested, &found.blind_spots));
+        let for_runs = if has_worked { trials.clone() } else { Cutoff::after(Duration::ZERO) };
+        let of_runs = for_runs.enter(|| evidence::runs::of(summary, self.tested, &found.evidence));
+        found.evidence.append(of_runs);
         found.lacks_trials = has_worked && trials.is_due();
 
         let has_steps = has_warnings && (is_of_all || found.groups.is_empty());
@@ -259,17 +263,18 @@ impl Findings {
     /// What stored runs show by themselves, if their implementation cannot be started here. `None` if they have new failures.
     pub(crate) fn of_stored(mut runs: Runs, gate: &Gate) -> Option<Self> {
         gate.set_aside(&mut runs.summary);
-        let gaps = gaps::counted(&runs.summary).collect();
-        let doubts = Vec::from_iter(verdict::nothing_verified(&runs.summary));
+        let evidence = evidence::runs::counted(&runs.summary);
         let has_failed = !runs.summary.failed.is_empty();
-        (!has_failed).then(|| Self { runs: Some(runs), gaps, doubts, ..Self::default() }.concluded(gate))
+        (!has_failed).then(|| Self { runs: Some(runs), evidence, ..Self::default() }.concluded(gate))
     }
 
     /// Updates the file of known failures, if the results are accepted.
-    fn concluded(self, gate: &Gate) -> Self {
+    fn concluded(mut self, gate: &Gate) -> Self {
         match gate.finish() {
-            Ok(known) => Self { known, ..self },
-            Err(mistake) => Self { unaccepted: Some(mistake), ..self },
+            Ok(known) => self.known = known,
+            Err(mistake) => self.unaccepted = Some(mistake),
         }
+        self.record_end();
+        self
     }
 }

@@ -6,8 +6,6 @@
 //! A [blind spot](blind_spot) is a warning about the implementation's messages rather than about a
 //! particular run.
 
-pub(crate) mod blind_spot;
-
 use std::sync::Arc;
 
 use serde::Serialize;

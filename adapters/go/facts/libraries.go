@@ -16,8 +16,7 @@ var (
 func NameGroups(name func(config, store any) string) { nameOfGroup = name }
 
 // OfLibrary is called by the hooks. It returns the group of a new member, and whether to report its facts.
-// isOptional is true unless the user has asked for the hooks.
-func OfLibrary(config, store any, isOptional bool) (Group, bool) {
+func OfLibrary(config, store any) (Group, bool) {
 	if !Enabled {
 		return "", false
 	}
@@ -27,11 +26,7 @@ func OfLibrary(config, store any, isOptional bool) (Group, bool) {
 	}
 	unnamedMembers++
 	if unnamedMembers > 1 {
-		l := Group("").begin("unnamed_groups")
-		if isOptional {
-			l = append(l.key("is_optional"), "true"...)
-		}
-		l.send()
+		Group("").begin("unnamed_groups").send()
 	}
 	return "", unnamedMembers == 1
 }

@@ -25,7 +25,7 @@ func TestOfLibrary(t *testing.T) {
 		var checked []string
 		lines := linesOf(func() {
 			for _, store := range test.stores {
-				if group, isChecked := OfLibrary(nil, store, false); isChecked {
+				if group, isChecked := OfLibrary(nil, store); isChecked {
 					checked = append(checked, string(group))
 				}
 			}

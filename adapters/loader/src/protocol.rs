@@ -6,10 +6,7 @@ use std::ffi::OsString;
 
 pub use bytes::Bytes;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
-use wavetank_process::{
-    counter::{Caveat, Gap},
-    preemption::Hold,
-};
+use wavetank_process::{counter::Gap, lack::Lack, preemption::Hold};
 
 use crate::mounts::Mounts;
 
@@ -139,7 +136,7 @@ pub enum Report {
     Memory(Option<Bytes>),
     /// A dirty page of a mapped file.
     Stored(u64, Bytes),
-    Warning(Caveat),
+    Lack(Lack),
     /// Asks for the layout of the executable or library at this path of the host.
     AskLayout(String),
     /// Asks about the code at an offset in such a file.

@@ -11,7 +11,8 @@ use openraft::{
 use wavetank_tokio::{
     Answer, LogView, Network, ReadBack, Settings,
     process::{
-        Boot, Declaration, FollowerProgress, InForce, LastingFault, Observation, Outcome, Role, Semantics,
+        Boot, Declaration, FollowerProgress, InForce, LastingFault, Observation, Outcome, RaftOption, Role,
+        Semantics,
         raft_core::{ConfChange, EntryId, LogIndex, NodeId},
         unframe_command,
     },
@@ -181,6 +182,7 @@ impl<A: Application> wavetank_tokio::Application for Server<A> {
     }
 
     fn declare(declaration: &mut Declaration) {
+        declaration.options = [RaftOption::PreVote].into();
         declaration.setup.founding_entry = true;
         declaration.vocabulary.first_index_is_zero = true;
         // `ReadPolicy::LeaseRead` "assumes clock drift between nodes is negligible".

@@ -9,7 +9,7 @@ use raft_types::{
 };
 use wavetank_process::{
     Adapter, Boot, Declaration, Description, FollowerProgress, Internals, LastingFault, Observation, Outputs,
-    ReadOutcome, Recovered, Refusal, RequestId, Semantics,
+    RaftOption, ReadOutcome, Recovered, Refusal, RequestId, Semantics,
 };
 
 use crate::{
@@ -67,6 +67,8 @@ impl Adapter for RaftRs {
     const APPLIES_LATER: bool = true;
 
     fn declare(_program: &str, declaration: &mut Declaration) {
+        declaration.options =
+            [RaftOption::PreVote, RaftOption::CheckQuorum, RaftOption::MaxMessageBytes].into();
         declaration.vocabulary.known_failures = Some("known.ron in the package wavetank-raft-rs".to_owned());
     }
 

@@ -5,7 +5,8 @@
 use serde::Deserialize;
 use serde_json::Value;
 use wavetank_process::{
-    counter::{Caveat, Counter},
+    counter::Counter,
+    lack::Lack,
     service::Notice,
     service_branches::{ASSERTION_UNREADABLE, ASSERTIONS_ON},
 };
@@ -85,7 +86,7 @@ pub(crate) fn notices(line: &str) -> Vec<Notice> {
         Ok(Line { antithesis_sdk: Some(_), .. }) => vec![Notice::Counted(ASSERTIONS_ON)],
         Err(error) if !line.trim().is_empty() => vec![
             Notice::Counted(ASSERTION_UNREADABLE),
-            Notice::Doubt(Caveat::with_example("an assertion cannot be read, and may have failed", error)),
+            Notice::Lack(Lack::doubt("an assertion cannot be read, and may have failed").with_detail(error)),
         ],
         _ => Vec::new(),
     }

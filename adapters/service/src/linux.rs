@@ -5,8 +5,8 @@ use std::ops::Range;
 use wavetank_linux::{Channel, Kernel, Message, Remark, Settings};
 use wavetank_process::{
     Boot, Context, Label, Output, Service,
-    counter::Caveat,
     fs::simulated,
+    lack::Lack,
     raft_core::NodeId,
     service::{Clue, Dial, Instruction, Notice, Remains},
     service_branches,
@@ -205,15 +205,15 @@ impl Linux {
             Remark::AssertionsOpened => Notice::Counted(service_branches::ASSERTIONS_OPENED),
             Remark::FactsOpened => Notice::Counted(service_branches::FACTS_OPENED),
             Remark::LogFileWritten => Notice::Counted(service_branches::LOG_FILE_WRITTEN),
-            Remark::NoAddressReuse => Notice::Warning(Caveat::new(NO_ADDRESS_REUSE)),
-            Remark::ReliesOnTemporaryFile => Notice::Warning(Caveat::new(DATA_IN_TMP)),
+            Remark::NoAddressReuse => Notice::Lack(Lack::warning(NO_ADDRESS_REUSE)),
+            Remark::ReliesOnTemporaryFile => Notice::Lack(Lack::warning(DATA_IN_TMP)),
             Remark::Listens(address) => Notice::Clue(Clue::Listens(address)),
             Remark::Dials { address, server, is_of_client } => {
                 Notice::Clue(Clue::Dials(Dial { address, server, is_of_client }))
             }
         };
         let is_late = self.kernel.has_unfinished_line(Channel::RaftFacts);
-        let doubt = is_late.then(|| Notice::Doubt(Caveat::new(UNFINISHED_FACT)));
+        let doubt = is_late.then(|| Notice::Lack(Lack::doubt(UNFINISHED_FACT)));
         self.kernel.take_remarks().into_iter().map(notice).chain(doubt).collect()
     }
 

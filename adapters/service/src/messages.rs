@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, iter};
 
 use wavetank_process::{
-    counter::Caveat,
+    lack::Lack,
     preemption::{Hold, Preempted},
     raft_core::NodeId,
     service::{Arguments, Ending, Finding, Objection},
@@ -84,10 +84,8 @@ pub(crate) enum ServiceEvent {
     SetUpCommand(Option<String>),
     /// See [`Clue::MissingFile`](wavetank_process::service::Clue::MissingFile).
     MissingFile(String),
-    /// See [`Notice::Warning`](wavetank_process::service::Notice::Warning).
-    Warning(Caveat),
-    /// See [`Notice::Doubt`](wavetank_process::service::Notice::Doubt).
-    Doubt(Caveat),
+    /// See [`Notice::Lack`](wavetank_process::service::Notice::Lack).
+    Lack(Lack),
     /// An assertion of the client has failed with this error, outside any call.
     FailedAssertion {
         op: &'static str,

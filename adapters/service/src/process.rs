@@ -262,8 +262,7 @@ impl Supervisor {
             ServiceEvent::Gap(gap) => {
                 self.notices.push(context.pending(Notice::Incremented(Counter::Gap(gap))));
             }
-            ServiceEvent::Warning(warning) => self.notices.push(context.pending(Notice::Warning(warning))),
-            ServiceEvent::Doubt(reason) => self.notices.push(context.pending(Notice::Doubt(reason))),
+            ServiceEvent::Lack(lack) => self.notices.push(context.pending(Notice::Lack(lack))),
             ServiceEvent::FailedAssertion { op, error } => {
                 let name = template_of(&error);
                 let details = format!("in its client's function `{op}`: {error}");

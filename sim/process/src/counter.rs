@@ -7,12 +7,12 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use crate::lack::{Lack, Weight};
+
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Counter {
-    /// See [`Notice::Warning`](crate::service::Notice::Warning).
-    Warning(Caveat),
-    /// See [`Notice::Doubt`](crate::service::Notice::Doubt).
-    Doubt(Caveat),
+    /// See [`Notice::Lack`](crate::service::Notice::Lack).
+    Lack(Lack),
     Gap(Gap),
     /// The assertion with this name must hold in some run.
     AssertionWanted(String),
@@ -41,38 +41,6 @@ pub enum Counter {
     },
 }
 
-/// Something about a service that the user has to know. A search shows one example of each kind.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Caveat {
-    /// The words that are the same in all runs.
-    pub kind: String,
-    pub example: Option<String>,
-}
-
-impl Caveat {
-    pub fn new(kind: impl Into<String>) -> Self {
-        Self { kind: kind.into(), example: None }
-    }
-
-    pub fn with_example(kind: impl Into<String>, example: impl fmt::Display) -> Self {
-        Self { kind: kind.into(), example: Some(example.to_string()) }
-    }
-
-    fn from_stored(text: &str) -> Self {
-        match text.split_once(": ") {
-            Some((kind, example)) => Self::with_example(kind, example),
-            None => Self::new(text),
-        }
-    }
-}
-
-impl fmt::Display for Caveat {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.kind)?;
-        self.example.iter().try_for_each(|example| write!(f, ": {example}"))
-    }
-}
-
 /// Something that a binary has requested, and that is not simulated.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Gap {
@@ -85,8 +53,8 @@ impl fmt::Display for Counter {
     /// Writes its key in `branches`, which is a stored format.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Warning(text) => write!(f, "warning: {text}"),
-            Self::Doubt(text) => write!(f, "doubt: {text}"),
+            Self::Lack(lack) if lack.weight < Weight::Doubt => write!(f, "warning: {lack}"),
+            Self::Lack(lack) => write!(f, "doubt: {lack}"),
             Self::Gap(Gap::Feature(name)) => write!(f, "refused: {name}"),
             Self::Gap(Gap::Unmounted(path)) => write!(f, "refused: unmounted {path}"),
             Self::AssertionWanted(name) => write!(f, "assertion_wanted: {name}"),
@@ -108,8 +76,8 @@ impl Counter {
     pub fn from_stored_key(key: &str) -> Option<Self> {
         let (kind, data) = key.split_once(": ")?;
         Some(match kind {
-            "warning" => Self::Warning(Caveat::from_stored(data)),
-            "doubt" => Self::Doubt(Caveat::from_stored(data)),
+            "warning" => Self::Lack(stored_lack(Weight::Warning, data)),
+            "doubt" => Self::Lack(stored_lack(Weight::Doubt, data)),
             "refused" => Self::Gap(match data.strip_prefix("unmounted ") {
                 Some(path) => Gap::Unmounted(path.into()),
                 None => Gap::Feature(data.into()),
@@ -134,16 +102,19 @@ impl Counter {
         })
     }
 
-    pub fn warning(&self) -> Option<&Caveat> {
-        if let Self::Warning(text) = self { Some(text) } else { None }
-    }
-
-    pub fn doubt(&self) -> Option<&Caveat> {
-        if let Self::Doubt(text) = self { Some(text) } else { None }
+    pub fn lack(&self) -> Option<&Lack> {
+        if let Self::Lack(lack) = self { Some(lack) } else { None }
     }
 
     pub fn gap(&self) -> Option<&Gap> {
         if let Self::Gap(gap) = self { Some(gap) } else { None }
+    }
+}
+
+fn stored_lack(weight: Weight, stored: &str) -> Lack {
+    match stored.split_once(": ") {
+        Some((text, detail)) => Lack::new(weight, text).with_detail(detail),
+        None => Lack::new(weight, stored),
     }
 }
 
@@ -172,8 +143,8 @@ mod tests {
     #[test]
     fn counters_keep_their_stored_keys() {
         for (counter, key) in [
-            (Counter::Warning(Caveat::with_example("slow", "n1")), "warning: slow: n1"),
-            (Counter::Doubt(Caveat::new("a")), "doubt: a"),
+            (Counter::Lack(Lack::warning("slow").with_detail("n1")), "warning: slow: n1"),
+            (Counter::Lack(Lack::doubt("a")), "doubt: a"),
             (Counter::Gap(Gap::Feature("fork".into())), "refused: fork"),
             (Counter::Gap(Gap::Unmounted("/etc/a".into())), "refused: unmounted /etc/a"),
             (Counter::AssertionWanted("a".into()), "assertion_wanted: a"),

@@ -18,7 +18,7 @@ use std::{
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use crate::{
-    options::Setup,
+    options::{RaftOption, Setup},
     semantics::{LastingFault, Semantics},
     service::Service,
 };
@@ -39,6 +39,9 @@ pub struct Declaration {
     /// The rules whose warnings are treated as failures. They also apply if a trial finds that they are for
     /// another design.
     pub enforces: BTreeSet<String>,
+    /// The options that the implementation follows. A search fails if one of them has no effect. Other options
+    /// without an effect are only listed as not tested.
+    pub options: BTreeSet<RaftOption>,
     /// The names of the implementation's coverage points. A test fails if any of them is never
     /// reached.
     pub moments: &'static [&'static str],
@@ -104,6 +107,7 @@ impl Default for Declaration {
             members_change: true,
             endures: BTreeSet::new(),
             enforces: BTreeSet::new(),
+            options: BTreeSet::new(),
             moments: &[],
             vocabulary: Vocabulary::default(),
             is_program: false,
@@ -208,7 +212,7 @@ impl Declaration {
         let others = named_fields!(self, Declaration {
             members_change, endures, enforces, is_preemptible, claims_snapshots, leases_assume_no_drift
         } ignoring {
-            semantics, setup, moments, vocabulary, is_program, is_plain_raft, shares_subprocess, untold_settings,
+            semantics, setup, options, moments, vocabulary, is_program, is_plain_raft, shares_subprocess, untold_settings,
             has_chosen_configuration, service, integration
         });
         [&semantics[..], &setup, &others].concat()
@@ -231,6 +235,7 @@ impl Declaration {
             members_change,
             endures,
             enforces,
+            options,
             moments,
             vocabulary,
             is_program: _,
@@ -259,6 +264,7 @@ impl Declaration {
         fields.field("semantics", semantics);
         fields.field("endures", endures);
         fields.field("enforces", enforces);
+        fields.field("options", options);
         fields.names("moments", moments);
         fields.field("vocabulary", vocabulary);
         fields.field("election_ticks", election_ticks);

@@ -31,6 +31,8 @@ pub mod preemption;
 #[doc(hidden)] // Internal.
 pub mod service_branches;
 #[doc(hidden)] // Internal.
+pub mod lack;
+#[doc(hidden)] // Internal.
 pub mod counter;
 #[doc(hidden)] // Internal.
 pub mod service;
@@ -70,7 +72,7 @@ pub use declaration::{Declaration, DeclarationSyntax, Vocabulary};
 pub use log_store::{DiskQueue, LogStore, StoreError, StoreEvent};
 pub use message_kind::MessageKind;
 pub use observation::{Description, FollowerProgress, Observation, Promise, Role};
-pub use options::{CommitQuorum, RaftOptions, Setup, SnapshotOptions, Tuning};
+pub use options::{CommitQuorum, RaftOption, RaftOptions, Setup, SnapshotOptions, Tuning};
 pub use process::{
     Choose, ClientId, Context, Control, Input, Label, LocalTime, Outcome, Output, Process, RequestId, handle,
 };

@@ -26,6 +26,19 @@ pub struct RaftOptions {
     pub tuning: Tuning,
 }
 
+/// One of the [`RaftOptions`] that a correct Raft may ignore. See [`Declaration::options`](crate::Declaration::options).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum RaftOption {
+    /// With [`RaftOptions::pre_vote`], a server holds a pre-vote before it enters a new term.
+    PreVote,
+    /// With [`RaftOptions::check_quorum`], a leader that hears no quorum steps down.
+    CheckQuorum,
+    /// With a low [`RaftOptions::max_message_bytes`], a leader sends many entries in several messages.
+    MaxMessageBytes,
+}
+
 /// Advanced settings that rarely need to be changed. An implementation ignores any that it does not
 /// support.
 #[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]

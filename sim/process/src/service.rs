@@ -68,10 +68,9 @@ pub enum Notice {
     Counted(&'static str),
     /// The same for a counter with data.
     Incremented(crate::counter::Counter),
-    /// Something that does not fail the run, but that the user has to know.
-    Warning(crate::counter::Caveat),
-    /// Like a warning, but a check may have missed a violation. A search or a scenario is then inconclusive.
-    Doubt(crate::counter::Caveat),
+    /// Something that does not fail the run, but that the user has to know. If it is a doubt, a check may have
+    /// missed a violation, so a search or a scenario is inconclusive.
+    Lack(crate::lack::Lack),
     /// The server has logged its first line.
     FirstLine,
     /// The process has logged this much more.

@@ -6,7 +6,6 @@
 mod writes;
 mod operations;
 mod clients;
-mod evidence;
 #[cfg(test)]
 mod refusal_tests;
 
@@ -20,7 +19,7 @@ use wavetank_process::{
 
 pub(crate) use clients::Clients;
 use wavetank_engine::{
-    cluster::implementation::{Audit, Capability, Counts, Evidence, Implementation},
+    cluster::implementation::{Audit, Capability, Implementation},
     environment::{client::Recorder, time::Span},
 };
 
@@ -94,9 +93,8 @@ impl Implementation for ServiceImplementation {
         self.black_box.check(history, &self.service.settings_with(settings))
     }
 
-    fn evidence(&self, counts: Counts<'_>) -> Option<Evidence> {
-        let evidence = evidence::of(self.service, self.declaration.members_change, counts);
-        Some(Evidence { own_warning: self.black_box.warning(), ..evidence })
+    fn warning(&self) -> Option<String> {
+        self.black_box.warning()
     }
 
     fn recorder(&self) -> Option<Box<dyn Recorder>> {

@@ -17,11 +17,7 @@ use wavetank_engine::{
         checks::{CheckCounters, RuleWarning},
         invariants,
     },
-    cluster::{
-        Keep,
-        event::Fingerprint,
-        implementation::{Counts, Evidence, Implementation},
-    },
+    cluster::{Keep, event::Fingerprint, implementation::Implementation},
     limits::cutoff::Cutoff,
 };
 use wavetank_process::{counter::Counter, service_branches};
@@ -145,6 +141,9 @@ pub struct Summary {
     /// The number of those in runs in which no server has reported its members.
     #[serde(skip_serializing_if = "is_zero")]
     pub unreported_changes: u64,
+    /// The number of snapshots that have brought a server entries which it lacked.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub installed_snapshots: u64,
     /// The number of times each coverage point was reached, and the sums of the runs' counters.
     pub branches: Branches,
     /// How often each kind of input has reached a Raft in each state.
@@ -244,22 +243,6 @@ impl Summary {
     /// Forgets which run had which activity counters, so that the summary does not grow with each run.
     pub fn condense(&mut self) {
         self.richness.drain(..).for_each(|run| self.condensed.add(run));
-    }
-
-    /// Returns what these runs have tested, if the implementation brings its own checks.
-    pub fn evidence(&self, program: &dyn Implementation) -> Option<Evidence> {
-        let declared = &program.declaration();
-        let of = |checks, Branches { points, counters }: &Branches| {
-            let (runs, passed) = (self.runs(), self.passed);
-            program.evidence(Counts { declared, runs, passed, checks, branches: points, counters })
-        };
-        let of_all = of(&self.checks, &self.branches)?;
-        if self.passed_branches.is_empty() {
-            return Some(of_all);
-        }
-        // A failed run can show that something is set up correctly, but not that it works.
-        let Evidence { checked, unchecked, .. } = of(&self.passed_checks, &self.passed_branches)?;
-        Some(Evidence { checked, unchecked, ..of_all })
     }
 
     /// Returns the faults that were planned but never took effect, and therefore tested nothing.
@@ -384,6 +367,7 @@ impl Summary {
         self.events += later.events;
         self.virtual_nanoseconds += later.virtual_nanoseconds;
         self.changes += later.changes;
+        self.installed_snapshots += later.installed_snapshots;
         self.unreported_changes += later.unreported_changes;
         merge(&mut self.client_errors, later.client_errors, Warned::append);
         self.passed_branches.append(later.passed_branches);
@@ -461,6 +445,7 @@ impl Summary {
             warnings: tally.warnings.all().iter().map(of_rule).collect(),
             changes: tally.changes,
             unreported_changes: if tally.has_reported_members { 0 } else { tally.changes },
+            installed_snapshots: tally.installed_snapshots + count(service_branches::SNAPSHOT_RESTORED),
             over_budget: is_over_budget.then_some(seed).into_iter().collect(),
             has_state_changed: tally.has_state_changed,
             richness: vec![richness],

@@ -27,8 +27,9 @@ use super::{
     shell::quoted,
 };
 use crate::{
+    evidence::messages,
     exam::{
-        Answer, Detail, Ending, SearchOutcome, Table, UnderTest,
+        Answer, Detail, Ending, Table, UnderTest,
         catalogue::{self, Question},
     },
     files::generated,
@@ -136,8 +137,7 @@ impl Arguments {
     /// Whether these answers make the random runs useless.
     fn ends_after(&self, asked: &Asked) -> bool {
         // A failed question is what gets explained, so its reader need not wait for more.
-        let has_cause =
-            SearchOutcome::of(&asked.answers) == SearchOutcome::Failed && !self.verbose && !self.json;
+        let has_cause = asked.has_failed() && !self.verbose && !self.json;
         asked.is_hopeless || has_cause && self.until.is_none()
     }
 }
@@ -215,8 +215,7 @@ pub(super) fn exam(arguments: &Arguments, output: &mut Output) -> Result<Exit, M
         if shown == Shown::Row {
             let failures = exploration.save(FOLDER.as_ref(), shrinking.effort);
             findings = summary::findings(exploration, &failures);
-            let has_cause = SearchOutcome::of(answers) == SearchOutcome::Failed;
-            runs = Some(runs::summarize(exploration, &failures, !has_cause, work_left));
+            runs = Some(runs::summarize(exploration, &failures, !found.asked.has_failed(), work_left));
             unwritten.extend(failures.into_iter().filter_map(|failure| failure.unwritten));
             let is_new = |new: &&Warning| found.asked.warnings.iter().all(|known| known.rule() != new.rule());
             warnings.extend(found.warnings.iter().filter(is_new).cloned());
@@ -257,7 +256,10 @@ pub(super) fn exam(arguments: &Arguments, output: &mut Output) -> Result<Exit, M
                 // Otherwise the summary of the random runs is also that of the exam.
                 let summary = Object::default().with("implementation", tested.name()).with("origin", &stamp);
                 let summary = summary.with_known(&found.known).with_objection(&found);
-                output.json(&questions.add_to(summary.with("blind_spots", &found.blind_spots), &found));
+                output.json(
+                    &questions
+                        .add_to(summary.with("blind_spots", messages::unrecognised(&found.evidence)), &found),
+                );
             }
         });
     }

@@ -1,7 +1,7 @@
 //! Renders what the random runs of a search have found, for `explore`, `merge` and `exam`.
 
 pub(super) mod failures;
-pub(super) mod gaps;
+pub(super) mod untested;
 pub(super) mod code;
 mod reach;
 mod tested;
@@ -20,7 +20,8 @@ use super::{
     build::Stamp, exit::Exit, findings::FindingsText, mistake::Mistake, output::Output, render::Object,
 };
 use crate::{
-    exam::{Counts, SearchOutcome},
+    evidence::{JobVerdict, messages},
+    exam::Counts,
     minimize::{self, Effort},
     search::{Findings, seeds::Runs},
     tested::Tested,
@@ -36,9 +37,9 @@ impl Questions {
     /// Adds the counts to a summary, and the verdict of the whole exam.
     pub(super) fn add_to(self, summary: Object, found: &Findings) -> Object {
         let verdict = match found.outcome() {
-            SearchOutcome::Passed => "pass",
-            SearchOutcome::Failed => "fail",
-            SearchOutcome::Inconclusive => "inconclusive",
+            JobVerdict::Passed => "pass",
+            JobVerdict::Failed => "fail",
+            JobVerdict::Inconclusive => "inconclusive",
         };
         summary.with("verdict", verdict).with("questions", self.counts)
     }
@@ -66,8 +67,6 @@ pub(super) struct Exploration<'a> {
     pub(super) has_report_files: bool,
     /// The questions before the runs, if they are a part of an exam.
     pub(super) questions: Option<Questions>,
-    /// Warnings about how these results came about.
-    pub(super) caveats: Vec<String>,
 }
 
 impl<'a> Exploration<'a> {
@@ -94,11 +93,6 @@ impl<'a> Exploration<'a> {
             is_verbose: false,
             has_report_files: false,
             questions: None,
-            caveats: runs
-                .unfinished
-                .iter()
-                .map(|(seed, time)| gaps::cut_off(*seed, *time, implementation))
-                .collect(),
         }
     }
 
@@ -117,7 +111,7 @@ impl<'a> Exploration<'a> {
         json: bool,
         output: &mut Output,
     ) -> (Exit, FindingsText) {
-        let Findings { known, blind_spots, warnings, unaccepted, .. } = self.found;
+        let Findings { known, evidence, warnings, unaccepted, .. } = self.found;
         let failures = self.save(folder, effort);
         if self.found.lacks_trials {
             let reason =
@@ -127,17 +121,15 @@ impl<'a> Exploration<'a> {
                 "some warnings may be missing, because the search for them {reason}"
             );
         }
-        let no_spots = Default::default();
         let mut findings = summary::findings(self, &failures);
-        // An exam adds the blind spots itself.
-        findings.add_warnings(warnings, if self.questions.is_none() { blind_spots } else { &no_spots });
+        findings.add_warnings(warnings);
         findings.add_known(known, self.implementation);
         if json {
             summary::print_json(self, &failures, output);
         } else {
             // An exam prints these after the random runs.
             if self.questions.is_none() {
-                output.report(&[blind_spots.lines(), known.lines()].concat());
+                output.report(&[messages::warning(evidence, self.implementation), known.lines()].concat());
             }
             summary::print(self, &findings, &failures, output);
         }

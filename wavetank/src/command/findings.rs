@@ -25,7 +25,7 @@ use crate::{
     known::{Conclusion, KnownFailure},
     report::{self, Line, Tone},
     service_report,
-    warning::{Warning, blind_spot::BlindSpots},
+    warning::Warning,
 };
 
 /// Further new failures are only counted.
@@ -50,6 +50,8 @@ pub(super) struct FindingsText {
     pub(super) verdict: Line,
     /// Why the result is no pass, even if no failure is new.
     pub(super) objection: Option<String>,
+    /// What the runs have simulated: a heading, and its indented lines.
+    pub(super) simulated: Vec<String>,
     /// What kind of runs these were. Empty if there were none.
     pub(super) scope: Vec<String>,
     /// How much work was done.
@@ -233,15 +235,13 @@ impl FindingsText {
         self.notices.splice(..0, known.warnings.iter().cloned().map(Item::from));
     }
 
-    pub(super) fn add_warnings(&mut self, warnings: &[Warning], blind_spots: &BlindSpots) {
+    pub(super) fn add_warnings(&mut self, warnings: &[Warning]) {
         for warning in warnings {
             if self.warned_rules.insert(warning.rule().to_owned()) {
                 let details = warning.lines().iter().skip(1).map(Line::to_string).collect();
                 self.notices.push(Item { details, ..warning.in_a_sentence().into() });
             }
         }
-        let item = |(text, advice): (String, &str)| Item { details: vec![advice.to_owned()], ..text.into() };
-        self.untested.extend(blind_spots.gaps().map(item));
     }
 
     /// How many distinct failures there are.

@@ -1,7 +1,6 @@
 //! `wavetank merge`: merges explorations from several machines into one summary.
 
 use std::{mem, path::PathBuf, time::Duration};
-use wavetank_sim::random::run::Inconclusive;
 
 use clap::Args;
 
@@ -21,7 +20,7 @@ use super::{
     stored::{Task, merged::Merged},
 };
 use crate::{
-    exam::SearchOutcome,
+    evidence::{Evidence, JobVerdict, Lack, Reason, Topic, Weight},
     minimize::Effort,
     search::{Findings, Search, groups::Shrinking},
 };
@@ -31,7 +30,7 @@ use crate::{
 /// Each folder must come from `explore --output`, and their seeds must not overlap. The summary is
 /// the same as if all the seeds had been run in a single exploration. Scenarios that the folders
 /// already have are not shrunk again. Results without a failure are inconclusive if an exploration
-/// has not finished, or if they come from different builds.
+/// has not finished, if a shard is missing, or if they come from different builds.
 #[derive(Debug, Args)]
 #[command(after_help = concat!(
     "Examples:\n",
@@ -114,26 +113,13 @@ pub(super) fn merge(arguments: &Arguments, output: &mut Output) -> Result<Exit, 
         // Only new failures need the implementation.
         Err(unavailable) => (None, Findings::of_stored(runs, gate).ok_or(unavailable)?),
     };
-    // The program that starts here may be another build than the one that the explorations have judged.
-    for status in &merged.statuses {
-        for message in &status.doubts {
-            if found.doubts.iter().all(|doubt| doubt.message != *message) {
-                found.doubts.push(Inconclusive::Stored.because(message));
-            }
-        }
-        add_new(&mut found.refused_features, &status.refused_features);
-    }
-    let mut caveats = caveats(implementation, &merged);
-    // A failure holds for its build, whatever the others do.
-    if found.outcome() == SearchOutcome::Failed {
-        caveats.extend(merged.obstacles());
-    } else {
-        let obstacles = merged.obstacles().into_iter();
-        found.doubts.extend(obstacles.map(|message| Inconclusive::IncompleteResults.because(message)));
-    }
+    record_stored_objections(&merged, &mut found.evidence);
+    // A failure holds for its build, whatever the other folders show.
+    let weight = if found.outcome() == JobVerdict::Failed { Weight::Warning } else { Weight::Doubt };
+    record_folders(implementation, &merged, weight, &mut found.evidence);
     let shards = merged.shards();
     let stamp = Stamp::of(merged.builds.iter().map(|(build, _)| build));
-    let mut exploration = Exploration {
+    let exploration = Exploration {
         wanted: merged.wanted(),
         seeds_per_run: shards.first().map_or(1, |(_, of)| of.div_ceil(shards.len() as u64)),
         is_verbose: arguments.verbose,
@@ -141,44 +127,47 @@ pub(super) fn merge(arguments: &Arguments, output: &mut Output) -> Result<Exit, 
         middle_seed: merged.middle_seed(),
         ..Exploration::of(implementation, tested.as_ref(), &found, &merged.code, stamp)
     };
-    exploration.caveats.extend(caveats);
     let profiled = coverage.write(&merged.code);
     let (exit, findings) = exploration.print(FOLDER.as_ref(), shrinking.effort, *json, output);
     Ok(output.written(exit, [profiled, options.report_files.write(&findings, &[])]))
 }
 
-fn add_new(sentences: &mut Vec<String>, stored: &[String]) {
-    for sentence in stored {
-        if !sentences.contains(sentence) {
-            sentences.push(sentence.clone());
+/// The program that starts here may be another build than the one that the explorations have judged.
+fn record_stored_objections(merged: &Merged, evidence: &mut Evidence) {
+    for status in &merged.statuses {
+        let doubts = status.doubts.iter().map(|text| (Topic::Run, Lack::doubt(text)));
+        let failures =
+            status.refused_features.iter().map(|text| (Topic::Feature, Lack::new(Weight::Failure, text)));
+        for (topic, lack) in doubts.chain(failures) {
+            if evidence.missing().all(|missing| missing.lack.to_string() != lack.text) {
+                evidence.lacks(topic, "stored", Reason::Other, lack);
+            }
         }
     }
 }
 
-/// Warns if shards are missing, or if the results come from another implementation or an earlier version of wavetank.
-fn caveats(implementation: &str, merged: &Merged) -> Vec<String> {
-    let mut caveats = Vec::new();
-    let shards = merged.shards();
+/// Records the shards and the builds of the folders. `weight` is that of a lack which prevents a pass.
+fn record_folders(implementation: &str, merged: &Merged, weight: Weight, evidence: &mut Evidence) {
+    for (number, of) in merged.shards() {
+        evidence.saw(Topic::Shard, format!("{number}/{of}"), 1);
+    }
+    let mut lack =
+        |topic, weight, text| evidence.lacks(topic, "merged", Reason::Other, Lack::new(weight, text));
+    for text in merged.missing_results() {
+        lack(Topic::Shard, weight, text);
+    }
+    if let Some(text) = merged.mixed_builds() {
+        lack(Topic::Build, weight, text);
+    }
     let explored = &merged.tasks[0].implementation;
     if implementation != explored {
-        caveats.push(format!(
-            "these results are those of {explored}. {implementation} has only replayed the failures"
-        ));
-    }
-    let missing = shards
-        .first()
-        .and_then(|&(_, of)| (1..=of).map(|number| (number, of)).find(|shard| !shards.contains(shard)));
-    if let Some((number, of)) = missing {
-        caveats.push(format!(
-            "the folders have only {} of {of} shards: the first missing one is {number}/{of}",
-            shards.len()
-        ));
+        let text =
+            format!("these results are those of {explored}. {implementation} has only replayed the failures");
+        lack(Topic::Build, Weight::Warning, text);
     }
     if merged.has_early_failures {
-        caveats.push(
-            "an earlier version saved these failures, so they match only broad entries of known failures"
-                .to_owned(),
-        );
+        let text =
+            "an earlier version saved these failures, so they match only broad entries of known failures";
+        lack(Topic::Build, Weight::Warning, text.to_owned());
     }
-    caveats
 }

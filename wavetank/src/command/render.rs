@@ -70,7 +70,7 @@ impl Object {
 
     /// Adds why a search has not passed, if no question or run shows that.
     pub(super) fn with_objection(self, found: &crate::search::Findings) -> Self {
-        self.with_any("objection", found.objection().map(|(_, reason)| reason))
+        self.with_any("objection", found.objection())
     }
 
     /// Adds the fields of a verdict.

@@ -60,8 +60,9 @@ pub(super) struct Status {
     has_time_left: bool,
     /// See [`Runs::unfinished`].
     unfinished: Vec<(u64, Duration)>,
-    /// See [`Findings`](crate::search::Findings).
+    /// The texts of the lacks that make the exploration inconclusive.
     pub(super) doubts: Vec<String>,
+    /// The texts of those that make it fail.
     pub(super) refused_features: Vec<String>,
 }
 

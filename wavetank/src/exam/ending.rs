@@ -11,15 +11,16 @@ use wavetank_sim::{
 
 use super::{
     blame::{Failure, grouped},
-    grading::{Answer, Open, SearchOutcome, UnderTest, why_elections_fail},
+    grading::{Answer, Open, UnderTest, why_elections_fail},
     table::{Detail, NOT_REACHED_MEANING, STOPPED, STOPPED_MEANING, Table, row},
 };
 use crate::{
     determinism,
+    evidence::{Evidence, JobVerdict, Topic, messages},
     known::Conclusion,
     minimize::Account,
     report::{self, Line, Tone},
-    warning::{Warning, blind_spot::BlindSpots},
+    warning::Warning,
 };
 
 /// A failure in full.
@@ -42,6 +43,8 @@ impl Explanation {
 pub(crate) struct RandomRuns {
     /// Their line in the table.
     pub(crate) row: Line,
+    /// What they have simulated, if they have passed.
+    pub(crate) simulated: Vec<Line>,
     /// How many have failed, for the verdict.
     pub(crate) failed: Option<String>,
     /// A row for each kind of run that has not passed, and is not explained.
@@ -54,14 +57,21 @@ pub(crate) struct RandomRuns {
 
 /// What the search has concluded from the questions and the random runs together.
 pub(crate) struct Overall<'a> {
-    pub(crate) outcome: SearchOutcome,
+    pub(crate) outcome: JobVerdict,
     /// Why the exam has not passed, if no question or run shows that.
     pub(crate) objection: Option<String>,
-    pub(crate) refuses_feature: bool,
-    /// What no question could test, although the questions pass.
-    pub(crate) untested: Option<String>,
-    pub(crate) blind_spots: &'a BlindSpots,
+    pub(crate) breaks_declaration: bool,
+    pub(crate) evidence: &'a Evidence,
     pub(crate) known: &'a Conclusion,
+}
+
+impl Overall<'_> {
+    /// The features that no question could test, although the questions pass.
+    pub(crate) fn untested(&self) -> impl Iterator<Item = String> {
+        let features =
+            self.evidence.untested().into_iter().filter(|alike| alike.first.topic == Topic::Feature);
+        features.map(|alike| alike.first.lack.text.clone())
+    }
 }
 
 /// All that an exam has found.
@@ -83,6 +93,7 @@ impl Ending<'_> {
         if self.table.failures.iter().any(|failure| !failure.is_own) {
             last_row.push(Line::plain(format!("({STOPPED}: {STOPPED_MEANING})")));
         }
+        last_row.extend(self.runs.iter().flat_map(|runs| runs.simulated.clone()));
         last_row.extend(origin.map(Line::plain));
         let last_screen = self.last_screen();
         let lists = match self.table.detail {
@@ -133,7 +144,7 @@ impl Ending<'_> {
         lines.extend(
             self.scenario_file.iter().map(|file| Line::plain(format!("saved as a scenario: {file}"))),
         );
-        if self.overall.outcome != SearchOutcome::Passed {
+        if self.overall.outcome != JobVerdict::Passed {
             lines.push(Line::EMPTY);
         }
         lines.extend(remarks);
@@ -234,7 +245,7 @@ impl Ending<'_> {
             1 => "1 question".to_owned(),
             count => format!("{count} questions"),
         };
-        let refusal = self.overall.refuses_feature.then_some("a declared feature is refused");
+        let refusal = self.overall.breaks_declaration.then_some("a declared feature is missing");
         let runs = refusal.or(self.runs.and_then(|runs| runs.failed.as_deref()));
         // Failed runs come first, or the verdict would seem to say that nothing has failed.
         let runs = runs.map(|failed| format!("{failed}; ")).unwrap_or_default();
@@ -263,7 +274,7 @@ impl Ending<'_> {
                 self.deviations().into_iter().map(|rule| Line::plain(format!("not checked: {rule}"))),
             );
         }
-        lines.extend(self.overall.untested.iter().map(|gap| Line::plain(format!("not tested: {gap}"))));
+        lines.extend(self.overall.untested().map(|feature| Line::plain(format!("not tested: {feature}"))));
         lines.extend(self.runs.iter().flat_map(|runs| runs.remarks.clone()));
         let others = self.other_failures();
         if !others.is_empty() {
@@ -305,7 +316,7 @@ impl Ending<'_> {
     }
 
     fn whole_warnings(&self) -> Vec<Line> {
-        let mut lines = self.overall.blind_spots.lines();
+        let mut lines = messages::warning(self.overall.evidence, self.under_test.tested.name());
         lines.extend(self.warnings.iter().flat_map(Warning::lines));
         lines
     }

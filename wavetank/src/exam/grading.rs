@@ -15,7 +15,7 @@ use wavetank_sim::{
     random::{
         run::{Inconclusive, Verdict},
         swarm::{Amount, FaultModel},
-        trial::PreVotes,
+        trial::{Feature, PreVotes},
     },
     script::{ScenarioCluster, Step},
     signature::Signature,
@@ -24,13 +24,13 @@ use wavetank_sim::{
 use super::catalogue::{self, Question};
 use crate::{
     determinism::Divergence,
+    evidence::{Evidence, Lack, Reason, Topic, Weight, features, messages},
     files::{mistake::Cause, scenario::Scenario},
     hangs::{Hangs, MAX_HANGS},
     known::{Gate, Source},
     play::{self, Asked},
-    report::Tone,
     tested::Tested,
-    warning::{Warning, blind_spot::BlindSpots},
+    warning::Warning,
 };
 
 /// Whether two violations probably have one cause.
@@ -246,6 +246,37 @@ impl Answer {
         }
     }
 
+    /// Records what these questions have tested.
+    pub(crate) fn evidence(answers: &[Self]) -> Evidence {
+        let mut evidence = Evidence::default();
+        evidence.claim(Topic::Question);
+        for answer in answers {
+            let (reason, lack) = match &answer.grade {
+                Grade::Passed | Grade::Known(_) | Grade::Failed(_) => {
+                    evidence.saw(Topic::Question, answer.question.name(), 1);
+                    continue;
+                }
+                Grade::Open(Open::Endless | Open::NotAsked, why) => (Reason::Undecided, Lack::doubt(why)),
+                // The table of the questions lists these.
+                Grade::Open(Open::NotReached, why) => (Reason::NotReached, Lack::new(Weight::Explained, why)),
+                Grade::Open(Open::NotSupported, why) => (Reason::Refused, Lack::new(Weight::Explained, why)),
+            };
+            evidence.lacks(Topic::Question, answer.question.name(), reason, lack);
+        }
+        if let Some(why) = why_elections_fail(answers) {
+            evidence.lacks(Topic::Question, "elections", Reason::Undecided, Lack::doubt(why));
+        }
+        evidence
+    }
+
+    /// Takes back a pass that rests on a request which the implementation ignores.
+    fn discount(&mut self, ignored: &[Feature]) {
+        let used = ignored.iter().find(|feature| uses(&self.question, **feature));
+        if let (Grade::Passed, Some(feature)) = (&self.grade, used) {
+            self.grade = Grade::Open(Open::NotReached, format!("its requests for {feature} have no effect"));
+        }
+    }
+
     /// A warning for each rule that these questions have broken, which lists their cases.
     pub(crate) fn warnings(answers: &[Self], program: &dyn Implementation) -> Vec<Warning> {
         let mut by_rule = BTreeMap::<_, Vec<_>>::new();
@@ -266,36 +297,6 @@ impl Answer {
             )
         };
         by_rule.into_values().filter_map(of_rule).collect()
-    }
-}
-
-/// The result of a whole exam, which is the worst result among its questions.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum SearchOutcome {
-    Passed,
-    Inconclusive,
-    Failed,
-}
-
-impl SearchOutcome {
-    pub(crate) fn of(answers: &[Answer]) -> Self {
-        let outcomes = answers.iter().filter_map(|answer| match answer.grade {
-            Grade::Passed | Grade::Known(_) => Some(Self::Passed),
-            Grade::Failed(_) => Some(Self::Failed),
-            Grade::Open(Open::Endless | Open::NotAsked, _) => Some(Self::Inconclusive),
-            // What was not reached says nothing, unless nothing was.
-            Grade::Open(Open::NotReached | Open::NotSupported, _) => None,
-        });
-        let best = if why_elections_fail(answers).is_some() { Self::Inconclusive } else { Self::Passed };
-        outcomes.max().unwrap_or(Self::Inconclusive).max(best)
-    }
-
-    pub(crate) fn words(self) -> (Tone, &'static str) {
-        match self {
-            Self::Passed => (Tone::Passed, "passed"),
-            Self::Inconclusive => (Tone::Open, "inconclusive"),
-            Self::Failed => (Tone::Failed, "FAILED"),
-        }
     }
 }
 
@@ -354,8 +355,12 @@ pub(crate) struct UnderTest<'a> {
 }
 
 impl UnderTest<'_> {
-    /// Answers questions, on all threads.
-    pub(crate) fn answer(&self, questions: &[Question], limits: &ExamLimits<'_>) -> Vec<Answer> {
+    /// Answers questions, on all threads. Also returns the features that they use, and that have no effect.
+    pub(crate) fn answer(
+        &self,
+        questions: &[Question],
+        limits: &ExamLimits<'_>,
+    ) -> (Vec<Answer>, Vec<Feature>) {
         // Random numbers show in timeouts.
         let takes_time =
             |step: &Step| matches!(step, Step::RunFor(_) | Step::RunUntil { .. } | Step::Recover);
@@ -401,22 +406,35 @@ impl UnderTest<'_> {
         } else {
             answers.par_extend(others.par_iter().map(answer));
         }
-        let answers =
-            questions.iter().zip(answers).map(|(question, answer)| self.report_to_gate(question, answer));
+        let ignored = limits.end().apply(|| self.ignored_features(&answers)).unwrap_or_default();
+        let answers = questions.iter().zip(answers);
+        let answers = answers.map(|(question, answer)| self.report_to_gate(question, answer, &ignored));
         let answers = Vec::from_iter(answers);
         let was_asked = |answer: &&Answer| answer.reason(Open::NotAsked).is_none();
         if answers.iter().filter(was_asked).count() == catalogue::names().len() {
             self.gate.note_whole_exam();
         }
-        answers
+        (answers, ignored)
+    }
+
+    /// Tries the features that these questions use. An implementation that has passed none is not tried.
+    fn ignored_features(&self, answers: &[Answer]) -> Vec<Feature> {
+        let cases = || answers.iter().flat_map(Answer::cases);
+        let has_worked =
+            cases().any(|case| case.grade == Grade::Passed) && !answers.iter().any(Answer::ends_exam);
+        let is_used = |feature: &Feature| has_worked && cases().any(|case| uses(&case.question, *feature));
+        features::ignored(self.tested, Feature::REQUESTED.into_iter().filter(is_used))
     }
 
     /// Reports the result of a question to the gate. A known failure of one case does not hide the others.
-    fn report_to_gate(&self, question: &Question, mut answer: Answer) -> Answer {
+    fn report_to_gate(&self, question: &Question, mut answer: Answer, ignored: &[Feature]) -> Answer {
         let others = std::mem::take(&mut answer.others);
         let mut cases = Vec::from_iter([answer].into_iter().chain(others));
         let has_variants = 1 < question.scenario.cases().len();
-        cases.iter_mut().for_each(|case| case.pass_through(self.gate, has_variants));
+        for case in &mut cases {
+            case.discount(ignored);
+            case.pass_through(self.gate, has_variants);
+        }
         let answer = Answer::of_cases(cases);
         // A question that was not reached does not show that its bug is gone. Some designs never reach some
         // of its cases, and an entry that is kept for that reason would hide the bug's return.
@@ -565,18 +583,29 @@ impl UnderTest<'_> {
         scenario.cluster().settings_without(&play::unread_settings(scenario, untold, is_same))
     }
 
-    /// What the checks could not see. An implementation that has only crashed or hung is not tried.
-    pub(crate) fn blind_spots(&self, answers: &[Answer]) -> BlindSpots {
+    /// Which messages the checks recognise. An implementation that has only crashed or hung is not tried.
+    pub(crate) fn messages(&self, answers: &[Answer]) -> Evidence {
         let has_worked = |answer: &Answer| {
             answer.grade == Grade::Passed
                 || answer.is_known()
                 || answer.violation().is_some_and(|violation| violation.check != names::PANIC)
         };
         if !answers.iter().any(has_worked) {
-            return BlindSpots::default();
+            return Evidence::default();
         }
-        BlindSpots::of(self.tested, &ClusterOptions::default())
+        messages::of(self.tested, &ClusterOptions::default())
     }
+}
+
+/// Whether a step of the question makes a request for this feature.
+fn uses(question: &Question, feature: Feature) -> bool {
+    question.steps().any(|step| match step {
+        Step::Snapshot(_) | Step::Compact(_) => feature == Feature::Snapshots,
+        Step::Change(_) | Step::Update { .. } | Step::Leave(_) => feature == Feature::MembershipChanges,
+        Step::Transfer { .. } => feature == Feature::LeadershipTransfers,
+        Step::Campaign(_) => feature == Feature::Campaigns,
+        _ => false,
+    })
 }
 
 /// Why a question is left out: the implementation has declared that it cannot do this, or the test's

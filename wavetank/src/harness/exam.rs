@@ -4,7 +4,8 @@ use linearizability::printable::printable;
 
 use super::{Failure, Harness, Place, WrittenFile, passed};
 use crate::{
-    exam::{Detail, Ending, SearchOutcome, Table, UnderTest, catalogue},
+    evidence::JobVerdict,
+    exam::{Detail, Ending, Table, UnderTest, catalogue},
     files::output::OutputKind,
     report::Line,
     search::Asked,
@@ -55,8 +56,8 @@ impl Harness {
         let printed = text(&[table.lines(), ending.lines(None)].concat()) + &file.line("all results");
         self.print_result(printed.trim_end());
         match found.outcome() {
-            SearchOutcome::Passed => Ok(()),
-            SearchOutcome::Inconclusive | SearchOutcome::Failed => {
+            JobVerdict::Passed => Ok(()),
+            JobVerdict::Inconclusive | JobVerdict::Failed => {
                 Err(Failure::Command { words: "exam".to_owned() })
             }
         }

@@ -9,14 +9,17 @@ use wavetank_sim::{
     limits::cutoff::Cutoff,
     random::{
         explore::{Outcome, Summary},
+        run::Doubt,
         swarm::{FaultModel, RateKind},
+        trial::Feature,
     },
 };
 
 use super::{Failure, Harness, Origin, Place, directions, notes::Pace};
 use crate::{
     determinism::Divergence,
-    exam::{SearchOutcome, catalogue::Question},
+    evidence::{Evidence, JobVerdict, Missing, Reason, Topic, Weight, messages, runs::OPEN_RUNS, untested},
+    exam::catalogue::Question,
     exit::Exit,
     figures,
     files::mistake,
@@ -24,7 +27,6 @@ use crate::{
     report::{self, Line},
     search::{
         Findings, Observer, Search,
-        gaps::{self, Gap, Reason},
         groups::{Group, Shrinking},
         overview,
         seeds::{Enough, Runs, Seeds, Unrepeatable},
@@ -57,8 +59,9 @@ impl Observer for Notes<'_> {
         ));
     }
 
-    fn wants_more_seeds(&self, summary: &Summary, gaps: &[Gap]) -> bool {
-        self.harness.first_unjudged(summary).is_none() && gaps.iter().any(|gap| self.harness.objects_to(gap))
+    fn wants_more_seeds(&self, summary: &Summary, evidence: &Evidence) -> bool {
+        let has_idle = evidence.missing().any(|missing| self.harness.objects_to(missing));
+        self.harness.first_unjudged(summary).is_none() && has_idle
     }
 
     /// Describes each kind of failure in a few lines.
@@ -122,9 +125,8 @@ impl Harness {
             let search = Search { tested, gate, questions, seeds, shrinking, interrupt: Cutoff::current() };
             search.run(None, &mut Notes { harness: self, tested, place, pace: Pace::of(self) })
         });
-        found.doubts.retain(|doubt| !self.allows(doubt));
-        found.accepts_inconclusive_runs =
-            found.runs.iter().all(|runs| self.first_unjudged(&runs.summary).is_none());
+        let summary = found.runs.as_ref().map(|runs| &runs.summary);
+        found.evidence.reweigh(|missing| self.weight_of(missing, summary));
         found.unaccepted.take().map_or(Ok(found), |mistake| Err(Failure::KnownFailures(Box::new(mistake))))
     }
 
@@ -150,8 +152,8 @@ impl Harness {
         };
         let found = self.search(tested, gate, &[], Some(seeds), &place)?;
         let outcome = found.outcome();
-        let objection = found.objection().map(|(_, reason)| reason);
-        let Findings { runs, groups, warnings, blind_spots, gaps, known, doubts, .. } = found;
+        let Findings { runs, groups, warnings, evidence, known, .. } = found;
+        let unrecognised = messages::warning(&evidence, tested.name());
         let Runs { summary, unrepeatable, wall, .. } = runs.unwrap_or_default();
         if let Some(unrepeatable) = unrepeatable {
             return Err(Failure::not_repeatable(unrepeatable));
@@ -178,63 +180,91 @@ impl Harness {
                 runs: summary.looked_at(),
             };
             let mut failed = self.failed_run(tested.options(seed), seed, report, origin, place);
-            failed.blind_spots = blind_spots.lines().iter().map(ToString::to_string).collect();
+            failed.blind_spots = unrecognised.iter().map(ToString::to_string).collect();
             return Err(self.saved(failed, shrunk, kept));
         }
-        self.announce_lines(&blind_spots.lines());
+        self.announce_lines(&unrecognised);
         if summary.passed + summary.known == 0 {
             return Err(Failure::NothingJudged { runs: summary.runs() });
         }
         self.announce_lines(&known.lines());
-        let reason = objection.unwrap_or_else(|| "the search was interrupted".to_owned());
-        match outcome {
-            SearchOutcome::Failed => return Err(Failure::Objection { reason }),
-            SearchOutcome::Inconclusive => {
-                // The objection of a file of known failures replaces the doubts, and cannot be allowed.
-                let doubts = if known.objection.is_some() { Vec::new() } else { doubts };
-                return Err(Failure::NothingTested { reason, doubts });
-            }
-            SearchOutcome::Passed => (),
+        let (idle, objections): (Vec<_>, Vec<_>) =
+            evidence.objections(false).into_iter().partition(|missing| self.objects_to(*missing));
+        if objections.is_empty() {
+            warnings.iter().for_each(|warning| self.announce_lines(&warning.lines()));
+            self.announce_untested(&evidence, &summary);
         }
-        warnings.iter().for_each(|warning| self.announce_lines(&warning.lines()));
-        self.announce_evidence(&summary);
-        if self.prints_overview {
-            self.print_overview(&summary, &gaps, wall);
+        if outcome == JobVerdict::Passed {
+            self.print_pass(&evidence, &summary, wall);
             return Ok(summary);
         }
-        self.check_gaps(&summary, gaps)?;
-        self.print_pass(&summary);
-        Ok(summary)
+        if objections.is_empty() && !idle.is_empty() {
+            let names =
+                |topic| idle.iter().filter(|it| it.topic == topic).map(|it| it.name.to_owned()).collect();
+            return Err(Failure::Idle {
+                checks: names(Topic::Check),
+                faults: names(Topic::Fault),
+                runs: summary.runs(),
+            });
+        }
+        let reason = match &objections[..] {
+            [] => evidence.objection(false).unwrap_or_else(|| "the search was interrupted".to_owned()),
+            some => Vec::from_iter(some.iter().map(|missing| missing.lack.to_string())).join("\n"),
+        };
+        let allowable = |missing: &Missing<'_>| match missing.reason {
+            Reason::Allowable(reason) => Some(Doubt { reason, message: missing.lack.to_string() }),
+            _ => None,
+        };
+        Err(match outcome {
+            JobVerdict::Failed => Failure::Objection { reason },
+            _ => Failure::NothingTested { reason, doubts: objections.iter().filter_map(allowable).collect() },
+        })
     }
 
-    /// Ends a search that has passed as `wavetank explore` does.
-    fn print_overview(&self, summary: &Summary, gaps: &[Gap], wall: Duration) {
-        let advice = overview::more_seeds(summary.runs());
-        let untested = overview::by_importance(gaps).into_iter().flatten();
-        // There is no `--verbose` that could name the faults.
-        let untested = Vec::from_iter(untested.map(|alike| alike.text_with_names(&advice)));
-        let mut lines = Vec::from_iter((!untested.is_empty()).then(|| Line::plain("not tested:")));
-        lines.extend(overview::untested(&Vec::from_iter(untested.iter().map(String::as_str))));
+    /// The weight that a lack has in this test, if that differs from its weight in the command.
+    fn weight_of(&self, missing: Missing<'_>, summary: Option<&Summary>) -> Option<Weight> {
+        let is_allowed = match missing.reason {
+            Reason::Allowable(reason) => self.inconclusive.contains(&reason) || self.may_be_idle(missing),
+            Reason::Undecided => missing.name == OPEN_RUNS && self.first_unjudged(summary?).is_none(),
+            _ => false,
+        };
+        if is_allowed {
+            return Some(Weight::Explained);
+        }
+        // The README's command has no way to allow an idle check.
+        let is_required =
+            self.objects_to(missing) && excuse(missing, summary?).is_none() && !self.prints_overview;
+        is_required.then_some(Weight::Doubt)
+    }
 
-        let (faults, checks) = (overview::effective_faults(summary), overview::exercised_checks(summary));
-        lines.push(Line::plain(format!("{faults}; {checks}")));
+    /// Whether this is a feature whose fault or check the test lets stay idle.
+    fn may_be_idle(&self, missing: Missing<'_>) -> bool {
+        let mut features = self.idle.iter().filter_map(|name| Feature::needed_by(name));
+        missing.topic == Topic::Feature && features.any(|feature| feature.to_string() == missing.name)
+    }
+
+    /// Prints what was simulated, what was not tested, and the verdict.
+    fn print_pass(&self, evidence: &Evidence, summary: &Summary, wall: Duration) {
+        let name = self.tested.name();
+        let mut lines = Vec::from_iter(overview::simulated(summary, name).into_iter().map(Line::plain));
+        let advice = match self.prints_overview {
+            true => overview::more_seeds(summary.runs()),
+            false => "try more seeds".to_owned(),
+        };
+        let untested = Vec::from_iter(evidence.untested().iter().map(|alike| alike.text(&advice)));
+        lines.extend((!untested.is_empty()).then(|| Line::plain("not tested:")));
+        lines.extend(overview::untested(&Vec::from_iter(untested.iter().map(String::as_str))));
         lines.push(Line::plain(overview::work(summary, wall)));
         lines.extend(report::deviations(&*self.tested.program, summary).map(Line::plain));
         let seeds = figures::count(summary.runs(), "seed");
-        let name = self.tested.name();
         lines.push(Line::plain(format!("passed: {seeds} of {name}: {}", overview::outcomes(summary))));
-        lines.iter().for_each(|line| self.print_result(&line.to_string()));
-    }
-
-    fn print_pass(&self, summary: &Summary) {
-        let Summary { passed, events, changes, .. } = summary;
-        let name = self.tested.name();
-        println!("{name}: {passed} seeds passed, {events} events, {changes} membership changes");
+        for line in lines {
+            if self.prints_overview { self.print_result(&line.to_string()) } else { println!("{line}") }
+        }
         if let Some(first) = summary.inconclusive.first() {
             let share = format!("{} of {} runs", summary.inconclusive.len(), summary.runs());
             self.announce(&format!("{name}: {share} were allowed to end as {}", first.verdict));
         }
-        report::deviations(&*self.tested.program, summary).for_each(|line| println!("{line}"));
     }
 
     /// The first inconclusive run that is not allowed.
@@ -242,37 +272,15 @@ impl Harness {
         summary.inconclusive.iter().find(|run| !self.is_accepted_among_many(&run.verdict))
     }
 
-    /// Whether a gap fails the test. A check must be exercised even if the test has turned off its fault.
-    fn objects_to(&self, gap: &Gap) -> bool {
-        let is_idle = gap.reason == Reason::Idle || gap.is_check && gap.reason == Reason::TurnedOff;
-        is_idle && !self.idle.contains(&gap.name)
+    /// Whether an idle check or fault fails the test. A check must be exercised even if the test has turned off its
+    /// fault.
+    fn objects_to(&self, Missing { topic, name, reason, .. }: Missing<'_>) -> bool {
+        let is_idle = reason == Reason::Idle || topic == Topic::Check && reason == Reason::TurnedOff;
+        is_idle && !self.idle.contains(name)
     }
 
-    /// Says what the implementation could not be tested for. Fails if something else was idle.
-    fn check_gaps(&self, summary: &Summary, mut gaps: Vec<Gap>) -> Result<(), Failure> {
-        let name = self.tested.name();
-        gaps.retain(|gap| !self.idle.contains(&gap.name));
-        // If known failures end most runs, there is little room for anything else to happen.
-        let is_cut_short = summary.runs() < 2 * summary.known;
-        let is_excused = |gap: &Gap| is_cut_short || gap.name == FULL_QUEUE;
-        let excuse = if is_cut_short { "known failures ended runs early" } else { "no link was busy enough" };
-        let (idle, mut noted): (Vec<_>, Vec<_>) =
-            gaps.into_iter().partition(|gap| self.objects_to(gap) && !is_excused(gap));
-        noted.retain(|gap| gap.is_of_implementation() || self.objects_to(gap));
-        for alike in gaps::by_reason(&noted) {
-            self.announce(&format!("not tested in {name}: {}", alike.text(excuse)));
-        }
-        if idle.is_empty() {
-            return Ok(());
-        }
-        let names = |is_check| {
-            idle.iter().filter(|gap| gap.is_check == is_check).map(|gap| gap.name.clone()).collect()
-        };
-        Err(Failure::Idle { checks: names(true), faults: names(false), runs: summary.runs() })
-    }
-
-    /// Prints what a passing test has not checked, even where the test allows that.
-    fn announce_evidence(&self, summary: &Summary) {
+    /// Prints what the author of a test has to know, even though test runners hide the summary of a pass.
+    fn announce_untested(&self, evidence: &Evidence, summary: &Summary) {
         let name = self.tested.name();
         self.unknown_names(summary).iter().for_each(|warning| self.announce(warning));
         if self.idle.contains(names::LINEARIZABILITY)
@@ -282,15 +290,21 @@ impl Harness {
                 "not tested in {name}: the replies, since no specification predicts them"
             ));
         }
-        if let Some(evidence) = summary.evidence(&*self.tested.program) {
-            let warnings = evidence
-                .warnings
-                .iter()
-                .chain(&evidence.own_warning)
-                .flat_map(|warning| report::warning(warning));
-            self.announce_lines(
-                &warnings.chain(report::paragraph(&evidence.paragraph())).collect::<Vec<_>>(),
-            );
+        let warnings = evidence.missing().filter(|missing| missing.lack.weight == Weight::Warning);
+        self.announce_lines(&Vec::from_iter(warnings.flat_map(|it| report::warning(&it.lack.to_string()))));
+        #[cfg(feature = "cli")]
+        if let Some(properties) = crate::evidence::black_box::paragraph(evidence, summary) {
+            self.announce_lines(&report::paragraph(&properties));
+        }
+        let is_noted = |missing: &Missing<'_>| {
+            let is_unexpected = missing.is_of_implementation() && !self.idle.contains(missing.name);
+            missing.is_untested_part()
+                && (is_unexpected || self.objects_to(*missing))
+                && !self.prints_overview
+        };
+        for alike in untested::grouped(evidence.missing().filter(is_noted)) {
+            let excuse = excuse(alike.first, summary).unwrap_or_default();
+            self.announce(&format!("not tested in {name}: {}", alike.text(excuse)));
         }
     }
 
@@ -313,6 +327,15 @@ impl Harness {
         };
         unknown.map(warning).collect()
     }
+}
+
+/// Why a correct implementation may leave this check or fault idle, whatever the number of seeds.
+fn excuse(missing: Missing<'_>, summary: &Summary) -> Option<&'static str> {
+    // If known failures end most runs, there is little room for anything else to happen.
+    if summary.runs() < 2 * summary.known {
+        return Some("known failures ended runs early");
+    }
+    (missing.name == FULL_QUEUE).then_some("no link was busy enough")
 }
 
 /// Runs the seeds of a harness, and prints the summary of `wavetank explore` or the failure. This needs

@@ -1,10 +1,12 @@
-//! The last lines of an exploration's summary, which `wavetank explore` shares with the README's first command.
+//! The lines of a search's summary that `wavetank explore`, `Harness` and the README's first command share.
 
 use std::time::Duration;
 
-use wavetank_sim::random::explore::Summary;
+use wavetank_sim::{
+    checking::names,
+    random::{explore::Summary, fault_injector::FaultKind},
+};
 
-use super::gaps::{self, AlikeGaps, Gap};
 use crate::{
     figures::{count, duration, number, rate},
     report::{self, Line, Tone},
@@ -13,10 +15,51 @@ use crate::{
 /// How many items the short list of what was not tested has.
 const MAX_UNTESTED: usize = 5;
 
-/// Groups the gaps. The first list has those that a user can act on, and the second the faults that were not planned.
-pub(crate) fn by_importance(gaps: &[Gap]) -> [Vec<AlikeGaps<'_>>; 2] {
-    let (unplanned, others) = gaps::by_reason(gaps).into_iter().partition(AlikeGaps::is_unplanned);
-    [others, unplanned]
+/// The faults that every reader knows, each in the singular and the plural.
+const MAIN_FAULTS: [(FaultKind, &str, &str); 3] = [
+    (FaultKind::Partition, "partition", "partitions"),
+    (FaultKind::Crash, "crash", "crashes"),
+    (FaultKind::PowerLoss, "power loss", "power losses"),
+];
+
+/// Says what the runs have simulated, in a heading and its indented lines. Only effects count.
+pub(crate) fn simulated(summary: &Summary, implementation: &str) -> Vec<String> {
+    let total = summary.figures().total();
+    let raft = [
+        (total.elections, "election", ""),
+        (summary.changes, "membership change", ""),
+        (summary.installed_snapshots, "snapshot", " installed"),
+    ];
+    // A service may not report these, and stored results may lack them. So a 0 would claim too much.
+    let seen = raft.iter().filter(|(times, ..)| 0 < *times);
+    let raft = Vec::from_iter(seen.map(|(times, noun, verb)| count(*times, noun) + verb));
+
+    let clusters = count(summary.runs(), "cluster");
+    let time = duration(virtual_time(summary));
+    let mut lines = vec![format!("simulated {clusters} of {implementation} for {time} of virtual time")];
+    lines.extend((!raft.is_empty()).then(|| format!("  Raft:    {}", raft.join(", "))));
+    lines.push(format!("  clients: {} acknowledged", count(total.acknowledged, "operation")));
+    lines.push(format!("  faults:  {}", main_faults(summary)));
+    let is_linearizable = summary.checks.get(names::LINEARIZABILITY).is_some_and(|it| 0 < it.non_trivial);
+    let including = if is_linearizable { ", including linearizability" } else { "" };
+    lines.push(format!("  checks:  {} exercised{including}", exercised_checks(summary)));
+    lines
+}
+
+fn main_faults(summary: &Summary) -> String {
+    let kinds = summary.faults.values().filter(|fault| 0 < fault.effective).count() as u64;
+    let main = Vec::from_iter(MAIN_FAULTS.iter().filter_map(|(kind, one, many)| {
+        match summary.faults.get(kind.name())?.effective {
+            0 => None,
+            1 => Some(format!("1 {one}")),
+            times => Some(format!("{} {many}", number(times))),
+        }
+    }));
+    match kinds {
+        0 => "none took effect".to_owned(),
+        _ if main.is_empty() => format!("{} took effect", count(kinds, "kind")),
+        _ => format!("{} took effect, with {}", count(kinds, "kind"), main.join(", ")),
+    }
 }
 
 /// The advice for faults and checks that this many seeds have left idle.
@@ -34,30 +77,20 @@ pub(crate) fn untested(texts: &[&str]) -> Vec<Line> {
     lines
 }
 
-pub(crate) fn effective_faults(summary: &Summary) -> String {
-    let planned = Vec::from_iter(summary.faults.values().filter(|fault| 0 < fault.armed + fault.effective));
-    let effective = planned.iter().filter(|fault| 0 < fault.effective).count();
-    format!("planned faults that took effect: {effective} of {}", planned.len())
-}
-
+/// Such as `21 of 22`.
 pub(crate) fn exercised_checks(summary: &Summary) -> String {
     let exercised = summary.checks.values().filter(|check| 0 < check.non_trivial).count();
-    format!("checks exercised: {exercised} of {}", summary.checks.len())
+    format!("{exercised} of {}", summary.checks.len())
 }
 
 pub(crate) fn virtual_time(summary: &Summary) -> Duration {
     Duration::from_nanos(u64::try_from(summary.virtual_nanoseconds).unwrap_or(u64::MAX))
 }
 
-/// How much was simulated in the time `wall`.
+/// How fast the runs were, which took the time `wall`.
 pub(crate) fn work(summary: &Summary, wall: Duration) -> String {
-    format!(
-        "{} in {}, {} per second; {} of virtual time",
-        count(summary.events, "event"),
-        duration(wall),
-        number(rate(summary.events, wall)),
-        duration(virtual_time(summary)),
-    )
+    let events = count(summary.events, "event");
+    format!("{events} in {}, {} per second", duration(wall), number(rate(summary.events, wall)))
 }
 
 /// How many runs have had each verdict.

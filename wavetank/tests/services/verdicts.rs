@@ -9,7 +9,6 @@ use wavetank::{
 };
 use wavetank_sim::{
     explore::{Summary, explore_implementation},
-    implementation::Evidence,
     run::{Keep, Verdict, run_seed_of},
     signature::StableSignature,
 };
@@ -23,10 +22,6 @@ fn explore(bugs: &[Bug], seeds: u64) -> Summary {
     explore_implementation(&black_box::with(bugs), 0..seeds, |_| std::ops::ControlFlow::Continue(()))
 }
 
-fn evidence(bugs: &[Bug]) -> Evidence {
-    explore(bugs, 8).evidence(&*black_box::with(bugs)).expect("it is a service")
-}
-
 fn violations(bug: Bug) -> Vec<Violation> {
     let violation = |verdict| if let Verdict::Fail(violation) = verdict { violation } else { unreachable!() };
     let failed = explore(&[bug], 8).failed;
@@ -35,41 +30,8 @@ fn violations(bug: Bug) -> Vec<Violation> {
 }
 
 #[test]
-fn a_correct_service_passes_with_all_that_it_shows_checked() {
-    let summary = Harness::implementation(black_box::with(&[])).seeds(0..24).run();
-    let evidence = summary.evidence(&*black_box::with(&[])).unwrap();
-    assert_eq!([evidence.warnings, evidence.doubts], [[""; 0]; 2]);
-    // This black box has no TCP, and reports neither its calls nor its facts.
-    assert_eq!(
-        evidence.unchecked,
-        [
-            "writes succeed while a server is down (never seen)",
-            "fail-over from the first leader (never seen)",
-            "short reads (no TCP message between servers was cut in two)",
-            "Raft's own invariants (no server reports its facts)",
-        ]
-    );
-}
-
-#[test]
-fn an_operation_that_never_succeeded_is_not_reported_as_checked() {
-    for (bug, doubt, property) in [
-        (Bug::ConstantStatus, "State in Status never changed", "equal states (the State never changed)"),
-        (Bug::RefusesWrites, "Put never succeeded", "checked: nothing."),
-        (Bug::RefusesDeletes, "Delete never succeeded", "the history is linearizable"),
-    ] {
-        let evidence = evidence(&[bug]);
-        assert_says(&evidence.doubts.join("\n"), &[doubt]);
-        assert_says(&evidence.paragraph(), &[property]);
-    }
-}
-
-#[test]
-fn missing_snapshots_only_give_a_warning() {
-    let evidence = evidence(&[Bug::NoSnapshots]);
-    assert_says(&evidence.warnings.join("\n"), &["no snapshot was taken"]);
-    assert_says(&evidence.paragraph(), &["snapshots (none was taken)"]);
-    assert_eq!(evidence.doubts, [""; 0]);
+fn a_correct_service_passes() {
+    Harness::implementation(black_box::with(&[])).seeds(0..24).run();
 }
 
 #[test]

@@ -81,7 +81,7 @@ func (b *builder) chooseFacts(command *exec.Cmd, flag, scratch string) error {
 	if err != nil {
 		return err
 	}
-	misfit := b.addHooks(command, libraries, maps.Clone(plain), !isRequired, scratch)
+	misfit := b.addHooks(command, libraries, maps.Clone(plain), scratch)
 	if misfit == nil {
 		return nil
 	}
@@ -115,9 +115,9 @@ func canLoad(build *exec.Cmd) bool {
 }
 
 // addHooks gives the command this overlay with the hooks. It returns why they do not fit, if they do not.
-func (b *builder) addHooks(command *exec.Cmd, libraries []listedPackage, overlay map[string]string, isOptional bool, scratch string) error {
+func (b *builder) addHooks(command *exec.Cmd, libraries []listedPackage, overlay map[string]string, scratch string) error {
 	for _, p := range libraries {
-		files, err := hooks.Libraries[p.ImportPath].Files(p.ImportPath, p.Dir, isOptional)
+		files, err := hooks.Libraries[p.ImportPath].Files(p.ImportPath, p.Dir)
 		if err == nil {
 			err = b.hook(p, files, command.Args, overlay, scratch)
 		}

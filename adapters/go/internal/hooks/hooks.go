@@ -116,8 +116,8 @@ var Libraries = map[string]*Library{
 }
 
 // Files returns the changed files of the library in this folder, and the added one, by their names. It fails if
-// the source lacks a place for a hook. isOptional is true unless the user has asked for the hooks.
-func (l *Library) Files(importPath, folder string, isOptional bool) (map[string]string, error) {
+// the source lacks a place for a hook.
+func (l *Library) Files(importPath, folder string) (map[string]string, error) {
 	texts := map[string]string{}
 	for _, e := range l.edits {
 		if _, ok := texts[e.file]; !ok {
@@ -136,6 +136,6 @@ func (l *Library) Files(importPath, folder string, isOptional bool) (map[string]
 		}
 		texts[e.file] = pattern.ReplaceAllString(texts[e.file], e.replacement)
 	}
-	texts[addedFile] = l.file(importPath, texts["raft.go"]) + fmt.Sprintf("\nconst factsAreOptional = %t\n", isOptional)
+	texts[addedFile] = l.file(importPath, texts["raft.go"])
 	return texts, nil
 }

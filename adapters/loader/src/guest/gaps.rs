@@ -4,7 +4,7 @@ use std::path::Path;
 
 use linux_raw_sys::{errno::ENOSYS, general::*};
 use wavetank_linux::{GROUP_DATAGRAM, name_of_call};
-use wavetank_process::counter::{Caveat, Gap};
+use wavetank_process::{counter::Gap, lack::Lack};
 
 use super::{
     Guest,
@@ -149,7 +149,7 @@ impl Guest {
         }
         if !self.gaps.reported.contains(&Gap::Feature(what.to_owned())) {
             let warning = format!("{name} failed because it is in `failing_calls`, so this was not tested");
-            self.link.send(&Report::Warning(Caveat::with_example(warning, what)));
+            self.link.send(&Report::Lack(Lack::warning(warning).with_detail(what)));
         }
         self.note_refusal(what);
         self.gaps.suspect(format!(

@@ -1,7 +1,7 @@
 //! `exec`, and the child processes that a guest can have: those that never run.
 
 use std::{ffi::OsString, os::unix::ffi::OsStringExt as _};
-use wavetank_process::counter::Caveat;
+use wavetank_process::lack::Lack;
 
 use linux_raw_sys::{errno::*, general::*};
 
@@ -40,7 +40,7 @@ fn death_of(child: u32, signal: u32) -> Trap {
 impl Guest {
     pub(super) fn fork(&mut self) -> Outcome {
         let warning = |fate| {
-            Report::Warning(Caveat::new(format!(
+            Report::Lack(Lack::warning(format!(
                 "a server's child process {fate}, so its work was not tested"
             )))
         };

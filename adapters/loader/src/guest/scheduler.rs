@@ -7,7 +7,7 @@ use std::mem;
 
 use linux_raw_sys::{errno::*, general::*};
 use wavetank_linux::{EPOCH, Random, UPTIME};
-use wavetank_process::counter::Caveat;
+use wavetank_process::lack::Lack;
 
 use super::{
     Guest,
@@ -378,7 +378,8 @@ impl Guest {
         if self.thread().spins == many && !is_any_delayed {
             let stack = self.stack(1);
             let place = stack.last().map_or("", |frame| &frame.function.name);
-            self.link.send(&Report::Warning(Caveat::with_example("a thread seems to spin for ever", place)));
+            self.link
+                .send(&Report::Lack(Lack::warning("a thread seems to spin for ever").with_detail(place)));
         }
         // Many locks may also be real work, so they take only about the time that they would on Linux.
         if !self.thread().is_in_cycle {

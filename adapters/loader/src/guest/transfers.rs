@@ -6,7 +6,7 @@ use std::{collections::VecDeque, mem::offset_of};
 
 use linux_raw_sys::{errno::*, general::*};
 use litemap::LiteMap;
-use wavetank_process::counter::Caveat;
+use wavetank_process::lack::Lack;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::{
@@ -86,7 +86,7 @@ impl Loan {
 impl Transfer {
     fn release_buffers(&mut self, link: &mut Link) {
         if self.loan.take().is_some_and(|loan| hash_of(&loan.buffers) != Ok(loan.hash)) {
-            link.send(&Report::Warning(Caveat::new(REUSED_BUFFER)));
+            link.send(&Report::Lack(Lack::warning(REUSED_BUFFER)));
         }
     }
 }
@@ -164,7 +164,7 @@ impl Guest {
         if loan.is_some() && outcome.is_ok() {
             unsynced.push(file);
         } else if matches!(call.number, __NR_fsync | __NR_fdatasync) && unsynced.contains(&file) {
-            self.link.send(&Report::Warning(Caveat::new(EARLY_SYNC)));
+            self.link.send(&Report::Lack(Lack::warning(EARLY_SYNC)));
         }
         ensure(outcome != Err(EBADF.into()), EBADF)?;
         self.count_written(outcome.unwrap_or(0));

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::{Map, Value, value::RawValue};
 use wavetank_linux::MAX_LINE_BYTES;
 use wavetank_process::{
-    counter::Caveat,
+    lack::{Lack, Weight},
     service::{Finding, plain_text},
 };
 
@@ -137,8 +137,8 @@ pub(super) fn exact_value(line: &str) -> Option<String> {
     fields.iter().rfind(|(name, _)| name.eq_ignore_ascii_case("value")).map(|(_, value)| value.to_string())
 }
 
-/// Returns a warning if an answer has no value, but a text in a field that may be meant as one.
-pub(super) fn misplaced_value(answer: &Value, op: &str) -> Option<Caveat> {
+/// Returns a lack of this weight if an answer has no value, but a text in a field that may be meant as one.
+pub(super) fn misplaced_value(answer: &Value, op: &str, weight: Weight) -> Option<Lack> {
     let fields = answer.as_object()?;
     if fields.keys().any(|name| name.eq_ignore_ascii_case("value")) {
         return None;
@@ -150,7 +150,7 @@ pub(super) fn misplaced_value(answer: &Value, op: &str) -> Option<Caveat> {
     let kind = format!(
         "the client's answer to {op} has no \"value\", which counts as null, and this field is ignored"
     );
-    Some(Caveat::with_example(kind, format!("{name:?}")))
+    Some(Lack::new(weight, kind).with_detail(format!("{name:?}")))
 }
 
 #[cfg(test)]

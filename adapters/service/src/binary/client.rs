@@ -5,7 +5,7 @@ use std::{collections::VecDeque, mem};
 use serde_json::{Value, json};
 use wavetank_process::{
     Service,
-    counter::Caveat,
+    lack::{Lack, Weight},
     log_line::template_of,
     raft_core::NodeId,
     service::{Arguments, Call, Ending, Finding, Function, Objection, SETUP, Settings, plain_text},
@@ -238,7 +238,7 @@ impl Client {
         match (answer::finding_in(line, &answer), &request.purpose) {
             (Ok(None), _) => (),
             // An answer may have further fields of any name.
-            (Err(_), _) if has_result => self.remarks.push(ServiceEvent::Doubt(Caveat::new(
+            (Err(_), _) if has_result => self.remarks.push(ServiceEvent::Lack(Lack::doubt(
                 "a \"fail\" or \"agree\" in the client's answer is ignored. It needs a line of its own",
             ))),
             (finding, Purpose::Call(number, _)) if !has_result && answer["record"].is_null() => {
@@ -256,7 +256,7 @@ impl Client {
             return Err("its \"result\" must be \"ok\", \"refused\" or \"unknown\"");
         };
         if result != "unknown" && request.has_succeeded.replace(result == "ok") == Some(result != "ok") {
-            self.remarks.push(ServiceEvent::Warning(Caveat::new(
+            self.remarks.push(ServiceEvent::Lack(Lack::warning(
                 "the client has answered one request with both ok and refused. Only the first counts",
             )));
         }
@@ -283,7 +283,9 @@ impl Client {
             Purpose::Status => ServiceEvent::Status(self.status(value, is_consistent)?),
             Purpose::Check if value == "" => return Err("its \"value\" must be null, or say what is wrong"),
             Purpose::Check => match (optional_text(value)?, answer["error"].as_str().unwrap_or_default()) {
-                ("", "") => ServiceEvent::Verdict(misplaced_value(&answer, "check").map(Objection::Unclear)),
+                ("", "") => ServiceEvent::Verdict(
+                    misplaced_value(&answer, "check", Weight::Doubt).map(Objection::Unclear),
+                ),
                 ("", objection) | (objection, _) => ServiceEvent::verdict(objection.to_owned()),
             },
         }))
@@ -293,7 +295,7 @@ impl Client {
         let value = answer::value_of(answer);
         Ok(match returns {
             Returns::Text => {
-                self.remarks.extend(misplaced_value(answer, "get").map(ServiceEvent::Warning));
+                self.remarks.extend(misplaced_value(answer, "get", Weight::Warning).map(ServiceEvent::Lack));
                 optional_text(value)?.to_owned()
             }
             Returns::Json if !value.is_null() => {

@@ -17,7 +17,8 @@ use wavetank_loader::{
 use wavetank_process::waiting::{count_hang, earlier_hangs};
 use wavetank_process::{
     Context, CrashInfo,
-    counter::{self, Caveat, Gap},
+    counter::{self, Gap},
+    lack::Lack,
     preemption::Preempted,
     service::Thread,
 };
@@ -148,7 +149,7 @@ impl Programs {
             for (path, _) in self.plan.files.iter().filter(|(path, _)| is_system_file(path)) {
                 let warning =
                     format!("{path} comes from `files`, so it does not describe the simulated server");
-                self.events.push_back(ServiceEvent::Warning(Caveat::new(warning)));
+                self.events.push_back(ServiceEvent::Lack(Lack::warning(warning)));
             }
         }
         if self.plan.commands.len() == 1 && mem::take(&mut self.needs_marker) {
@@ -316,7 +317,7 @@ impl Programs {
                     self.events.push_back(ServiceEvent::Gap(gap));
                 }
             }
-            Some(loader::Report::Warning(warning)) => self.events.push_back(ServiceEvent::Warning(warning)),
+            Some(loader::Report::Lack(lack)) => self.events.push_back(ServiceEvent::Lack(lack)),
             Some(loader::Report::MissingFile(path)) => self.events.push_back(ServiceEvent::MissingFile(path)),
             Some(loader::Report::Stack(hash)) => self.events.push_back(ServiceEvent::Stack(hash)),
             Some(loader::Report::Debuggable(debuggable)) => {

@@ -4,7 +4,8 @@ use std::{collections::BTreeSet, mem, sync::Arc};
 
 use wavetank_process::{
     Context, Outcome, Output, RequestId, Service,
-    counter::{Caveat, Counter},
+    counter::Counter,
+    lack::{Lack, Weight},
     log_line::{names_assertion, template_of},
     service::{
         Arguments, Ending, Finding, Function, Notice, OperationKind, OwnRequest, SETUP, STARTED, encode_own,
@@ -83,17 +84,17 @@ fn label(Arguments { name, key, .. }: &Arguments) -> String {
 
 /// Returns a notice if an error, which only makes an outcome unknown, looks like a wrong answer.
 fn suspicion(name: &str, error: &str) -> Option<Notice> {
-    let words = |what, advice| {
+    let words = |weight, what, advice| {
         let kind = format!("{what} in {name}, which only made its outcome unknown");
-        Caveat::with_example(kind, format!("{}. {advice}", template_of(error)))
+        Notice::Lack(Lack::new(weight, kind).with_detail(format!("{}. {advice}", template_of(error))))
     };
     if error.starts_with("UnicodeDecodeError") {
         let advice = "To have it checked, decode it with errors=\"replace\"";
-        return Some(Notice::Doubt(words("an answer was not UTF-8", advice)));
+        return Some(words(Weight::Doubt, "an answer was not UTF-8", advice));
     }
     // Some servers reject ordinary requests in such words.
     let advice = "To fail the run, call `request.fail`, or `service.Fail` in Go";
-    names_assertion(error).then(|| Notice::Warning(words("an error mentions a failed assertion", advice)))
+    names_assertion(error).then(|| words(Weight::Warning, "an error mentions a failed assertion", advice))
 }
 
 /// Returns `None` for a command that no service has.

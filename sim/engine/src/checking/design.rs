@@ -14,6 +14,8 @@ pub enum Feature {
     MembershipChanges,
     /// The leader accepts leadership transfer requests (§3.10).
     LeadershipTransfers,
+    /// A server starts an election on request.
+    Campaigns,
     /// Servers request pre-votes before starting an election (§9.6).
     PreVotes,
     /// Servers can take snapshots (§5).
@@ -54,6 +56,7 @@ impl fmt::Display for Feature {
         f.write_str(match self {
             Self::MembershipChanges => "membership changes",
             Self::LeadershipTransfers => "leadership transfers",
+            Self::Campaigns => "campaigns on request",
             Self::PreVotes => "pre-votes",
             Self::Snapshots => "snapshots",
             Self::Leases => "leases",

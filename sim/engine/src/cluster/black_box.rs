@@ -183,7 +183,7 @@ impl View for BlackBoxView {
         let with_status = if self.service.has(Function::Status) { &*world.observed } else { &[] };
         let mut lines = state_lines::statuses(with_status);
         let counters = world.statistics.counters();
-        let warnings = counters.keys().filter_map(|counter| counter.warning().or(counter.doubt()));
+        let warnings = counters.keys().filter_map(Counter::lack);
         lines.extend(warnings.map(|text| format!("warning: {text}")));
         // If a process has ended, its own message already lists the features that were not simulated.
         if ![names::PANIC, names::UNSUPPORTED].contains(&check) {

@@ -3,7 +3,6 @@
 
 mod capability;
 mod commit_index;
-mod evidence;
 mod past;
 mod derived;
 
@@ -25,12 +24,9 @@ use crate::{
     environment::{client::Recorder, kv::Kv, time::Span},
 };
 
+pub use capability::Capability;
 pub use derived::{UPGRADED_TO, Upgrade, deviating, enforcing, upgrade, with_recovery_factor};
 pub(super) use past::with_founding_entry;
-pub use {
-    capability::Capability,
-    evidence::{Counts, Evidence},
-};
 
 /// An implementation that servers can run. A cluster may mix several implementations.
 pub trait Implementation: Send + Sync {
@@ -145,8 +141,8 @@ pub trait Implementation: Send + Sync {
         None
     }
 
-    /// Returns what these runs have tested, if the implementation brings its own checks.
-    fn evidence(&self, _counts: Counts<'_>) -> Option<Evidence> {
+    /// Returns a warning about the way in which the implementation was built.
+    fn warning(&self) -> Option<String> {
         None
     }
 }

@@ -4,7 +4,10 @@
 use std::{collections::BTreeMap, ops::RangeInclusive};
 
 use wavetank_process::{
-    Observation, RemovedServer, Role, Service, counter::Counter, disk::FileName, raft_core::NodeId,
+    Observation, Process, RemovedServer, Role, Service,
+    counter::Counter,
+    disk::FileName,
+    raft_core::{LogIndex, NodeId},
 };
 
 use super::{
@@ -12,7 +15,7 @@ use super::{
     action::{Demand, DiskRequestId},
     checker::Checker,
     event::{Event, Fingerprint},
-    position,
+    panics, position,
 };
 use crate::{
     checking::checks::{About, CheckCounters, ObservedServer, Violation},
@@ -298,6 +301,17 @@ impl Cluster {
     /// Returns the state of a server, if it is running.
     pub fn shown(&self, server: NodeId) -> Option<Observation> {
         self.servers()[position(server)].observation
+    }
+
+    /// The last index that a running server has removed from its log. `None` if it shows no log, and has written none
+    /// that can be read.
+    pub fn compacted_to(&self, server: NodeId) -> Option<LogIndex> {
+        let last = self.shown(server)?.last.index;
+        // Other runs do not read the log here, so a panic must not end this one.
+        let read = |process: &dyn Process| panics::catch(|| process.log_behind(last)).ok()?;
+        let in_memory = self.server(server).inspect(read).map(|(base, _)| base);
+        let written = || self.world.observed[server].written().map(|written| written.base);
+        Some(in_memory.or_else(written)?.index)
     }
 
     /// Returns `true` if a server considers itself the leader.

@@ -33,6 +33,9 @@ pub struct Tally {
     /// The number of messages that the sender's implementation could not describe. The checks
     /// cannot determine what these messages promise.
     pub undescribed_messages: u64,
+    /// The number of times that a durable log has come to begin after its former end.
+    #[serde(skip)]
+    pub installed_snapshots: u64,
     /// The broken rules that only warn.
     #[serde(skip)]
     pub warnings: Warnings,

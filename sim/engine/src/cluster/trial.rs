@@ -11,13 +11,16 @@
 //! - Some [rules](crate::invariants::RULES) do not apply to an implementation that uses
 //!   leases, or that lacks CheckQuorum, leader stickiness or prompt elections.
 //! - Checks rely on the implementation's descriptions of its messages. If these omit a message kind
-//!   or promise that every Raft has, the checks have a [`BlindSpot`].
+//!   or promise that every Raft has, the checks miss bugs.
+//! - A Raft may accept a request and [ignore](Feature::is_ignored_by) it, so that nothing tests its feature.
 //!
 //! A trial runs without checks and never reports a violation. If the cluster does not work, the
 //! result is unknown, and the regular runs that follow reveal the cause.
 
+mod effects;
+
 use wavetank_process::{
-    Control, Description, MessageKind, Promise, RaftOptions, Role,
+    Control, Description, MessageKind, RaftOptions, Role,
     raft_core::{ConfChange, MemberChange, NodeId, Term, Transition},
 };
 
@@ -29,7 +32,7 @@ use super::{
 };
 pub use crate::checking::design::Feature;
 use crate::{
-    checking::{names, rules::RULES},
+    checking::rules::RULES,
     environment::{
         choices::{Choices, Random},
         client::{ClientOptions, has_reads},
@@ -56,6 +59,7 @@ impl Feature {
         let is_there = match self {
             Self::MembershipChanges => trial.accepts_any(trial.changes())?,
             Self::LeadershipTransfers => trial.accepts_any(vec![Control::Transfer(trial.follower()?)])?,
+            Self::Campaigns => trial.accepts(trial.follower()?, Control::Campaign),
             Self::PreVotes => trial.has_sent(MessageKind::RequestPreVote),
             Self::Snapshots => trial.accepts_any(vec![Control::Snapshot])?,
             Self::Leases => trial.has_lease()?,
@@ -70,62 +74,20 @@ impl Feature {
     }
 }
 
-/// A kind of message that every Raft sends, but that is missing from an implementation's message
-/// descriptions.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum BlindSpot {
-    /// A granted vote, described with [`Promise::Vote`].
-    Vote,
-    /// An acknowledgement of entries, described with [`Promise::Holds`].
-    Acknowledgement,
-    /// A message [sent by a leader](MessageKind::is_of_leader).
-    LeaderMessage,
-    /// A [reply to a leader's message](MessageKind::is_reply_to_leader).
-    ReplyToLeader,
-}
-
-impl BlindSpot {
-    const ALL: [Self; 4] = [Self::Vote, Self::Acknowledgement, Self::LeaderMessage, Self::ReplyToLeader];
-
-    /// Finds an implementation's blind spots by running a cluster until it has elected a leader and
-    /// committed an entry. Returns `None` if the cluster does not get that far. `like` should be
-    /// the options from one of the implementation's runs.
-    pub fn find(subject: Subject<'_>, like: &ClusterOptions) -> Option<Vec<Self>> {
-        let mut trial = Trial::begin(subject, like, RaftOptions::default())?;
-        // A Raft with a bug may have answered the client before its followers have replied.
-        trial.pass(trial.election_timeout(), |_| false);
-        let cluster = &trial.cluster;
-        let mut sent = Vec::new();
-        for message in cluster.messages() {
-            sent.extend(message.payload.description.as_ref().map(|described| (message.from, described)));
-        }
-        // A run with messages that have no description at all is inconclusive, and says so itself.
-        let is_described = !sent.is_empty() && cluster.tally().undescribed_messages == 0;
-        let is_conclusive = is_described && trial.has_committed_own_entry() && cluster.violation().is_none();
-        let is_missing = |spot: &Self| !sent.iter().any(|(from, message)| spot.is_closed_by(*from, message));
-        is_conclusive.then(|| Self::ALL.into_iter().filter(is_missing).collect())
+/// Returns the messages that elect a leader and commit an entry, each with its sender. `None` if the cluster does not
+/// get that far. `like` should be the options from one of the implementation's runs.
+pub fn first_messages(subject: Subject<'_>, like: &ClusterOptions) -> Option<Vec<(Endpoint, Description)>> {
+    let mut trial = Trial::begin(subject, like, RaftOptions::default())?;
+    // A Raft with a bug may have answered the client before its followers have replied.
+    trial.pass(trial.election_timeout(), |_| false);
+    let cluster = &trial.cluster;
+    let mut sent = Vec::new();
+    for message in cluster.messages() {
+        sent.extend(message.payload.description.clone().map(|described| (message.from, described)));
     }
-
-    fn is_closed_by(self, sender: Endpoint, message: &Description) -> bool {
-        match self {
-            // A candidate's request has only its own vote.
-            Self::Vote => {
-                matches!(message.promise, Promise::Vote { candidate } if sender != candidate.into())
-            }
-            Self::Acknowledgement => matches!(message.promise, Promise::Holds { .. }),
-            Self::LeaderMessage => message.known_kind().is_of_leader(),
-            Self::ReplyToLeader => message.known_kind().is_reply_to_leader(),
-        }
-    }
-
-    /// Returns the checks that rely on this kind of message for some or all of their rules.
-    pub fn checks(self) -> &'static [&'static str] {
-        match self {
-            Self::Vote => &[names::ELECTION_QUORUM, names::VOTES, names::PROMISES],
-            Self::Acknowledgement => &[names::PROMISES, names::MONOTONIC, names::CATCH_UP],
-            Self::LeaderMessage | Self::ReplyToLeader => &[names::STEP_DOWN, names::CATCH_UP],
-        }
-    }
+    // A run with messages that have no description at all is inconclusive, and says so itself.
+    let is_described = !sent.is_empty() && cluster.tally().undescribed_messages == 0;
+    (is_described && trial.has_committed_own_entry() && cluster.violation().is_none()).then_some(sent)
 }
 
 /// How an implementation reports its pre-votes.
@@ -197,7 +159,13 @@ struct Trial {
 
 impl Trial {
     /// `None` if no leader serves a client in time.
-    fn begin(
+    fn begin(subject: Subject<'_>, like: &ClusterOptions, raft: RaftOptions) -> Option<Self> {
+        let mut trial = Self::boot(subject, like, raft)?;
+        trial.elect().then_some(trial)
+    }
+
+    /// A cluster that has no leader yet.
+    fn boot(
         Subject { programs, recorder, .. }: Subject<'_>,
         like: &ClusterOptions,
         raft: RaftOptions,
@@ -221,12 +189,17 @@ impl Trial {
         let keep = Keep { messages: true, ..Keep::default() };
         let choices = Choices::new(Random::new(SEED));
         let cluster = Cluster::of(recorder, options, &[], programs, Vec::new(), choices, keep);
-        let mut trial = Self { leader: cluster.servers()[0].id, cluster, watched };
-        let patience = trial.cluster.options().longest_election_timeout() * PATIENCE;
-        trial.pass(patience, |cluster| cluster.leader().is_some());
-        trial.leader = trial.cluster.servers()[trial.cluster.leader()?].id;
+        Some(Self { leader: cluster.servers()[0].id, cluster, watched })
+    }
+
+    /// Waits for a leader. Returns whether it serves a client in time.
+    fn elect(&mut self) -> bool {
+        let patience = self.cluster.options().longest_election_timeout() * PATIENCE;
+        self.pass(patience, |cluster| cluster.leader().is_some());
+        let Some(leader) = self.cluster.leading_server() else { return false };
+        self.leader = leader.id;
         // Some leaders accept no order before they have committed an entry of their term.
-        trial.is_answered(0, patience).then_some(trial)
+        self.is_answered(0, patience)
     }
 
     /// Lets time pass until a goal is reached. Returns whether it is.
@@ -309,6 +282,10 @@ impl Trial {
             }
         }
         Some(false)
+    }
+
+    fn accepts(&mut self, server: NodeId, control: Control) -> bool {
+        self.cluster.apply(Action::Order { server, control }) == Ok(Effect::Done)
     }
 
     fn has_sent(&self, kind: MessageKind) -> bool {

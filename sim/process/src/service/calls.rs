@@ -6,10 +6,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, value::RawValue};
 
-use crate::{
-    ClientId, RequestId,
-    counter::{Caveat, Counter},
-};
+use crate::{ClientId, RequestId, counter::Counter, lack::Lack};
 
 /// The names of the calls that prepare a cluster, that follow each start of a server, and that end a run.
 pub const SETUP: &str = "Setup";
@@ -203,7 +200,7 @@ pub enum Objection {
     /// It has returned this error.
     Violated(String),
     /// It seems to accept the history, but this warning casts doubt on that.
-    Unclear(Caveat),
+    Unclear(Lack),
     /// It has panicked, exited or never returned.
     Broken(String),
     /// The real computer could not run it.

@@ -88,11 +88,7 @@ pub enum RaftFact {
     /// The member is about to delete its state on purpose.
     Deleted {},
     /// The process has several groups, and cannot tell them apart.
-    UnnamedGroups {
-        /// Whether the user has not asked for these checks, so that a search may pass without them.
-        #[serde(default)]
-        is_optional: bool,
-    },
+    UnnamedGroups {},
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -23,6 +23,7 @@ use linearizability::{OutcomeCounts, UnknownReason};
 use serde::{Deserialize, Serialize};
 use wavetank_process::{
     counter::Counter,
+    lack::Weight,
     raft_core::{LogIndex, NodeId},
 };
 
@@ -220,7 +221,8 @@ pub fn conclude(player: Player, options: RunOptions, limit: u64) -> Report {
 
 /// A single run does not pass if it has left a doubt. A search reports the doubts of all its runs together.
 fn unless_doubted(mut report: Report) -> Report {
-    if let (Verdict::Pass, Some(doubt)) = (&report.verdict, report.counters.keys().find_map(Counter::doubt)) {
+    let doubt = report.counters.keys().filter_map(Counter::lack).find(|lack| Weight::Doubt <= lack.weight);
+    if let (Verdict::Pass, Some(doubt)) = (&report.verdict, doubt) {
         report.verdict = Verdict::Inconclusive(Inconclusive::UncheckedService.because(doubt.to_string()));
     }
     report

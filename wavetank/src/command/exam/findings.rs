@@ -4,6 +4,7 @@ use std::{cmp::Reverse, collections::BTreeMap, mem};
 
 use crate::{
     command::{
+        exploration::untested,
         findings::{Failure, FindingsText, Item, OpenQuestion, Reason},
         render::count,
     },
@@ -24,14 +25,14 @@ pub(super) fn add_questions(
     let of_runs = mem::replace(&mut findings.verdict, ending.verdict());
     if findings.tested.is_empty() {
         findings.untested.push("random runs".to_owned().into());
-        findings.untested.extend(ending.overall.untested.clone().map(Item::from));
+        findings.untested.extend(untested::items(ending.overall.evidence, ""));
     } else {
         findings.figures.insert(0, format!("random runs{}", of_runs.rest));
     }
     if let unasked @ 1.. = catalogue::questions(&[]).len().saturating_sub(answers.len()) {
         findings.untested.push(format!("{} that --only left out", count(unasked as u64, "question")).into());
     }
-    findings.add_warnings(ending.warnings, ending.overall.blind_spots);
+    findings.add_warnings(ending.warnings);
 
     // A question shows a bug more directly than a random run does.
     let of_runs = mem::take(&mut findings.failures);

@@ -7,21 +7,24 @@ use wavetank_sim::{
 
 use crate::{
     command::{
-        exploration::{Exploration, failures::Reported, first_line, gaps},
+        exploration::{Exploration, failures::Reported, first_line, untested},
         implementations, invocation,
         render::{count, number},
     },
-    exam::{Explanation, RandomRuns, SearchOutcome, row},
+    evidence::JobVerdict,
+    exam::{Explanation, RandomRuns, row},
     known::Objection,
     report::{self, Line, Tone},
+    search::overview,
 };
 
 /// Random runs of which the exam itself has only one row to print.
-pub(super) fn in_a_row(outcome: SearchOutcome, subject: &str) -> RandomRuns {
+pub(super) fn in_a_row(outcome: JobVerdict, subject: &str) -> RandomRuns {
     let (tone, word) = outcome.words();
     RandomRuns {
         row: row(tone, word, subject),
-        failed: (outcome == SearchOutcome::Failed).then(|| "random runs failed".to_owned()),
+        failed: (outcome == JobVerdict::Failed).then(|| "random runs failed".to_owned()),
+        simulated: Vec::new(),
         others: Vec::new(),
         remarks: Vec::new(),
         explanation: None,
@@ -32,7 +35,7 @@ pub(super) fn in_a_row(outcome: SearchOutcome, subject: &str) -> RandomRuns {
 /// made more of them.
 pub(super) fn work_left(found: &Exploration<'_>, enough: Option<u64>) -> Option<String> {
     let percent = 100 * found.summary.events / enough?;
-    (found.found.outcome_of_runs() == SearchOutcome::Passed && percent < 100).then(|| {
+    (found.found.outcome_of_runs() == JobVerdict::Passed && percent < 100).then(|| {
         format!("the random runs timed out when {percent}% complete: use --until 20m to allow more time")
     })
 }
@@ -49,7 +52,10 @@ pub(super) fn summarize(
     let other = |other: &Reported<'_>| other_failure(&other.group.outcomes, found.implementation);
     let plain = in_a_row(found.found.outcome_of_runs(), &format!("random runs: {}", counts(found)));
     let is_too_frequent = matches!(found.found.known.objection, Some(Objection::TooFrequent(_)));
+    let has_passed = found.found.outcome() == JobVerdict::Passed;
+    let simulated = overview::simulated(summary, found.implementation).into_iter().filter(|_| has_passed);
     RandomRuns {
+        simulated: simulated.map(Line::plain).collect(),
         failed: match summary.failed.len() as u64 {
             0 if is_too_frequent => Some("a known failure has become far more frequent".to_owned()),
             0 => None,
@@ -101,11 +107,10 @@ fn counts(found: &Exploration<'_>) -> String {
         return "interrupted before they started".to_owned();
     }
     let seeds = count(summary.runs(), "seed");
-    if found.found.outcome_of_runs() == SearchOutcome::Passed {
-        let faults = summary.faults.values().filter(|counters| 0 < counters.effective).count();
+    if found.found.outcome_of_runs() == JobVerdict::Passed {
         let command = invocation::command();
         let events = count(summary.events, "event");
-        return format!("{seeds}, {events}, {faults} kinds of faults; run more with `{command} explore`");
+        return format!("{seeds}, {events}; run more with `{command} explore`");
     }
     let mut parts = vec![format!("{} passed", number(summary.passed))];
     for (outcomes, word) in [(&summary.failed, "failed"), (&summary.inconclusive, "inconclusive")] {
@@ -124,7 +129,7 @@ fn counts(found: &Exploration<'_>) -> String {
 fn remarks(found: &Exploration<'_>) -> Vec<Line> {
     let summary = found.summary;
     let mut remarks =
-        Vec::from_iter(gaps::about_runs(found).iter().flat_map(|warning| report::warning(warning)));
+        Vec::from_iter(untested::about_runs(found).iter().flat_map(|warning| report::warning(warning)));
     if found.tested.is_some_and(|tested| matches!(tested.program.audit(), Audit::ByItself)) {
         remarks
             .push(Line::plain("disks were checked with your own reader, so bugs in that reader are missed"));

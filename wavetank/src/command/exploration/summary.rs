@@ -2,17 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use wavetank_sim::{
-    cluster::implementation::{Audit, Evidence},
-    random::explore::Outcome,
-};
+use wavetank_sim::{cluster::implementation::Audit, random::explore::Outcome};
 
 use super::{
     Exploration,
     failures::{self, Reported},
-    first_line,
-    gaps::{Gaps, cluster_sizes},
-    reach, tested,
+    first_line, reach, tested,
+    untested::{Untested, cluster_sizes},
 };
 use crate::{
     command::{
@@ -22,7 +18,7 @@ use crate::{
         render::{self, Object, count, number},
         style::{HEADING, OPEN},
     },
-    exam::SearchOutcome,
+    evidence::{JobVerdict, Topic, black_box, messages},
     known::Objection,
     report::{self, Line, Tone},
     search::{overview, seeds::Runs},
@@ -36,7 +32,9 @@ const MAX_TOLD: usize = 5;
 pub(super) fn print_json(found: &Exploration<'_>, failures: &[Reported<'_>], output: &mut Output) {
     let Exploration { implementation, summary, .. } = found;
     failures.iter().for_each(|failure| output.json(&failure.to_json()));
-    let gaps = Gaps::of(found);
+    let evidence = &found.found.evidence;
+    let untested = Untested::of(found);
+    let of_build = evidence.missing().find(|it| it.topic == Topic::Build && it.name == *implementation);
     let first_seeds_text = summary.first_seeds.iter().map(|(name, seed)| (name, seed.to_string()));
     let line = Object::default()
         .with("seeds", summary.runs())
@@ -59,20 +57,21 @@ pub(super) fn print_json(found: &Exploration<'_>, failures: &[Reported<'_>], out
         // How often the implementation broke each rule that it may break.
         .with("allowed", &summary.allowed)
         .with("warnings", &found.found.warnings)
-        .with("blind_spots", &found.found.blind_spots)
+        .with("blind_spots", messages::unrecognised(evidence))
         .with("origin", &found.stamp)
         .with("changes", summary.changes)
+        .with("installed_snapshots", summary.installed_snapshots)
         .with("branches", &summary.branches)
         .with("inputs", &summary.inputs)
         .with("first_seeds", &summary.first_seeds)
         .with("first_seeds_text", BTreeMap::from_iter(first_seeds_text))
         .with("reads_its_own_disks", reads_its_own_disks(found))
         .with_list("without", &implementations::turned_off())
-        .with("coverage_warnings", gaps.all_warnings())
-        .with("not_tested", &found.found.gaps)
-        .with_list("unsupported", &gaps.unsupported())
-        .with_any("service_checks", gaps.evidence.as_ref().map(Evidence::paragraph))
-        .with_any("service_warning", gaps.evidence.and_then(|evidence| evidence.own_warning));
+        .with("coverage_warnings", untested.all_warnings())
+        .with("not_tested", untested.parts())
+        .with_list("unsupported", &untested.unsupported())
+        .with_any("service_checks", black_box::paragraph(evidence, summary))
+        .with_any("service_warning", of_build.map(|missing| &missing.lack.text));
     let line = reach::add_to(line, found);
     output
         .json(&found.questions.into_iter().fold(line, |line, questions| questions.add_to(line, found.found)));
@@ -84,28 +83,30 @@ fn reads_its_own_disks(found: &Exploration<'_>) -> bool {
 
 pub(in crate::command) fn findings(found: &Exploration<'_>, failures: &[Reported<'_>]) -> FindingsText {
     let Exploration { implementation, summary, .. } = *found;
-    let gaps = Gaps::of(found);
+    let evidence = &found.found.evidence;
+    let untested = Untested::of(found);
     let program = found.program();
-    let checks = tested::checks(summary);
-    let mut faults = tested::faults(summary);
-    faults.brief = Some(format!("{}; {}", faults.heading, checks.heading));
     let mut findings = FindingsText {
         title: format!("Exploration of {implementation}"),
         verdict: verdict(found),
-        objection: found.found.objection().map(|(_, reason)| reason),
+        objection: found.found.objection(),
+        simulated: if summary.runs() == 0 {
+            Vec::new()
+        } else {
+            overview::simulated(summary, implementation)
+        },
         figures: figures(found),
         notices: Vec::from_iter(inconclusive(found)),
-        untested: gaps.untested(summary),
-        warnings: gaps.warnings,
-        tested: vec![checks, faults, tested::operations(summary, program)],
+        untested: untested.items(summary),
+        warnings: untested.warnings,
+        tested: vec![tested::checks(summary), tested::faults(summary), tested::operations(summary, program)],
         ..FindingsText::default()
     };
-    match &gaps.evidence {
-        Some(evidence) => {
-            findings.tested.insert(0, tested::properties(evidence));
-            reach::describe(found, &mut findings);
-        }
-        None => findings.tested.extend([tested::coverage_points(summary, program), tested::inputs(summary)]),
+    if black_box::has_properties(evidence) {
+        findings.tested.insert(0, tested::properties(evidence, summary));
+        reach::describe(found, &mut findings);
+    } else {
+        findings.tested.extend([tested::coverage_points(summary, program), tested::inputs(summary)]);
     }
     if found.has_report_files {
         findings.scope.extend(found.tested.and_then(|tested| cluster_sizes(summary, tested)));
@@ -164,6 +165,9 @@ pub(super) fn print(
     failures::print(found.implementation, failures, output);
     print_inconclusive(found, output);
     // A failure needs the screen.
+    if failures.is_empty() {
+        findings.simulated.iter().for_each(|line| output.line(line));
+    }
     if failures.is_empty() && !found.is_verbose {
         findings.print_briefly(output);
     } else if !found.is_verbose {
@@ -203,8 +207,8 @@ fn verdict(found: &Exploration<'_>) -> Line {
         return Line::new(Tone::Open, "inconclusive", why);
     }
     let (tone, word) = match found.found.outcome_of_runs() {
-        SearchOutcome::Passed => (Tone::Passed, "passed"),
-        SearchOutcome::Failed => (Tone::Failed, "FAILED"),
+        JobVerdict::Passed => (Tone::Passed, "passed"),
+        JobVerdict::Failed => (Tone::Failed, "FAILED"),
         _ if found.runs.is_interrupted => (Tone::Open, "interrupted"),
         _ => (Tone::Open, "inconclusive"),
     };
@@ -216,8 +220,8 @@ fn verdict(found: &Exploration<'_>) -> Line {
     if let Some(Objection::TooFrequent(_)) = found.found.known.objection {
         outcomes += ", which is too many";
     }
-    if !found.found.refused_features.is_empty() {
-        outcomes += ", but a declared feature is refused";
+    if found.found.breaks_declaration() {
+        outcomes += ", but a declared feature is missing";
     }
     Line::new(tone, word, format!(": {seeds} of {implementation}: {outcomes}"))
 }

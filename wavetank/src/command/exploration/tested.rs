@@ -5,26 +5,27 @@ use std::collections::BTreeMap;
 use wavetank_process::{Service, service::Function, service_branches as seen};
 use wavetank_sim::{
     checking::invariants,
-    cluster::implementation::{Evidence, Implementation},
+    cluster::implementation::Implementation,
     random::{
         explore::{Richness, Summary},
         swarm::FaultModel,
     },
 };
 
-use super::gaps::nothing_lost;
+use super::untested::nothing_lost;
 use crate::command::{
     findings::{Counted, Section},
     render::{count, number},
 };
-use crate::search::overview;
+use crate::{
+    evidence::{Evidence, Topic},
+    search::overview,
+};
 
-pub(super) fn properties(evidence: &Evidence) -> Section {
-    let scope = if evidence.has_other_runs { " (a failing run may have broken them)" } else { "" };
-    Section::of_lines(
-        format!("{} properties held in the passing runs{scope}", evidence.checked.len()),
-        evidence.checked.clone(),
-    )
+pub(super) fn properties(evidence: &Evidence, summary: &Summary) -> Section {
+    let held = Vec::from_iter(evidence.seen(Topic::Property).map(|(claim, _)| claim.to_owned()));
+    let scope = if summary.passed < summary.runs() { " (a failing run may have broken them)" } else { "" };
+    Section::of_lines(format!("{} properties held in the passing runs{scope}", held.len()), held)
 }
 
 pub(super) fn checks(summary: &Summary) -> Section {
@@ -36,7 +37,7 @@ pub(super) fn checks(summary: &Summary) -> Section {
     }));
     let legend = "evaluations: how often the check applied; exercised: how often it could have failed";
     Section {
-        heading: overview::exercised_checks(summary),
+        heading: format!("checks exercised: {}", overview::exercised_checks(summary)),
         brief: None,
         columns: &["check", "evaluations", "exercised"],
         rows,
@@ -57,7 +58,7 @@ pub(super) fn faults(summary: &Summary) -> Section {
                   A rate is planned once per run, and can strike many times";
     let lines = [legend].into_iter().chain(nothing_lost(summary)).map(str::to_owned).collect();
     let columns = &["fault", "planned", "injected", "effective"];
-    Section { heading: overview::effective_faults(summary), brief: None, columns, rows, lines }
+    table("planned faults that took effect", columns, rows, lines)
 }
 
 fn table(title: &str, columns: &'static [&'static str], rows: Vec<Counted>, lines: Vec<String>) -> Section {

@@ -32,6 +32,7 @@ impl FindingsText {
         for (heading, items) in [
             ("Known failures", Vec::from_iter(self.known.iter().map(known))),
             ("Warnings and notes", self.warnings.iter().chain(notices).cloned().collect()),
+            ("Simulated", self.simulated.iter().map(|line| report::in_one_line(line.trim_start())).collect()),
             ("Not tested", self.untested.iter().map(|item| item.text.clone()).collect()),
             ("Tested", self.briefs().chain(&self.figures).cloned().collect()),
         ] {

@@ -119,12 +119,27 @@ impl Merged {
         self.seeds.iter().cloned().flatten().nth(runs.div_ceil(2) as usize).unwrap_or(u64::MAX)
     }
 
-    /// Says why these folders cannot pass together, whatever their runs show.
-    pub(in crate::command) fn obstacles(&self) -> Vec<String> {
-        let of_empty = self.empty.iter().map(|folder| {
+    /// Says which folders have no results, and which shards have no folder.
+    pub(in crate::command) fn missing_results(&self) -> Vec<String> {
+        let mut texts = Vec::from_iter(self.empty.iter().map(|folder| {
             format!("{} has no results yet. Wait for its exploration, or run it again", folder.display())
-        });
-        of_empty.chain(self.mixed_builds()).collect()
+        }));
+        let shards = self.shards();
+        // Folders of several sharded explorations can be merged, and each of those has to be whole.
+        for of in BTreeSet::from_iter(shards.iter().map(|(_, of)| *of)) {
+            let copies = |number| self.tasks.iter().filter(|task| task.shard == Some((number, of))).count();
+            let present = shards.iter().filter(|shard| shard.1 == of);
+            let explorations = present.map(|(number, _)| copies(*number)).max().unwrap_or(0);
+            let Some(first) = (1..=of).find(|number| copies(*number) < explorations) else { continue };
+            let folders =
+                self.tasks.iter().filter(|task| task.shard.is_some_and(|shard| shard.1 == of)).count();
+            texts.push(format!(
+                "the folders have only {folders} of {} shards: the first missing one is {first}/{of}. Run it with \
+                 --shard {first}/{of}, and merge all folders",
+                of.saturating_mul(explorations as u64)
+            ));
+        }
+        texts
     }
 
     /// Says why the code of the runs is not known, if so.
@@ -135,7 +150,7 @@ impl Merged {
     }
 
     /// Says why these results cannot pass, if they may come from several builds.
-    fn mixed_builds(&self) -> Option<String> {
+    pub(in crate::command) fn mixed_builds(&self) -> Option<String> {
         if let Some(path) = self.builds.iter().find_map(|(build, _)| build.edited_file()) {
             return Some(edit_during_exploration(path));
         }

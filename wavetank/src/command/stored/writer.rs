@@ -19,6 +19,7 @@ use crate::{
         journal::{Journal, problem},
         mistake::Mistake,
     },
+    evidence::{Missing, Topic, Weight},
     search::{
         Findings,
         seeds::{Runs, Seeds},
@@ -132,14 +133,22 @@ impl ExplorationJournal {
     /// When the file cannot be written.
     pub(in crate::command) fn conclude(&mut self, found: &mut Findings) -> Result<(), Mistake> {
         let Some(runs) = &found.runs else { return Ok(()) };
+        // A merge may have other known failures.
+        let own = found.evidence.without(Topic::KnownFailure);
+        let objections = |weight| {
+            let lacks = own.missing().filter(Missing::is_objection).map(|missing| missing.lack);
+            lacks.filter(|lack| lack.weight == weight).map(ToString::to_string).collect()
+        };
         let status = Status {
             has_time_left: self.next.task.is_timed && runs.is_interrupted,
             unfinished: runs.unfinished.clone(),
-            doubts: found.doubts.iter().map(ToString::to_string).collect(),
-            refused_features: found.refused_features.clone(),
+            doubts: objections(Weight::Doubt),
+            refused_features: objections(Weight::Failure),
         };
-        let edit = self.build.edited.as_deref().map(edit_during_exploration);
-        found.doubts.extend(edit.map(|message| Inconclusive::IncompleteResults.because(message)));
+        if let Some(path) = &self.build.edited {
+            let doubt = Inconclusive::IncompleteResults.because(edit_during_exploration(path));
+            found.evidence.doubts(Topic::Build, path, doubt);
+        }
         if self.written_status.as_ref() == Some(&status) { Ok(()) } else { self.write(status) }
     }
 

@@ -158,6 +158,7 @@ function makeReport({ headline, origin, findings }, runs) {
   const sections = [
     ["new", `New failures (${failures.length + unlisted})`, cards.length ? [make("p", { class: "meaning" }, LEGEND), ...failureIndex(failures), ...cards] : []],
     ["known", "Known failures", known.map(knownCard)],
+    ["simulated", "Simulated", findings.simulated.map(line => make("p", {}, capitalised(line.trim())))],
     ["untested", "Not tested", itemList(untested, runs)],
     ["warnings", `Warnings and notes (${warnings.length})`, itemList(warnings, runs)],
     ["tested", "Tested", [...findings.tested.map(testedSection), ...findings.figures.map(line => make("p", { class: "meaning" }, line))]],

@@ -1,10 +1,8 @@
 //! A test that passes says what it could not test.
 
-use std::{env, process::Command, slice};
+use std::{env, process::Command};
 
 use wavetank::Harness;
-use wavetank_sim::random::trial::BlindSpot;
-use wavetank_sim::{cluster::ClusterOptions, run::Subject};
 
 use super::{Wrong, assert_says, harness, this_test_with};
 
@@ -13,14 +11,6 @@ fn printed_by(test: &str) -> String {
     let (passed, told) = this_test_with(&format!("warnings::{test}"), &[]);
     assert!(passed && told.contains("1 passed"), "{told}");
     told
-}
-
-#[test]
-fn no_built_in_raft_has_a_blind_spot() {
-    for program in wavetank_built_in::built_in() {
-        let found = BlindSpot::find(Subject::new(slice::from_ref(&program)), &ClusterOptions::default());
-        assert_eq!(found, Some(Vec::new()), "{}", program.name());
-    }
 }
 
 #[test]

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use wavetank_process::{
     Service,
-    counter::Caveat,
+    lack::Lack,
     raft_core::{EntryId, LogIndex, NodeId},
     service::{GroupFact, RaftFact, ReportedEntry, ReportedPromise},
     service_branches,
@@ -23,7 +23,7 @@ use crate::{
 };
 
 const UNNAMED_GROUPS: &str = "a process runs several Raft groups or restarts one, so Raft's rules are not checked. \
-    Name the groups with facts.NameGroups";
+    Name the groups with facts.NameGroups, or build with -raft-facts=false";
 const UNKNOWN_PROMISE: &str = "a promise arrived that its sender has not reported, so it was not checked. Report it \
     with the same values on both sides";
 
@@ -36,14 +36,10 @@ pub(super) fn take(
 ) {
     let GroupFact { group: name, fact } = reported;
     world.statistics.count(service_branches::FACT_REPORTED);
-    if let RaftFact::UnnamedGroups { is_optional } = *fact {
+    if matches!(fact, RaftFact::UnnamedGroups {}) {
         world.service.facts.are_ambiguous = true;
         world.statistics.count(service_branches::GROUPS_UNNAMED);
-        if is_optional {
-            findings::warn(&Caveat::new(UNNAMED_GROUPS), world);
-        } else {
-            findings::doubt(Caveat::new(UNNAMED_GROUPS), world);
-        }
+        findings::note_lack(Lack::doubt(UNNAMED_GROUPS), world);
     }
     if world.service.facts.are_ambiguous {
         return;
@@ -119,7 +115,7 @@ fn check(
     let is_silent =
         |other: &ObservedServer| 0 < other.inputs && !world.service.facts.writes.contains_key(&other.id);
     if conclusions.has_unknown_promise && !group.is_exempt && !world.observed.iter().any(is_silent) {
-        findings::doubt(Caveat::new(UNKNOWN_PROMISE), world);
+        findings::note_lack(Lack::doubt(UNKNOWN_PROMISE), world);
     }
     for (property, finding) in conclusions.findings {
         match finding {
@@ -175,7 +171,7 @@ fn words(GroupFact { group: name, fact }: &GroupFact, group: &Group) -> String {
         RaftFact::Arrived { from, promise } => {
             format!("relies on {}'s promise of {}", group.name_of(from), promised(promise))
         }
-        RaftFact::Deleted {} | RaftFact::UnnamedGroups { .. } => "deletes its state".to_owned(),
+        RaftFact::Deleted {} | RaftFact::UnnamedGroups {} => "deletes its state".to_owned(),
     };
     if name.is_empty() { words } else { format!("[{name}] {words}") }
 }

@@ -2,7 +2,8 @@
 
 use wavetank_process::{
     Service,
-    counter::{Caveat, Counter},
+    counter::Counter,
+    lack::{Lack, Weight},
     log_line::template_of,
     raft_core::NodeId,
     service::{Call, Finding, plain_text},
@@ -15,17 +16,15 @@ use crate::{
     cluster::world::World,
 };
 
-/// An exploration lists the warning in its summary, and a scenario below its verdict.
-pub(super) fn warn(warning: &Caveat, world: &mut World) {
-    world.statistics.increment(Counter::Warning(warning.clone()));
-    if let Some(backdrop) = world.journal.backdrop() {
-        backdrop.warnings.insert(warning.to_string());
+/// An exploration lists a warning in its summary, and a scenario below its verdict. After a doubt, both are
+/// inconclusive unless they have a violation.
+pub(super) fn note_lack(lack: Lack, world: &mut World) {
+    if lack.weight < Weight::Doubt
+        && let Some(backdrop) = world.journal.backdrop()
+    {
+        backdrop.warnings.insert(lack.to_string());
     }
-}
-
-/// Without a violation, an exploration or a scenario is inconclusive for this reason.
-pub(super) fn doubt(reason: Caveat, world: &mut World) {
-    world.statistics.increment(Counter::Doubt(reason));
+    world.statistics.increment(Counter::Lack(lack));
 }
 
 /// A signature masks the numbers in a reason. But those in a name that the user has chosen do not vary.

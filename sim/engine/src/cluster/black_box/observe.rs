@@ -154,8 +154,7 @@ fn take_notice(notice: &Notice, service: &Service, server: &mut SimulatedServer,
         Notice::Recorded(call, value) => history::record((id, *call), value, service, world),
         Notice::Found(call, finding) => findings::of_call((id, *call), finding, world),
         Notice::Finished(call, ending) => history::finish((id, *call), ending, service, world),
-        Notice::Warning(warning) => findings::warn(warning, world),
-        Notice::Doubt(reason) => findings::doubt(reason.clone(), world),
+        Notice::Lack(lack) => findings::note_lack(lack.clone(), world),
         Notice::Printed { lines, bytes, last_line } => {
             world.service.work.log_lines += lines;
             world.service.work.logged_bytes += bytes;

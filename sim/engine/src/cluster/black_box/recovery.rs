@@ -232,7 +232,7 @@ pub(super) fn check_history(program: &dyn Implementation, service: &Service, wor
         backdrop.warnings.remove(&service.spell(CHECK_NOT_RUN));
     }
     match objection {
-        Some(Objection::Unclear(reason)) => super::findings::doubt(reason, world),
+        Some(Objection::Unclear(reason)) => super::findings::note_lack(reason, world),
         None => world.statistics.count(service_branches::HISTORY_ACCEPTED),
         Some(Objection::Violated(error)) => {
             // Keep only the text before the first colon. The guide tells users to put details

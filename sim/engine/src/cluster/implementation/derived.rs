@@ -9,7 +9,7 @@ use std::{
 
 use wavetank_process::{Boot, Declaration, Description, Process, Recovered, disk::FileName, service};
 
-use super::{Audit, Capability, Counts, Evidence, Implementation};
+use super::{Audit, Capability, Implementation};
 use crate::{
     checking::invariants,
     environment::{client::Recorder, time::Span},
@@ -179,8 +179,8 @@ impl Implementation for Derived {
         self.versions[0].check_history(history, settings)
     }
 
-    fn evidence(&self, counts: Counts<'_>) -> Option<Evidence> {
-        self.versions[0].evidence(counts)
+    fn warning(&self) -> Option<String> {
+        self.versions[0].warning()
     }
 
     fn declaration(&self) -> &Declaration {
@@ -190,6 +190,7 @@ impl Implementation for Derived {
             if let Some(new) = self.versions.get(1).map(|new| new.declaration()) {
                 declaration.members_change &= new.members_change;
                 declaration.endures.retain(|fault| new.endures.contains(fault));
+                declaration.options.retain(|option| new.options.contains(option));
             }
             declaration
         })

@@ -163,6 +163,7 @@ impl SimulatedServer {
     /// More of the server's state has become durable.
     pub(super) fn audit_durable(&mut self, world: &mut World) {
         let Some(durable) = &mut world.observed[self.id].durable else { return };
+        let former_end = durable.state().last().index;
         let advance = durable.advance(&Durable(&self.disk, self.disk.synced()));
         if let Some(words) = durable.unsupported().map(str::to_owned) {
             return self.violate(world, names::UNSUPPORTED, words);
@@ -173,6 +174,7 @@ impl SimulatedServer {
         if advance.frames == 0 {
             return;
         }
+        world.statistics.tally.installed_snapshots += u64::from(former_end < base.index);
         world.note(None, || What::Durable { server, term, vote, base, last });
         self.trace_durable_log(world);
         world.observed[self.id].log_changed = true;

@@ -46,6 +46,8 @@ pub enum Inconclusive {
     NoRunPassed,
     /// None of the membership changes that a search has requested took effect.
     IneffectiveChanges,
+    /// The implementation accepts the requests for a feature, such as snapshots, and none has an effect.
+    IgnoredRequests,
     /// An application's state never changed in a search.
     ConstantState,
     /// In too many runs of a search, the check of an application's replies has used up its budget.

@@ -1,9 +1,6 @@
 //! The steps that only a service can take.
 
-use wavetank_process::{
-    counter::{Caveat, Counter},
-    service::Function,
-};
+use wavetank_process::{counter::Counter, lack::Lack, service::Function};
 
 use super::{Cluster, Played, Player, Server, Span, Step, possible};
 
@@ -41,7 +38,7 @@ impl Player {
                 "{server} did not begin {name:?} within {within}, so the step after `run_until_disk` interrupted \
                  nothing. Correct the step, or remove it if the service has no such operation"
             );
-            self.cluster.increment(Counter::Doubt(Caveat::new(doubt)));
+            self.cluster.increment(Counter::Lack(Lack::doubt(doubt)));
         }
         Ok(())
     }

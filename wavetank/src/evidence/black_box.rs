@@ -1,4 +1,4 @@
-//! Derives from counters what the runs of a service have tested.
+//! Records what the runs of a service have tested.
 //!
 //! A declaration only says what could be checked. A property counts as checked if the runs have had the events
 //! that could disprove it. Whatever the user has described, but no run has seen working, is reported:
@@ -6,44 +6,101 @@
 //! - as a *doubt*, which makes the search inconclusive, if a request or a check never worked;
 //! - as a warning if a correct service with a correct description may never show it, such as a line in its log.
 
+use std::collections::BTreeMap;
+
 use wavetank_process::{
     Declaration, Service, branches,
-    counter::{Caveat, Counter},
+    counter::Counter,
     service::{Function, OperationKind, SILENT_LOG},
     service_branches as seen,
 };
-
-use wavetank_engine::{
+use wavetank_sim::{
     checking::{
-        checks::reported::{COMMITS_AGREE, MEMBERS_AGREE, PROPERTIES, Property},
+        checks::{
+            CheckCounters,
+            reported::{COMMITS_AGREE, MEMBERS_AGREE, PROPERTIES, Property},
+        },
         invariants, names,
         rules::Consequence,
     },
-    cluster::implementation::{Counts, Evidence},
-    language::MAX_NAMED,
+    cluster::implementation::Implementation,
+    random::{
+        explore::{Branches, Summary},
+        run::Inconclusive,
+    },
+    script::MAX_NAMED,
 };
+
+use super::{Evidence, Lack, Reason, Topic, Weight};
 
 /// Another fault may cut a few shutdowns short.
 const TELLING_TERMINATIONS: u64 = 3;
 
-pub(super) fn of(service: &'static Service, members_change: bool, counts: Counts<'_>) -> Evidence {
-    let evidence = Evidence {
-        has_other_runs: counts.passed < counts.runs,
-        explained_checks: vec![names::STATE_MACHINE_SAFETY.to_owned(), names::HISTORY.to_owned()],
-        ..Evidence::default()
+/// Adds the properties of a service and its description to a record that has its checks. Does nothing for a Raft.
+pub(super) fn record(summary: &Summary, program: &dyn Implementation, evidence: &mut Evidence) {
+    let declared = program.declaration();
+    let Some(service) = declared.service else { return };
+    let audit = |checks, branches| {
+        let explained_checks = vec![names::STATE_MACHINE_SAFETY, names::HISTORY];
+        let evidence = Evidence::default();
+        let mut audit =
+            Audit { service, declared, passed: summary.passed, checks, branches, evidence, explained_checks };
+        examine(&mut audit);
+        audit
     };
-    let mut audit = Audit { service, counts, evidence };
+    let of_all = audit(&summary.checks, &summary.branches);
+    // A failed run can show that something is set up correctly, but not that it works.
+    let mut properties = match summary.passed_branches.is_empty() {
+        true => of_all.evidence.clone(),
+        false => audit(&summary.passed_checks, &summary.passed_branches).evidence,
+    };
+    properties.entries.retain(|entry| entry.topic == Topic::Property);
+
+    let is_explained = |name: &str| of_all.explained_checks.contains(&name);
+    evidence.reweigh(|it| (it.topic == Topic::Check && is_explained(it.name)).then_some(Weight::Explained));
+    evidence.append(properties);
+    evidence.append(of_all.evidence.without(Topic::Property));
+    if summary.passed == 0 {
+        // Without a passing run, everything would be in doubt.
+        let is_unchecked = |reason| reason == Reason::Allowable(Inconclusive::UncheckedService);
+        evidence.reweigh(|missing| is_unchecked(missing.reason).then_some(Weight::Explained));
+    }
+    if let Some(warning) = program.warning() {
+        evidence.lacks(Topic::Build, program.name(), Reason::Other, Lack::warning(warning));
+    }
+}
+
+/// Whether this is the record of a service's runs.
+pub(crate) fn has_properties(evidence: &Evidence) -> bool {
+    evidence.entries.iter().any(|entry| entry.topic == Topic::Property)
+}
+
+/// Returns the properties that were and were not checked as a paragraph. `None` for a Raft.
+pub(crate) fn paragraph(evidence: &Evidence, summary: &Summary) -> Option<String> {
+    let checked = Vec::from_iter(evidence.seen(Topic::Property).map(|(claim, _)| claim));
+    let unchecked = evidence.missing().filter(|missing| missing.topic == Topic::Property);
+    let unchecked = Vec::from_iter(unchecked.map(|missing| missing.lack.text.as_str())).join("; ");
+    has_properties(evidence).then(|| match checked.join("; ") {
+        none if none.is_empty() => format!("checked: nothing. Not checked: {unchecked}"),
+        some if summary.passed < summary.runs() => {
+            format!("checked, only in the runs that passed: {some}. Not checked: {unchecked}")
+        }
+        some => format!("checked: {some}. Not checked: {unchecked}"),
+    })
+}
+
+fn examine(audit: &mut Audit<'_>) {
+    let service = audit.service;
     // A report has this counter even if it is zero, unless an earlier version has written the report.
-    if !counts.branches.contains_key(seen::PUT_SUCCEEDED) {
-        audit.evidence.unchecked.push("unknown, since these results have no counters".to_owned());
-        return audit.evidence;
+    if !audit.branches.points.contains_key(seen::PUT_SUCCEEDED) {
+        return audit.unchecked("all", "unknown, since these results have no counters");
     }
     audit.noticed();
     audit.recovery();
     audit.fault_tolerance();
     audit.lost_server();
     if !service.has(Function::Get) {
-        audit.evidence.explained_checks.push(names::LINEARIZABILITY.to_owned());
+        audit.explained_checks.push(names::LINEARIZABILITY);
     } else {
         audit.keys();
     }
@@ -67,10 +124,9 @@ pub(super) fn of(service: &'static Service, members_change: bool, counts: Counts
     );
     audit.status();
     audit.snapshots();
-    audit.members(members_change);
+    audit.members(audit.declared.members_change);
     audit.own_checks();
     audit.facts();
-    audit.evidence
 }
 
 /// A few runs may not even try a request.
@@ -80,8 +136,14 @@ fn never_succeeded(request: &str) -> String {
 
 struct Audit<'a> {
     service: &'static Service,
-    counts: Counts<'a>,
+    declared: &'a Declaration,
+    /// The number of runs that passed.
+    passed: u64,
+    checks: &'a BTreeMap<String, CheckCounters>,
+    branches: &'a Branches,
     evidence: Evidence,
+    /// The checks that the properties account for.
+    explained_checks: Vec<&'a str>,
 }
 
 /// A condition without which a property is not checked, and the reason that is given in that case.
@@ -89,7 +151,7 @@ type Requirement = (bool, &'static str);
 
 impl Audit<'_> {
     fn count(&self, name: &str) -> u64 {
-        self.counts.branches.get(name).copied().unwrap_or(0)
+        self.branches.count(name)
     }
 
     fn has(&self, name: &str) -> bool {
@@ -97,41 +159,52 @@ impl Audit<'_> {
     }
 
     fn has_counted(&self, counter: &Counter) -> bool {
-        self.counts.counters.contains_key(counter)
+        self.branches.counters.contains_key(counter)
     }
 
     /// The same check also compares the commits and the configurations in facts.
     fn has_compared_states(&self) -> bool {
-        let counters = self.counts.checks.get(names::STATE_MACHINE_SAFETY);
+        let counters = self.checks.get(names::STATE_MACHINE_SAFETY);
         let of_facts = self.count(COMMITS_AGREE.counter) + self.count(MEMBERS_AGREE.counter);
         counters.is_some_and(|counters| of_facts < counters.non_trivial)
     }
 
     fn has_passed(&self) -> Requirement {
-        (0 < self.counts.passed, "no run passed")
+        (0 < self.passed, "no run passed")
     }
 
     /// Lists the `claim` as checked, or else its `topic` with the first requirement that is not met.
     fn property(&mut self, claim: &str, topic: &str, requirements: &[Requirement]) {
         match requirements.iter().chain([&self.has_passed()]).find(|(is_met, _)| !is_met) {
-            None => self.evidence.checked.push(self.service.spell(claim)),
-            Some((_, reason)) => {
-                self.evidence.unchecked.push(self.service.spell(&format!("{topic} ({reason})")));
-            }
+            None => self.evidence.saw(Topic::Property, self.service.spell(claim), self.passed),
+            Some((_, reason)) => self.unchecked(topic, &self.service.spell(&format!("{topic} ({reason})"))),
         }
+    }
+
+    fn unchecked(&mut self, property: &str, text: &str) {
+        self.evidence.lacks(Topic::Property, property, Reason::NotReached, Lack::listed(text));
+    }
+
+    /// Warns about the part of the description that has this name.
+    fn warn(&mut self, name: &str, warning: &str) {
+        self.evidence.lacks(Topic::Description, name, Reason::NotReached, Lack::warning(warning));
+    }
+
+    fn doubt(&mut self, name: &str, why: &str) {
+        self.evidence.doubts(Topic::Description, name, Inconclusive::UncheckedService.because(why));
     }
 
     /// Warns if something that is described was never counted.
     fn expect(&mut self, is_described: bool, counter: &str, warning: &str) {
         if is_described && !self.has(counter) {
-            self.evidence.warnings.push(self.service.spell(warning));
+            self.warn(counter, &self.service.spell(warning));
         }
     }
 
     /// Like [`expect`](Self::expect), for something without which a search is inconclusive.
     fn require(&mut self, is_described: bool, counter: &str, doubt: &str) {
         if is_described && !self.has(counter) {
-            self.evidence.doubts.push(self.service.spell(doubt));
+            self.doubt(counter, &self.service.spell(doubt));
         }
     }
 
@@ -147,9 +220,10 @@ impl Audit<'_> {
         };
         self.property(&claim, "crashes", &[]);
         if let panics @ 1.. = self.count(seen::PANIC_EXCUSED) {
-            self.evidence
-                .warnings
-                .push(format!("panics in your functions after SIGTERM were ignored: {panics}"));
+            self.warn(
+                seen::PANIC_EXCUSED,
+                &format!("panics in your functions after SIGTERM were ignored: {panics}"),
+            );
         }
         self.expect(
             TELLING_TERMINATIONS <= self.count(seen::TERMINATED),
@@ -167,7 +241,7 @@ impl Audit<'_> {
             ),
         ] {
             if self.has(counter) {
-                self.evidence.warnings.push(self.service.spell(warning));
+                self.warn(counter, &self.service.spell(warning));
             }
         }
         // Without a status, a follower that refuses everything looks like one that has recovered.
@@ -181,23 +255,22 @@ impl Audit<'_> {
 
     /// Lists the warnings and doubts of single runs, with one example of each.
     fn noticed(&mut self) {
-        let examples = |caveat_of: fn(&Counter) -> Option<&Caveat>| {
-            let mut caveats = Vec::from_iter(self.counts.counters.keys().filter_map(caveat_of));
-            caveats.dedup_by(|one, other| one.kind == other.kind);
-            Vec::from_iter(caveats.into_iter().map(Caveat::to_string))
-        };
-        let warnings = examples(Counter::warning);
-        let doubts = examples(Counter::doubt);
-        self.evidence.noticed = [&warnings[..], &doubts].concat();
-        self.evidence.warnings.extend(warnings);
-        self.evidence.doubts.extend(doubts);
+        let mut lacks = Vec::from_iter(self.branches.counters.keys().filter_map(Counter::lack));
+        lacks.dedup_by(|one, other| (one.weight, &one.text) == (other.weight, &other.text));
+        for lack in lacks {
+            let reason = match lack.weight {
+                Weight::Doubt => Reason::Allowable(Inconclusive::UncheckedService),
+                _ => Reason::Other,
+            };
+            self.evidence.lacks(Topic::Notice, &lack.text, reason, lack.clone());
+        }
     }
 
     fn fault_tolerance(&mut self) {
         let has_minority = (self.has(seen::HAS_MINORITY), "that needs three servers");
         let is_telling = (!self.service.early_writes, "`EarlyWrites`");
         let lost_any =
-            self.counts.counters.keys().any(|counter| matches!(counter, Counter::ServedWithout { .. }));
+            self.branches.counters.keys().any(|counter| matches!(counter, Counter::ServedWithout { .. }));
         // Without a status, the first server to acknowledge a write may have forwarded it to a fixed primary.
         let lost_each = |founders| {
             (1..=founders).all(|server| self.has_counted(&Counter::ServedWithout { server, founders }))
@@ -238,7 +311,7 @@ impl Audit<'_> {
         untried.sort();
         untried.dedup();
         if !untried.is_empty() {
-            self.evidence.warnings.push(format!("no run has chosen these settings: {}", untried.join(", ")));
+            self.warn("settings", &format!("no run has chosen these settings: {}", untried.join(", ")));
         }
     }
 
@@ -255,9 +328,9 @@ impl Audit<'_> {
             let is_due = operation.kind == OperationKind::Request
                 || self.has_counted(&Counter::Tried(operation.name.to_owned()));
             if is_due {
-                self.evidence.doubts.push(self.service.spell(&never_succeeded(&name)));
+                self.doubt(operation.name, &self.service.spell(&never_succeeded(&name)));
             } else {
-                self.evidence.warnings.push(self.service.spell(&format!("no run has called {name}")));
+                self.warn(operation.name, &self.service.spell(&format!("no run has called {name}")));
             }
         }
         self.require(
@@ -318,20 +391,29 @@ impl Audit<'_> {
                 &[(!self.has(seen::ASSERTION_UNREADABLE), "some cannot be read")],
             );
         }
-        for counter in self.counts.counters.keys() {
+        for counter in self.branches.counters.keys() {
             let Counter::AssertionWanted(name) = counter else { continue };
             let warning = format!("the assertion {name:?} should hold sometimes, but never did");
-            let has_held = self.has_counted(&Counter::AssertionHeld(name.clone()));
-            self.evidence.warnings.extend((!has_held).then_some(warning));
+            if !self.has_counted(&Counter::AssertionHeld(name.clone())) {
+                self.warn(name, &warning);
+            }
         }
     }
 
     fn facts(&mut self) {
         let is_silent = "the file for Raft's facts was opened, but no line arrived. Flush it after each fact";
         self.require(self.has(seen::FACTS_OPENED), seen::FACT_REPORTED, is_silent);
-        if let Some(gap) = self.service.unchecked_rules().filter(|_| !self.has(seen::FACT_REPORTED)) {
-            // A summary shows only its first gaps, and the user expects these rules to be checked.
-            return self.evidence.unchecked.insert(0, gap);
+        if let Some(text) = self.service.unchecked_rules().filter(|_| !self.has(seen::FACT_REPORTED)) {
+            self.unchecked("facts", &text);
+            // A summary shows only its first lacks, and the user expects these rules to be checked.
+            return self.evidence.entries.rotate_right(1);
+        }
+        if let times @ 1.. = self.count(seen::GROUPS_UNNAMED) {
+            let lack =
+                Lack::new(Weight::Explained, format!("a process started a further group {times} times"));
+            self.evidence.lacks(Topic::Group, "unnamed", Reason::Unreported, lack);
+        } else {
+            self.evidence.saw(Topic::Group, "facts", self.count(seen::FACT_REPORTED));
         }
         if !self.has(seen::FACT_REPORTED) || self.has(seen::GROUPS_UNNAMED) {
             let why = if self.has(seen::GROUPS_UNNAMED) {
@@ -339,11 +421,11 @@ impl Audit<'_> {
             } else {
                 "no server reports its facts"
             };
-            return self.evidence.unchecked.push(format!("Raft's own invariants ({why})"));
+            return self.unchecked("facts", &format!("Raft's own invariants ({why})"));
         }
-        let Declaration { semantics, enforces, .. } = self.counts.declared;
+        let Declaration { semantics, enforces, .. } = self.declared;
         for Property { check, rule, counter, claim, lack } in PROPERTIES {
-            self.evidence.explained_checks.push((*check).to_owned());
+            self.explained_checks.push(check);
             let is_required = rule.is_none_or(|rule| {
                 Consequence::of(rule, semantics, enforces, |_| None) == Consequence::Failure
             });
@@ -356,7 +438,7 @@ impl Audit<'_> {
         if let groups @ 1.. = self.count(seen::GROUP_EXEMPT) {
             let exempt =
                 format!("agreement in a group after a member was allowed to lose its state ({groups})");
-            self.evidence.unchecked.push(exempt);
+            self.unchecked(seen::GROUP_EXEMPT, &exempt);
         }
     }
 
@@ -481,11 +563,17 @@ impl Audit<'_> {
     fn own_checks(&mut self) {
         let built_in = || invariants::checks().chain([names::HISTORY]);
         let is_own = |name: &&String| built_in().all(|check| check != name.as_str());
-        for name in self.counts.checks.keys().filter(is_own) {
-            self.evidence.warnings.push(format!(
-                "your check {name} did not run: it reads a Raft's state, which a service does not show"
-            ));
-            self.evidence.explained_checks.push(name.clone());
+        for name in self.checks.keys().filter(is_own) {
+            self.warn(
+                name,
+                &format!(
+                    "your check {name} did not run: it reads a Raft's state, which a service does not show"
+                ),
+            );
+            self.explained_checks.push(name);
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

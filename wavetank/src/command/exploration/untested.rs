@@ -2,19 +2,20 @@
 
 use std::time::Duration;
 
+use serde::Serialize;
 use wavetank_sim::{
     checking::invariants,
-    cluster::implementation::Evidence,
     random::{explore::Summary, swarm::FaultModel},
 };
 
 use super::Exploration;
 use crate::{
     command::{findings::Item, implementations, invocation, render},
-    search::{
-        gaps::{self, AlikeGaps, Gap, Reason},
-        overview,
+    evidence::{
+        Evidence, Missing, Reason, Topic, Weight,
+        untested::{self, Alike},
     },
+    search::overview,
     tested::Tested,
 };
 
@@ -23,22 +24,28 @@ const POWER_LOSS: &str = "power_loss";
 /// The configurations of this many seeds show the sizes that a cluster can have.
 const SAMPLED_SEEDS: u64 = 64;
 
-pub(super) struct Gaps {
-    /// Without the checks that the evidence or a blind spot accounts for.
-    listed: Vec<Gap>,
+/// An item of `not_tested` in JSON.
+#[derive(Serialize)]
+pub(super) struct NotTested<'e> {
+    name: &'e str,
+    is_check: bool,
+    reason: Reason,
+}
+
+/// The record of an exploration, as its summary shows it.
+pub(super) struct Untested<'e> {
+    evidence: &'e Evidence,
     /// What to do about idle faults and checks.
     advice: String,
     /// Whether most runs have failed. Such runs end before most faults and checks, so these get no warnings.
     is_cut_short: bool,
     pub(super) warnings: Vec<String>,
-    /// What was checked, if the implementation brings its own checks.
-    pub(super) evidence: Option<Evidence>,
 }
 
-impl Gaps {
-    pub(super) fn of(found: &Exploration<'_>) -> Self {
+impl<'e> Untested<'e> {
+    pub(super) fn of(found: &Exploration<'e>) -> Self {
         let summary = found.summary;
-        let evidence = found.program().and_then(|program| summary.evidence(program));
+        let evidence = &found.found.evidence;
         let is_cut_short =
             !summary.failed.is_empty() && summary.runs() < 2 * (summary.failed.len() as u64 + summary.known);
         let advice = match found.wanted {
@@ -48,67 +55,74 @@ impl Gaps {
             None => "try a longer --until".to_owned(),
             Some(_) => overview::more_seeds(summary.runs().saturating_mul(found.seeds_per_run)),
         };
-        let mut listed = found.found.gaps.clone();
-        let mut warnings = Vec::new();
-        if let Some(evidence) = &evidence {
-            listed.retain(|gap| !evidence.explained_checks.contains(&gap.name));
-            warnings.extend_from_slice(if is_cut_short { &evidence.noticed } else { &evidence.warnings });
-            warnings.extend(evidence.own_warning.clone());
-        }
+        let is_warning = |missing: &Missing<'_>| match missing.topic {
+            Topic::Description if is_cut_short => false,
+            // A doubt of a single run may explain a failure. Otherwise it is the objection.
+            Topic::Notice if is_cut_short => true,
+            _ => missing.lack.weight == Weight::Warning,
+        };
+        let mut warnings =
+            Vec::from_iter(evidence.missing().filter(is_warning).map(|it| it.lack.to_string()));
         warnings.extend(about_runs(found));
-        Self { listed, advice, is_cut_short, warnings, evidence }
+        Self { evidence, advice, is_cut_short, warnings }
+    }
+
+    /// The checks, faults and features that have tested nothing.
+    pub(super) fn parts(&self) -> Vec<NotTested<'e>> {
+        let parts = self.evidence.missing().filter(Missing::is_untested_part);
+        parts
+            .map(|it| NotTested { name: it.name, is_check: it.topic == Topic::Check, reason: it.reason })
+            .collect()
+    }
+
+    /// Those of them that no other lack explains, unless failures have ended the runs before them.
+    fn telling_parts(&self) -> impl Iterator<Item = Missing<'e>> {
+        let parts = self.evidence.missing().filter(Missing::is_untested_part);
+        parts.filter(|missing| missing.lack.weight == Weight::Listed && !self.is_cut_short)
     }
 
     /// The warnings in JSON.
     pub(super) fn all_warnings(&self) -> Vec<String> {
-        let is_warned = |alike: &AlikeGaps<'_>| {
-            matches!(alike.first.reason, Reason::Idle | Reason::Blind) && !self.is_cut_short
-        };
-        let warning = |AlikeGaps { first, names }: AlikeGaps<'_>| {
-            let never = if first.is_check {
+        let warned =
+            self.telling_parts().filter(|missing| matches!(missing.reason, Reason::Idle | Reason::Blind));
+        let warning = |Alike { first, names }: Alike<'_>| {
+            let never = if first.topic == Topic::Check {
                 "exercised, and therefore not verified"
             } else {
                 "took effect, and therefore not tested"
             };
             format!("{}: never {never} ({})", names.join(", "), self.advice)
         };
-        gaps::by_reason(&self.listed)
-            .into_iter()
-            .filter(is_warned)
-            .map(warning)
-            .chain(self.warnings.clone())
-            .collect()
+        untested::grouped(warned).into_iter().map(warning).chain(self.warnings.clone()).collect()
     }
 
     /// The faults and checks for features or designs that the implementation does not have.
     pub(super) fn unsupported(&self) -> Vec<&str> {
-        let is_unsupported = |gap: &&Gap| gap.is_of_implementation() || gap.reason == Reason::NotOffered;
-        let unsupported = self.listed.iter().filter(is_unsupported).filter(|_| !self.is_cut_short);
-        unsupported.map(|gap| &*gap.name).collect()
+        let is_unsupported = |it: &Missing<'_>| it.is_of_implementation() || it.reason == Reason::NotOffered;
+        self.telling_parts().filter(is_unsupported).map(|missing| missing.name).collect()
     }
 
-    pub(super) fn untested(&self, summary: &Summary) -> Vec<Item> {
+    pub(super) fn items(&self, summary: &Summary) -> Vec<Item> {
         if summary.runs() == 0 {
             return vec![Item::from("everything: no run has finished".to_owned())];
         }
-        let meaning = |name: &&str| {
-            Some(format!("{name}: {}", FaultModel::describe(name).or_else(|| invariants::of(name))?))
-        };
-        let item = |alike: &AlikeGaps<'_>| Item {
-            text: alike.text(&self.advice),
-            details: alike.names.iter().filter_map(meaning).collect(),
-            ..Item::default()
-        };
-        let [others, unplanned] = overview::by_importance(&self.listed);
-        let mut items = Vec::new();
-        if self.is_cut_short {
-            items.push(Item::from("whatever the failures hide: they ended most runs early".to_owned()));
-        }
-        items.extend(others.iter().map(item));
-        items.extend(self.evidence.iter().flat_map(|evidence| evidence.unchecked.clone()).map(Item::from));
-        items.extend(unplanned.iter().map(item));
-        items
+        let hidden = "whatever the failures hide: they ended most runs early";
+        let hidden = self.is_cut_short.then(|| Item::from(hidden.to_owned()));
+        hidden.into_iter().chain(items(self.evidence, &self.advice)).collect()
     }
+}
+
+/// All that a record lists as not tested. `advice` follows the checks and faults that are only idle.
+pub(in crate::command) fn items(evidence: &Evidence, advice: &str) -> Vec<Item> {
+    let meaning = |name: &&str| {
+        Some(format!("{name}: {}", FaultModel::describe(name).or_else(|| invariants::of(name))?))
+    };
+    let item = |alike: &Alike<'_>| Item {
+        text: alike.text(advice),
+        details: alike.names.iter().filter_map(meaning).chain(alike.first.lack.detail.clone()).collect(),
+        ..Item::default()
+    };
+    evidence.untested().iter().map(item).collect()
 }
 
 /// Describes the clusters of the first runs.
@@ -130,11 +144,12 @@ pub(in crate::command) fn about_runs(found: &Exploration<'_>) -> Vec<String> {
     } else if !without.is_empty() {
         warnings.push(format!("{}: turned off, and therefore not tested", without.join(", ")));
     }
-    warnings.extend_from_slice(&found.caveats);
+    let unfinished = found.runs.unfinished.iter();
+    warnings.extend(unfinished.map(|(seed, time)| cut_off(*seed, *time, found.implementation)));
     warnings
 }
 
-pub(super) fn cut_off(seed: u64, time: Duration, implementation: &str) -> String {
+fn cut_off(seed: u64, time: Duration, implementation: &str) -> String {
     let replay = format!("{} replay {seed} {}", invocation::command(), implementations::flag(implementation));
     let time = render::duration(time);
     format!(
