@@ -38,7 +38,7 @@ pub fn store<T: stores::Twist + Default>() -> Arc<dyn Implementation> {
 }
 
 /// A replica whose settings are changed before each start.
-pub(crate) fn with_boot(
+pub fn with_boot(
     replica: Arc<dyn Implementation>,
     declaration: Declaration,
     plant: impl Fn(&mut Boot) + Send + Sync + 'static,

@@ -12,7 +12,7 @@ pub mod adapters;
 pub mod messages;
 pub mod stores;
 pub mod state_machines;
-mod implementation;
+pub mod implementation;
 pub mod formats;
 pub mod witness;
 pub mod whole;

@@ -243,7 +243,7 @@ fn faults_stay_off_when_an_exploration_is_resumed_or_merged() {
     sandbox.wavetank(&explore).exited(2).complains("use the same --without");
     sandbox
         .wavetank(&["merge", "night"])
-        .exited(0)
+        .exited(3)
         .says("loss, power_loss: turned off")
         .says("only 1 of 2 shards");
     sandbox.wavetank(&["replay", "0", "--without", "power_loss", "--check-determinism"]).exited(0);

@@ -15,6 +15,7 @@ mod broken;
 mod designs;
 mod determinism;
 mod explain;
+mod evidence;
 mod formats;
 mod golden_hashes;
 mod passing;

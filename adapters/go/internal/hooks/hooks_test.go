@@ -47,7 +47,7 @@ func hookOutline(t *testing.T, old, new string) (map[string]string, error) {
 			t.Fatal(err)
 		}
 	}
-	return etcd.Files("example.test/raft", folder, false)
+	return etcd.Files("example.test/raft", folder)
 }
 
 func TestHooksKeepLineNumbers(t *testing.T) {

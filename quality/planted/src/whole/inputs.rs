@@ -48,8 +48,22 @@ impl Server {
         self.install(Rc::new(image), true);
     }
 
+    fn ignores(&self, input: &Input<Message>) -> bool {
+        match input {
+            Input::Compact { .. } => {
+                self.has(Bug::IgnoresCompactions)
+                    || self.has(Bug::FollowerIgnoresCompactions) && self.role != Role::Leader
+            }
+            Input::Change(_) | Input::ChangeTo(_) => self.has(Bug::IgnoresChanges),
+            Input::Transfer(_) => self.has(Bug::IgnoresTransfers),
+            Input::ElectionTimeout => self.has(Bug::IgnoresCampaigns),
+            _ => false,
+        }
+    }
+
     fn take(&mut self, input: Input<Message>, outputs: &mut Outputs) -> bool {
         match input {
+            _ if self.ignores(&input) => (),
             Input::Tick if self.variant.design == Design::Paper => return false,
             Input::Tick => self.tick(outputs),
             Input::HeartbeatTimeout => {

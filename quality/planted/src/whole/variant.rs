@@ -45,6 +45,16 @@ pub enum Bug {
     NeverCommits,
     /// A leader panics at every membership change.
     PanicsAtChange,
+    /// A server accepts every compaction, and keeps its log.
+    IgnoresCompactions,
+    /// Only a follower does that.
+    FollowerIgnoresCompactions,
+    /// A leader accepts every membership change, and drops it.
+    IgnoresChanges,
+    /// The same for leadership transfers.
+    IgnoresTransfers,
+    /// The same for requests to campaign.
+    IgnoresCampaigns,
 }
 
 /// A design, with or without a bug.
@@ -58,7 +68,7 @@ pub struct Variant {
 
 const DESIGNS: [Design; 5] = [Design::Joint, Design::Labelled, Design::Late, Design::Paper, Design::OnCommit];
 
-const BUGS: [Bug; 13] = [
+const BUGS: [Bug; 18] = [
     Bug::VoteNotSaved,
     Bug::ReplacedEntryNotSaved,
     Bug::KeepsEntriesAfterConflict,
@@ -72,6 +82,11 @@ const BUGS: [Bug; 13] = [
     Bug::UnmarkedVotes,
     Bug::NeverCommits,
     Bug::PanicsAtChange,
+    Bug::IgnoresCompactions,
+    Bug::FollowerIgnoresCompactions,
+    Bug::IgnoresChanges,
+    Bug::IgnoresTransfers,
+    Bug::IgnoresCampaigns,
 ];
 
 impl Variant {

@@ -1,0 +1,115 @@
+//! A search passes only if the requests that a Raft accepts, and the options that it declares, have an effect.
+
+use std::collections::BTreeSet;
+
+use planted::whole::{self, Bug, Design, Variant};
+use wavetank::{
+    Failure, FaultModel, Harness,
+    harness::Inconclusive,
+    process::{Boot, RaftOption},
+    scenario,
+};
+use wavetank_sim::{
+    run::{Subject, Verdict},
+    trial::Feature,
+};
+
+/// One run without faults, in which nothing has to be exercised.
+fn short(harness: Harness) -> Harness {
+    let harness = harness.faults(FaultModel::without_faults()).seeds(0..1).quiet();
+    let checks = wavetank_sim::invariants::checks();
+    checks.filter(|check| *check != "SnapshotDurability").fold(harness, Harness::allow_idle)
+}
+
+fn with(bug: Bug) -> Harness {
+    Harness::implementation(whole::program(Variant { design: Design::Labelled, bug: Some(bug) })).quiet()
+}
+
+#[test]
+fn an_ignored_compaction_or_campaign_makes_runs_inconclusive() {
+    for (bug, words) in [
+        (Bug::IgnoresCompactions, "snapshots were not tested"),
+        (Bug::IgnoresCampaigns, "campaigns on request were not tested"),
+    ] {
+        let harness = || short(with(bug));
+        let Err(Failure::NothingTested { reason, doubts }) = harness().try_run() else {
+            panic!("{bug:?}: {:?}", harness().try_run().map(drop))
+        };
+        assert!(reason.contains(words), "{reason}");
+        assert_eq!(Vec::from_iter(doubts.iter().map(|doubt| doubt.reason)), [Inconclusive::IgnoredRequests]);
+        let allowed = harness().allow_inconclusive(Inconclusive::IgnoredRequests);
+        allowed.allow_idle("SnapshotDurability").run();
+    }
+    short(with(Bug::IgnoresCompactions)).allow_idle("SnapshotDurability").run();
+}
+
+#[test]
+fn a_trial_finds_exactly_the_request_that_is_ignored() {
+    let ignored = |design, bug| {
+        let programs = [whole::program(Variant { design, bug })];
+        let is_ignored =
+            |feature: &Feature| feature.is_ignored_by(Subject::new(&programs), &Default::default());
+        Vec::from_iter(Feature::REQUESTED.into_iter().filter(is_ignored))
+    };
+    for (bug, feature) in [
+        (Bug::IgnoresCompactions, Feature::Snapshots),
+        (Bug::IgnoresChanges, Feature::MembershipChanges),
+        (Bug::IgnoresTransfers, Feature::LeadershipTransfers),
+        (Bug::IgnoresCampaigns, Feature::Campaigns),
+    ] {
+        assert_eq!(ignored(Design::Joint, Some(bug)), [feature]);
+    }
+    for design in [Design::Joint, Design::Labelled, Design::Late, Design::Paper, Design::OnCommit] {
+        assert_eq!(ignored(design, None), [], "{design:?}");
+    }
+}
+
+#[test]
+fn a_question_does_not_pass_if_one_of_its_requests_had_no_effect() {
+    let ask = |bug, step: &str| {
+        let text = format!(
+            r#"Scenario(story: "A request.", script: [elect(server: n1), settle, put(key: "x", value: "1"), settle,
+                run_for("1s"), {step}, settle], then: [expect(leader(n1))])"#
+        );
+        let programs = [whole::program(Variant { design: Design::Labelled, bug })];
+        let question = scenario::parse("question.ron", &text).unwrap();
+        let outcome = wavetank::internal::examine(&question, Subject::new(&programs));
+        outcome.verdict.map_err(|mistake| mistake.to_string())
+    };
+    for (bug, step, words) in [
+        (
+            Bug::FollowerIgnoresCompactions,
+            "snapshot(n2)",
+            "n2 accepted the request, but did not compact its log",
+        ),
+        (Bug::IgnoresChanges, "change(remove: [n3])", "no server appended it"),
+    ] {
+        assert_eq!(ask(None, step), Ok(Verdict::Pass));
+        let error = ask(Some(bug), step).unwrap_err();
+        assert!(error.contains(words), "{error}");
+    }
+    assert_eq!(ask(Some(Bug::FollowerIgnoresCompactions), "snapshot(n1)"), Ok(Verdict::Pass));
+}
+
+#[test]
+fn an_option_without_an_effect_fails_only_if_it_is_declared() {
+    let losses: [(RaftOption, fn(&mut Boot), &str); 3] = [
+        (RaftOption::PreVote, |boot| boot.options.pre_vote = false, "declares pre-votes"),
+        (RaftOption::CheckQuorum, |boot| boot.options.check_quorum = false, "declares CheckQuorum"),
+        (RaftOption::MaxMessageBytes, |boot| boot.options.max_message_bytes = 1 << 20, "declares a limit"),
+    ];
+    for (option, lose, words) in losses {
+        let run = |options: BTreeSet<RaftOption>| {
+            let reference = wavetank_built_in::reference();
+            let mut declaration = reference.declaration().clone();
+            declaration.options = options;
+            let program = planted::implementation::with_boot(reference, declaration, lose);
+            short(Harness::implementation(program)).allow_idle("SnapshotDurability").try_run().map(drop)
+        };
+        run(BTreeSet::new()).unwrap();
+        let Err(Failure::Objection { reason }) = run([option].into()) else {
+            panic!("{option:?} is not missed")
+        };
+        assert!(reason.contains(words), "{reason}");
+    }
+}
