@@ -120,8 +120,6 @@ type Program struct {
 	Reads bool `json:"-"`
 	// MembersChange declares that the Raft implements [Changer].
 	MembersChange bool `json:"members_change,omitempty"`
-	// AnyRole has no effect. Transfer and Change are called in every role.
-	AnyRole bool `json:"-"`
 	// FoundingEntry makes wavetank start the founding members in term 1, with a no-op entry of term 1 at
 	// index 1. Do not bootstrap the library; give it this entry as its initial configuration instead.
 	FoundingEntry bool `json:"founding_entry,omitempty"`

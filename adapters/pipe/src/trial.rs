@@ -185,6 +185,13 @@ mod tests {
     }
 
     #[test]
+    fn a_program_may_list_any_role_but_no_unknown_name() {
+        let supports = |names: &str| try_out(&declaring(&format!(r#", "supports": [{names}]"#)));
+        assert!(supports(r#""any_role", "read""#).unwrap().supports(crate::declaration::Extra::Read));
+        assert!(supports(r#""no_role""#).unwrap_err().words.contains("unknown variant `no_role`"));
+    }
+
+    #[test]
     fn a_program_starts_as_it_would_in_a_shell() {
         let program = declaring(r#", "members_change": true"#);
         for before in ["LOG=1", "cd / &&", "cd /;", "exec", "cat |", "false ||", ". /dev/null\n"] {

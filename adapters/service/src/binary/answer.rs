@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use serde::Deserialize;
 use serde_json::{Map, Value, value::RawValue};
 use wavetank_linux::MAX_LINE_BYTES;
 use wavetank_process::{
@@ -12,6 +13,58 @@ use wavetank_process::{
 /// These fields have a meaning, or repeat the request. A client may send others too.
 const KNOWN_FIELDS: [&str; 10] =
     ["id", "result", "value", "error", "record", "op", "key", "client", "sequence", "history"];
+
+/// What one line says about a request.
+pub(super) enum Statement {
+    Finding(Finding),
+    /// A value for the history, as JSON.
+    Record(String),
+    Answer {
+        reply: Reply,
+        /// Whether it also has a field `fail` or `agree` that is no finding.
+        has_stray_finding: bool,
+    },
+}
+
+/// The field `result` of an answer.
+#[derive(Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Reply {
+    #[serde(rename = "ok")]
+    Done,
+    Refused,
+    Unknown,
+}
+
+impl Statement {
+    /// Reads a line and its parsed fields. Only an operation may have findings and records.
+    pub(super) fn of(line: &str, fields: &Value, is_of_operation: bool) -> Result<Self, &'static str> {
+        // A client may use one struct for all its lines, and leave the unused fields null.
+        let has_result = !fields["result"].is_null();
+        let may_stand_alone = is_of_operation && !has_result;
+        let has_stray_finding = match finding_in(line, fields).transpose() {
+            None => false,
+            // An answer may have further fields of any name.
+            Some(Err(_)) if has_result => true,
+            Some(finding) if may_stand_alone && fields["record"].is_null() => {
+                return finding.map(Self::Finding);
+            }
+            Some(_) => {
+                return Err("a \"fail\" or \"agree\" needs a line of its own, with the id of an operation");
+            }
+        };
+        match fields.get("record") {
+            Some(record) if may_stand_alone => return Ok(Self::Record(record.to_string())),
+            Some(Value::Null) if has_result => (),
+            Some(_) => return Err("a \"record\" needs a line of its own, with the id of an operation"),
+            None => (),
+        }
+        let name = Some(&fields["result"]).filter(|result| result.is_string());
+        let reply = name.and_then(|name| Reply::deserialize(name).ok());
+        let reply = reply.ok_or("its \"result\" must be \"ok\", \"refused\" or \"unknown\"")?;
+        Ok(Self::Answer { reply, has_stray_finding })
+    }
+}
 
 /// Some libraries begin their output with a byte order mark.
 fn without_mark(line: &str) -> &str {
@@ -31,7 +84,7 @@ pub(super) fn id_of(answer: &Value) -> Option<usize> {
 }
 
 /// Returns what a line states with the field `fail` or `agree`.
-pub(super) fn finding_in(line: &str, answer: &Value) -> Result<Option<Finding>, &'static str> {
+fn finding_in(line: &str, answer: &Value) -> Result<Option<Finding>, &'static str> {
     const SHAPE: &str = r#"it needs either "fail" with a "kind" and "details", or "agree" with a "subject", an "index" and a "value""#;
     let fields = ["fail", "agree"].into_iter().filter(|name| !answer[name].is_null());
     let fields = Map::from_iter(fields.map(|name| (name.to_owned(), answer[name].clone())));

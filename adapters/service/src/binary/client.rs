@@ -11,7 +11,7 @@ use wavetank_process::{
     service::{Arguments, Call, Ending, Finding, Function, Objection, SETUP, Settings, plain_text},
 };
 
-use super::answer::{self, misplaced_value};
+use super::answer::{self, Reply, Statement, misplaced_value};
 use crate::{
     declaration::RESERVED_NAMES,
     messages::{Change, Sample, ServiceEvent, Source, State},
@@ -63,9 +63,24 @@ impl Purpose {
 struct Request {
     purpose: Purpose,
     begun: u64,
-    /// Whether the client has said that it took effect, if it has said either.
-    has_succeeded: Option<bool>,
+    /// The client's last reply other than [`Reply::Unknown`].
+    last_reply: Option<Reply>,
 }
+
+impl Request {
+    /// Notes a reply. Returns whether it contradicts the one before.
+    fn record(&mut self, reply: Reply) -> bool {
+        if reply == Reply::Unknown {
+            return false;
+        }
+        self.last_reply.replace(reply).is_some_and(|earlier| earlier != reply)
+    }
+}
+
+const STRAY_FINDING: &str =
+    "a \"fail\" or \"agree\" in the client's answer is ignored. It needs a line of its own";
+const CONTRADICTION: &str =
+    "the client has answered one request with both ok and refused. Only the first counts";
 
 #[derive(Default)]
 pub(super) struct Client {
@@ -141,7 +156,7 @@ impl Client {
         }
         self.unsent.extend_from_slice(format!("{line}\n").as_bytes());
         self.open.push((self.requests.len(), now + PATIENCE * timeout));
-        self.requests.push(Request { purpose, begun: now, has_succeeded: None });
+        self.requests.push(Request { purpose, begun: now, last_reply: None });
     }
 
     fn has_open(&self, is_meant: fn(&Purpose) -> bool) -> bool {
@@ -233,32 +248,17 @@ impl Client {
         };
         let id = answer::id_of(&answer).unwrap_or(usize::MAX);
         let request = self.requests.get_mut(id).ok_or("it needs the \"id\" of a request")?;
-        // A client may use one struct for all its lines, and leave the unused fields null.
-        let has_result = !answer["result"].is_null();
-        match (answer::finding_in(line, &answer), &request.purpose) {
-            (Ok(None), _) => (),
-            // An answer may have further fields of any name.
-            (Err(_), _) if has_result => self.remarks.push(ServiceEvent::Lack(Lack::doubt(
-                "a \"fail\" or \"agree\" in the client's answer is ignored. It needs a line of its own",
-            ))),
-            (finding, Purpose::Call(number, _)) if !has_result && answer["record"].is_null() => {
-                return Ok(finding?.map(|finding| ServiceEvent::Found(*number, finding)));
-            }
-            _ => return Err("a \"fail\" or \"agree\" needs a line of its own, with the id of an operation"),
-        }
-        if let Some(value) = answer.get("record").filter(|record| !(record.is_null() && has_result)) {
-            let (Purpose::Call(number, _), false) = (&request.purpose, has_result) else {
-                return Err("a \"record\" needs a line of its own, with the id of an operation");
-            };
-            return Ok(Some(ServiceEvent::Recorded(*number, value.to_string())));
-        }
-        let Some(result @ ("ok" | "refused" | "unknown")) = answer["result"].as_str() else {
-            return Err("its \"result\" must be \"ok\", \"refused\" or \"unknown\"");
+        let call = if let Purpose::Call(number, _) = request.purpose { Some(number) } else { None };
+        let (reply, has_stray_finding) = match Statement::of(line, &answer, call.is_some())? {
+            Statement::Finding(finding) => return Ok(call.map(|number| ServiceEvent::Found(number, finding))),
+            Statement::Record(value) => return Ok(call.map(|number| ServiceEvent::Recorded(number, value))),
+            Statement::Answer { reply, has_stray_finding } => (reply, has_stray_finding),
         };
-        if result != "unknown" && request.has_succeeded.replace(result == "ok") == Some(result != "ok") {
-            self.remarks.push(ServiceEvent::Lack(Lack::warning(
-                "the client has answered one request with both ok and refused. Only the first counts",
-            )));
+        if has_stray_finding {
+            self.remarks.push(ServiceEvent::Lack(Lack::doubt(STRAY_FINDING)));
+        }
+        if request.record(reply) {
+            self.remarks.push(ServiceEvent::Lack(Lack::warning(CONTRADICTION)));
         }
         // This also counts if the request has been given up.
         if let Some(error) = answer::failed_assertion(&answer) {
@@ -267,16 +267,27 @@ impl Client {
         let is_consistent = request.begun == now && !is_midway;
         let Some(position) = self.open.iter().position(|(open, _)| *open == id) else { return Ok(None) };
         self.open.remove(position);
-        let value = answer::value_of(&answer);
-        Ok(Some(match request.purpose {
-            Purpose::Call(number, _) if result == "refused" => {
-                ServiceEvent::Finished(number, Ending::Refused)
+        match (reply, call) {
+            (Reply::Done, _) => self.success(id, line, &answer, is_consistent).map(Some),
+            (Reply::Refused, Some(number)) => Ok(Some(ServiceEvent::Finished(number, Ending::Refused))),
+            (Reply::Refused | Reply::Unknown, _) => {
+                Ok(self.failure(id, &plain_text(answer.get("error").unwrap_or(&answer["result"]))))
             }
-            _ if result != "ok" => {
-                return Ok(self.failure(id, &plain_text(answer.get("error").unwrap_or(&answer["result"]))));
-            }
+        }
+    }
+
+    /// Reads the value in the answer to a request that has succeeded.
+    fn success(
+        &mut self,
+        id: usize,
+        line: &str,
+        answer: &Value,
+        is_consistent: bool,
+    ) -> Result<ServiceEvent, &'static str> {
+        let value = answer::value_of(answer);
+        Ok(match self.requests[id].purpose {
             Purpose::Call(number, returns) => {
-                ServiceEvent::Finished(number, Ending::Succeeded(self.result_in(line, &answer, returns)?))
+                ServiceEvent::Finished(number, Ending::Succeeded(self.result_in(line, answer, returns)?))
             }
             Purpose::Change(change, member) => ServiceEvent::Changed(change, member),
             // Otherwise, the index and the state may be from different moments.
@@ -284,11 +295,11 @@ impl Client {
             Purpose::Check if value == "" => return Err("its \"value\" must be null, or say what is wrong"),
             Purpose::Check => match (optional_text(value)?, answer["error"].as_str().unwrap_or_default()) {
                 ("", "") => ServiceEvent::Verdict(
-                    misplaced_value(&answer, "check", Weight::Doubt).map(Objection::Unclear),
+                    misplaced_value(answer, "check", Weight::Doubt).map(Objection::Unclear),
                 ),
                 ("", objection) | (objection, _) => ServiceEvent::verdict(objection.to_owned()),
             },
-        }))
+        })
     }
 
     fn result_in(&mut self, line: &str, answer: &Value, returns: Returns) -> Result<String, &'static str> {
