@@ -44,7 +44,7 @@ fn for_each_release_with(file: &str, open: impl Fn(&Path)) {
             is_found = true;
         }
     }
-    assert!(9 <= count, "only {count} releases have data");
+    assert!(10 <= count, "only {count} releases have data");
     assert!(is_found, "no release has {file}");
 }
 
@@ -106,7 +106,7 @@ fn programs_of_releases_pass_and_their_bugs_are_still_found() {
 
 #[test]
 #[ignore = "needs python3"]
-fn known_failures_of_versions_3_and_4_excuse_their_failures_and_no_others() {
+fn known_failures_of_versions_3_to_5_excuse_their_failures_and_no_others() {
     for_each_release_with("crash.ron", |folder| {
         let explore =
             |program, known| ["explore", program, "--seeds", "12", "--shrink", "0", "--known", known];
@@ -116,6 +116,27 @@ fn known_failures_of_versions_3_and_4_excuse_their_failures_and_no_others() {
             |known| ["exam", "python3 ./votes_twice.py", "--only", "second-vote-in-a-term", "--known", known];
         wavetank(folder, &ask("question.ron"), &[0]);
         wavetank(folder, &ask("crash.ron"), &[1]);
+    });
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn known_failures_of_a_whole_exam_still_excuse_its_questions() {
+    for_each_release_with("exam.ron", |folder| {
+        let exam = ["exam", "python3 ./votes_twice.py", "--until", "0", "--known", "exam.ron"];
+        let said = wavetank(folder, &exam, &[0, 3]);
+        // A later version may have more questions that this bug fails.
+        assert!(said.contains("passed: ") || said.contains("another version of the exam"), "{said}");
+        assert!(said.contains("Monotonic/vote-kept: "), "{said}");
+    });
+}
+
+#[test]
+fn all_shards_of_an_exploration_pass_together() {
+    for_each_release_with("shard-1", |folder| {
+        let said = wavetank(folder, &["merge", "shard-1", "shard-2", "--json"], &[0]);
+        let summary: serde_json::Value = serde_json::from_str(said.lines().next().unwrap()).unwrap();
+        assert_eq!(summary["seeds"], 6, "{said}");
     });
 }
 
