@@ -1,12 +1,14 @@
 //! The exam is a suite of test cases, called questions, with one for each known bug in Raft
 //! implementations.
 //!
-//! The [catalogue] lists the questions, and `grading.rs` runs them. `blame.rs` picks the failure
+//! The [catalogue] lists the questions, and `grading.rs` runs them. `losses.rs` compares the
+//! results with what an accepted exam has tested. `blame.rs` picks the failure
 //! that is most likely the root cause. `table.rs` and `ending.rs` format the results. The `exam`
 //! subcommand and [`Harness::exam`](crate::harness::Harness::exam) share this code.
 
 pub(crate) mod catalogue;
 mod grading;
+mod losses;
 mod same_rules;
 mod blame;
 mod table;

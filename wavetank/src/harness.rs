@@ -224,7 +224,7 @@ use wavetank_sim::{
 use crate::{
     exam::catalogue,
     files::scenario,
-    known::{self, Gate, Source},
+    known::{Accept, Gate, Source},
     play::{self, Outcome},
     report,
     tested::Tested,
@@ -598,7 +598,7 @@ impl Harness {
 
     fn open_gate(&self) -> Result<Gate, Failure> {
         let Some(path) = &self.known_failures else { return Ok(Gate::default()) };
-        let gate = Gate::open(path, known::is_enabled(known::ACCEPT), catalogue::for_known_failures());
+        let gate = Gate::open(path, Accept::from_environment(), catalogue::for_known_failures());
         gate.map_err(|mistake| Failure::KnownFailures(Box::new(mistake)))
     }
 

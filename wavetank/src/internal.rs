@@ -3,6 +3,7 @@
 #[cfg(feature = "cli")]
 pub use crate::command::main;
 pub use crate::{
+    exam::catalogue::exam_fingerprint,
     exit::Exit,
     files::{
         page::{Drawing, page},

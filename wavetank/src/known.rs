@@ -18,9 +18,12 @@
 //! Listing the questions would break every file when an update of wavetank adds or edits a
 //! question. So the file records a fingerprint of the questions. If the fingerprint is out of date,
 //! a question with a known signature that is not listed makes the exam inconclusive, and does not fail it.
+//!
+//! The file also lists the features and questions that were tested (`tested.rs`). Losing one makes the exam inconclusive.
 
 mod rate;
 mod needs;
+mod tested;
 mod file;
 mod seen;
 mod accept;
@@ -28,6 +31,7 @@ mod conclusion;
 mod continued;
 
 use std::{
+    collections::BTreeMap,
     env, mem,
     path::Path,
     sync::{Mutex, MutexGuard, PoisonError},
@@ -53,9 +57,31 @@ pub use file::rewrite_known_failures;
 use needs::RunWithout;
 pub(crate) use rate::fingerprint;
 use seen::Seen;
+pub(crate) use tested::{Difference, TestedList};
 
 /// The environment variable that makes a test update its file of known failures.
-pub(crate) const ACCEPT: &str = "WAVETANK_ACCEPT";
+const ACCEPT: &str = "WAVETANK_ACCEPT";
+
+/// The name of the list of what the subcommand `exam` has tested.
+const COMMAND: &str = "wavetank exam";
+
+/// Which failures an update of the file accepts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "cli", derive(clap::ValueEnum))]
+pub(crate) enum Accept {
+    /// Every failure
+    All,
+    /// Only those whose signature is in the file. The others still fail
+    Known,
+}
+
+impl Accept {
+    /// Returns what the environment tells a test to accept.
+    pub(crate) fn from_environment() -> Option<Self> {
+        let is_known = env::var(ACCEPT).is_ok_and(|value| value == "known");
+        if is_known { Some(Self::Known) } else { is_enabled(ACCEPT).then_some(Self::All) }
+    }
+}
 
 /// Where a violation occurred.
 #[derive(Clone, Copy, Debug)]
@@ -70,27 +96,46 @@ pub(crate) enum Source<'a> {
 /// The questions of the exam in this version of wavetank.
 #[derive(Debug)]
 pub(crate) struct Questions {
-    pub(crate) names: Vec<&'static str>,
+    /// The name of each question, and a fingerprint that changes with any edit of it.
+    pub(crate) fingerprints: BTreeMap<&'static str, String>,
     /// Changes if a question is added or removed, or its steps change.
     pub(crate) fingerprint: String,
+}
+
+impl Questions {
+    fn has(&self, name: &str) -> bool {
+        self.fingerprints.contains_key(name)
+    }
 }
 
 /// Decides which violations are known. The default has no file, and knows none.
 #[derive(Debug, Default)]
 pub(crate) struct Gate {
     file: Option<KnownFile>,
-    /// Whether every violation counts as known, and is added to the file at the end.
-    accepts: bool,
+    /// If this is set, the file is updated at the end.
+    accept: Option<Accept>,
     seen: Mutex<Seen>,
 }
 
 impl Gate {
-    /// Opens a file of known failures. If the results are to be accepted, the file need not exist.
+    /// Opens a file of known failures. If all failures are to be accepted, the file need not exist.
     ///
     /// # Errors
     /// Returns an error if the file cannot be read or is invalid.
-    pub(crate) fn open(path: &Path, accepts: bool, questions: Questions) -> Result<Self, Mistake> {
-        Ok(Self { file: Some(KnownFile::load(path, accepts, questions)?), accepts, seen: Mutex::default() })
+    pub(crate) fn open(path: &Path, accept: Option<Accept>, questions: Questions) -> Result<Self, Mistake> {
+        let file = KnownFile::load(path, accept == Some(Accept::All), questions)?;
+        let seen = Seen { examiner: COMMAND.to_owned(), ..Seen::default() };
+        Ok(Self { file: Some(file), accept, seen: Mutex::new(seen) })
+    }
+
+    /// Gives a test its own list of what was tested, since tests of different Rafts may share a file.
+    pub(crate) fn note_test(&self, name: String) {
+        self.seen().examiner = name;
+    }
+
+    /// Returns `true` if the file is updated at the end.
+    pub(crate) fn accepts(&self) -> bool {
+        self.accept.is_some()
     }
 
     /// Returns `true` if this violation does not count as a failure.
@@ -100,8 +145,14 @@ impl Gate {
         if [names::DETERMINISM, names::UNSUPPORTED].contains(&&*violation.check) {
             return false;
         }
-        self.accepts && accept::is_acceptable(&StableSignature::of(violation))
-            || file.entries.iter().any(|entry| file.matches(entry, violation, source))
+        let is_listed = || file.entries.iter().any(|entry| file.matches(entry, violation, source));
+        match (self.accept, source) {
+            (Some(Accept::All), _) => accept::is_acceptable(&StableSignature::of(violation)) || is_listed(),
+            (Some(Accept::Known), Source::Question(name, _)) => {
+                file.entries.iter().any(|entry| entry.may_list(name, violation))
+            }
+            (Some(Accept::Known) | None, _) => is_listed(),
+        }
     }
 
     /// Returns `true` if this question is known to fail, in whichever way.
@@ -112,6 +163,9 @@ impl Gate {
     /// Like [`excuses`](Self::excuses), and counts the violation for the summary if it is known.
     pub(crate) fn admits(&self, violation: &Violation, source: Source<'_>) -> bool {
         if !self.excuses(violation, source) {
+            if self.accept == Some(Accept::Known) {
+                self.seen().unaccepted.insert(StableSignature::of(violation));
+            }
             return false;
         }
         let mut seen = self.seen();
@@ -147,6 +201,30 @@ impl Gate {
             Source::Scenario(name) => _ = self.seen().clean_scenarios.insert(name.to_owned()),
             Source::Seed(_) => (),
         }
+    }
+
+    /// Records that a question or one of its cases was asked, but not reached.
+    pub(crate) fn note_unreached(&self, name: &str, case: Option<&str>) {
+        match case {
+            None => self.seen().unreached_questions.insert(name.to_owned()),
+            Some(case) => self.seen().unreached_cases.insert((name.to_owned(), case.to_owned())),
+        };
+    }
+
+    /// Returns what the exam has to test, which is nothing if the file has no list. `None` without a file.
+    pub(crate) fn tested_list(&self) -> Option<TestedList> {
+        let file = self.file.as_ref()?;
+        let list = file.tested.get(&self.seen().examiner);
+        Some(list.map(|list| list.comparable(&file.questions)).unwrap_or_default())
+    }
+
+    /// Records how the exam differs from its [list](Self::tested_list).
+    pub(crate) fn note_difference(&self, difference: Difference) {
+        self.seen().difference = Some(difference);
+    }
+
+    pub(crate) fn note_interrupted_comparison(&self) {
+        self.seen().is_comparison_interrupted = true;
     }
 
     /// Records that every question of the exam has run.
@@ -198,14 +276,14 @@ impl Gate {
         let Some(file) = &self.file else { return Ok(Conclusion::default()) };
         let seen = self.seen();
         // Accepting these failures would give a gate that tests nothing.
-        let updates = self.accepts && !seen.has_tested_nothing();
+        let updates = self.accepts() && !seen.has_tested_nothing();
         let update = updates.then(|| accept::update(file, &seen)).transpose()?;
-        Ok(Conclusion::of(file, &seen, update, self.accepts))
+        Ok(Conclusion::of(file, &seen, update, self.accepts()))
     }
 
     /// Returns why the runs so far do not pass, even if all their failures are known.
     pub(crate) fn objection(&self) -> Option<Objection> {
-        Objection::of(self.file.as_ref()?, &self.seen(), self.accepts)
+        Objection::of(self.file.as_ref()?, &self.seen(), self.accepts())
     }
 
     pub(crate) fn has_file(&self) -> bool {
@@ -221,7 +299,7 @@ impl Gate {
     /// before each search.
     pub(crate) fn find_needs(&self, summary: &Summary, run: RunWithout<'_>, announce: &dyn Fn(&str)) {
         let seen = &mut *self.seen();
-        if !self.accepts || seen.has_tested_nothing() {
+        if !self.accepts() || seen.has_tested_nothing() {
             return;
         }
         // Try the faults in reverse order. Disabling an early one in the list also disables later
@@ -253,7 +331,7 @@ impl Gate {
 }
 
 /// Returns `true` if this environment variable says yes. Any other value, such as `false`, must not accept failures.
-pub(crate) fn is_enabled(variable: &str) -> bool {
+fn is_enabled(variable: &str) -> bool {
     env::var(variable)
         .is_ok_and(|value| ["1", "true", "yes", "on"].iter().any(|yes| value.eq_ignore_ascii_case(yes)))
 }

@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{
     exam::catalogue,
-    known::{self, Gate},
+    known::{Accept, Gate},
 };
 
 #[derive(Debug, Default, Args)]
@@ -19,10 +19,10 @@ pub(super) struct KnownOptions {
     /// File of known failures. They are listed in the summary, but only new failures fail the command
     #[arg(long, value_name = "FILE")]
     pub(super) known: Option<PathBuf>,
-    /// Add all failures to the file of known failures, and remove those that are fixed. Creates the file if
-    /// it does not exist
-    #[arg(long)]
-    accept: bool,
+    /// Add the failures to the file of known failures, remove those that are fixed, and record what was
+    /// tested. Creates the file if it does not exist
+    #[arg(long, value_name = "WHICH", num_args = 0..=1, require_equals = true, default_missing_value = "all")]
+    accept: Option<Accept>,
 }
 
 impl KnownOptions {
@@ -34,11 +34,11 @@ impl KnownOptions {
         let Implementations { known_failures, is_program, .. } = implementations::known();
         let Some(path) = self.known.clone().or(known_failures) else {
             let lacks_file = || Mistake::with_advice("--accept needs a file", "add --known known.ron");
-            return if self.accept { Err(lacks_file()) } else { Ok(Gate::default()) };
+            return if self.accept.is_some() { Err(lacks_file()) } else { Ok(Gate::default()) };
         };
-        let accepts = self.accept || !is_program && known::is_enabled(known::ACCEPT);
-        let gate = Gate::open(&path, accepts, catalogue::for_known_failures()).map_err(Mistake::Known)?;
-        if accepts {
+        let accept = self.accept.or(Accept::from_environment().filter(|_| !is_program));
+        let gate = Gate::open(&path, accept, catalogue::for_known_failures()).map_err(Mistake::Known)?;
+        if gate.accepts() {
             // Find this out before the work is done.
             files::check_writable(&path)?;
         }

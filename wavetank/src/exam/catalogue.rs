@@ -127,6 +127,16 @@ struct QuestionFile {
     text: &'static str,
 }
 
+impl QuestionFile {
+    /// Covers the whole text, because preconditions and even comments can decide whether a question is reached.
+    fn fingerprint(&self) -> String {
+        let mut hasher = StateHasher::default();
+        // A checkout may have other line ends.
+        hasher.add(&Vec::from_iter(self.text.lines()));
+        format!("{:08x}", hasher.digest() as u32)
+    }
+}
+
 /// Lists the questions by chapter. Each is a file in `exam/`.
 macro_rules! questions {
     ($($chapter:literal: $($name:literal)+;)+) => {
@@ -426,6 +436,12 @@ pub(crate) fn questions(only: &[String]) -> Vec<Question> {
 
 /// Returns what a file of known failures needs to know about the questions.
 pub(crate) fn for_known_failures() -> known::Questions {
+    let fingerprints = QUESTIONS.iter().map(|file| (file.name, file.fingerprint()));
+    known::Questions { fingerprints: fingerprints.collect(), fingerprint: exam_fingerprint() }
+}
+
+/// Returns the fingerprint of the whole exam, as a file of known failures records it.
+pub fn exam_fingerprint() -> String {
     let mut hasher = StateHasher::default();
     // Only what decides the run counts, and not how a question is described.
     for question in questions(&[]).iter().flat_map(Question::cases) {
@@ -433,7 +449,7 @@ pub(crate) fn for_known_failures() -> known::Questions {
         let steps = steps.iter().map(ToString::to_string).collect::<Vec<_>>();
         hasher.add(&(question.name(), cluster.settings(), steps));
     }
-    known::Questions { names: names(), fingerprint: format!("{:016x}", hasher.digest() as u64) }
+    format!("{:016x}", hasher.digest() as u64)
 }
 
 #[cfg(test)]

@@ -91,7 +91,7 @@ pub(crate) struct Answer {
     pub(super) divergence: Option<Divergence>,
     /// Whether the file of known failures lists the question, with any signature.
     pub(super) is_listed: bool,
-    has_hung: bool,
+    pub(super) has_hung: bool,
     /// Whether an election was lost, although a correct Raft can win it.
     is_unsteered: bool,
     warnings: Warnings,
@@ -270,7 +270,7 @@ impl Answer {
     }
 
     /// Takes back a pass that rests on a request which the implementation ignores.
-    fn discount(&mut self, ignored: &[Feature]) {
+    pub(super) fn discount(&mut self, ignored: &[Feature]) {
         let used = ignored.iter().find(|feature| uses(&self.question, **feature));
         if let (Grade::Passed, Some(feature)) = (&self.grade, used) {
             self.grade = Grade::Open(Open::NotReached, format!("its requests for {feature} have no effect"));
@@ -414,6 +414,7 @@ impl UnderTest<'_> {
         if answers.iter().filter(was_asked).count() == catalogue::names().len() {
             self.gate.note_whole_exam();
         }
+        self.report_losses(&answers, &ignored, &limits.end());
         (answers, ignored)
     }
 
@@ -436,8 +437,7 @@ impl UnderTest<'_> {
             case.pass_through(self.gate, has_variants);
         }
         let answer = Answer::of_cases(cases);
-        // A question that was not reached does not show that its bug is gone. Some designs never reach some
-        // of its cases, and an entry that is kept for that reason would hide the bug's return.
+        // Some designs never reach some of a question's cases, so one that passes is enough.
         if answer.grade == Grade::Passed {
             self.gate.note_clean(Source::Question(answer.question.name(), None));
         }
@@ -610,7 +610,11 @@ fn uses(question: &Question, feature: Feature) -> bool {
 
 /// Why a question is left out: the implementation has declared that it cannot do this, or the test's
 /// fault model says so.
-fn left_out(question: &Question, model: &FaultModel, program: &dyn Implementation) -> Option<String> {
+pub(super) fn left_out(
+    question: &Question,
+    model: &FaultModel,
+    program: &dyn Implementation,
+) -> Option<String> {
     let asks = |is: fn(&Step) -> bool| question.steps().any(is);
     let FaultModel { changes, snapshot_every_entries, snapshot_every_bytes, .. } = model;
     let ScenarioCluster { voters, learners, check_quorum, .. } = *question.scenario.cluster();

@@ -21,7 +21,7 @@ use super::{
 };
 use crate::{
     files::scenario::{self, Scenario},
-    known::{self, Source},
+    known::Source,
     minimize::Account,
     play::Skipping,
     warning::Warning,
@@ -191,7 +191,7 @@ impl Harness {
         let gate = self.open_gate()?;
         let test = place.test.as_deref().unwrap_or_default();
         let is_known = gate.admits(violation, Source::Scenario(test));
-        if is_known && known::is_enabled(known::ACCEPT) {
+        if is_known && gate.accepts() {
             gate.finish().map_err(|mistake| Failure::KnownFailures(Box::new(mistake)))?;
         }
         if is_known && self.is_first_time(KNOWN_FAILURE) {

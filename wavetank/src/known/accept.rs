@@ -38,17 +38,18 @@ const LOCK_TRIES: u32 = 250;
 const MAX_RATES: usize = 16;
 
 /// How many entries an update has added, removed, and brought to the current version.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Change {
     added: usize,
-    removed: usize,
+    /// A sentence about each removed entry.
+    pub(super) removed: Vec<String>,
     updated: usize,
 }
 
 impl fmt::Display for Change {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { added, removed, updated } = *self;
-        write!(f, "{added} added, {removed} removed")?;
+        let Self { added, updated, .. } = *self;
+        write!(f, "{added} added, {} removed", self.removed.len())?;
         if 0 < updated {
             write!(f, ", {updated} updated to the current version")?;
         }
@@ -73,7 +74,7 @@ pub(super) fn update(opened: &KnownFile, seen: &Seen) -> Result<(KnownFile, Chan
     let change = apply(&mut file, seen);
     // An unchanged file keeps its layout.
     let is_new = fs::read_to_string(path).map_or(true, |text| text.trim().is_empty());
-    if is_new || (&file.entries, &file.exam) != (&before.entries, &before.exam) {
+    if is_new || !file.has_fields_of(&before) {
         let text = file.checked_text().map_err(unwritable)?;
         OutputKind::KnownFailures.write(path, &text).map_err(|error| unwritable(plainly(&error)))?;
     }
@@ -86,28 +87,7 @@ pub(super) fn is_acceptable(signature: &StableSignature) -> bool {
 }
 
 fn apply(file: &mut KnownFile, seen: &Seen) -> Change {
-    let mut removed = 0;
-    for mut entry in std::mem::take(&mut file.entries) {
-        if seen.has_whole_exam {
-            // Remove the questions that this version no longer has.
-            entry.questions.retain(|name| file.questions.names.contains(&name.as_str()));
-        }
-        if seen.shows_fix(&entry) {
-            removed += 1;
-            file.trailer.extend(entry.comments);
-            let reason = entry
-                .reason
-                .lines()
-                .map(|line| format!("// No longer needed ({}): {line}", entry.signature.check));
-            file.trailer.extend(reason);
-            continue;
-        }
-        entry.questions.retain(|name| !seen.clean_questions.contains(name));
-        remove_clean_cases(&mut entry, seen);
-        entry.scenarios.retain(|name| !seen.clean_scenarios.contains(name));
-        file.entries.push(entry);
-    }
-
+    let removed = prune(file, seen);
     let updated = update_outdated(&mut file.entries, seen);
     let kept = file.entries.len();
     for (signature, occurrences) in seen.failures.iter().filter(|(signature, _)| is_acceptable(signature)) {
@@ -135,13 +115,60 @@ fn apply(file: &mut KnownFile, seen: &Seen) -> Change {
     if seen.has_whole_exam || (file.exam.is_none() && has_questions) {
         file.exam = Some(file.questions.fingerprint.clone());
     }
+    update_tested(file, seen);
     Change { added: file.entries.len() - kept, removed, updated }
 }
 
-/// Removes the cases that have passed. A question goes with its last case, or the entry would match all the others.
-fn remove_clean_cases(entry: &mut Entry, seen: &Seen) {
+/// Removes the questions, cases and scenarios that no longer fail, and the entries that only they have needed.
+/// Returns a sentence about each of those entries.
+fn prune(file: &mut KnownFile, seen: &Seen) -> Vec<String> {
+    let mut removed = Vec::new();
+    for mut entry in std::mem::take(&mut file.entries) {
+        let had_tests = entry.has_tests();
+        if seen.has_whole_exam {
+            entry.questions.retain(|name| file.questions.has(name));
+        }
+        let is_fixed = seen.shows_fix(&entry);
+        entry.questions.retain(|name| !seen.clean_questions.contains(name));
+        // A fix may also make a question unreachable. If that stayed listed, it would excuse the bug's return.
+        entry.questions.retain(|name| !seen.unreached_questions.contains(name));
+        prune_cases(&mut entry, seen);
+        entry.scenarios.retain(|name| !seen.clean_scenarios.contains(name));
+
+        // A question that is not reached proves no fix, so random runs may still need the entry.
+        let is_unused = had_tests && !entry.has_tests() && !seen.has_hits(&entry);
+        if !is_fixed && !is_unused {
+            file.entries.push(entry);
+            continue;
+        }
+        let Entry { signature, reason, comments, .. } = entry;
+        let why = if is_fixed { "it no longer fails" } else { "its questions are no longer reached" };
+        let with_reason =
+            if reason.is_empty() { String::new() } else { format!(". Its reason was: {reason}") };
+        removed.push(format!("removed {signature}, because {why}{with_reason}"));
+        file.trailer.extend(comments);
+        file.trailer
+            .extend(reason.lines().map(|line| format!("// No longer needed ({}): {line}", signature.check)));
+    }
+    removed
+}
+
+/// Only a whole exam creates a list or adds to it. Any exam removes what it has lost.
+fn update_tested(file: &mut KnownFile, seen: &Seen) {
+    let Some(difference) = &seen.difference else { return };
+    if seen.has_whole_exam {
+        file.tested.entry(seen.examiner.clone()).or_default().add_gains(difference, &file.questions);
+    }
+    if let Some(list) = file.tested.get_mut(&seen.examiner) {
+        list.remove_losses(difference);
+    }
+}
+
+/// Removes the cases that have passed or are not reached. A question goes with its last case, or the entry would match all the others.
+fn prune_cases(entry: &mut Entry, seen: &Seen) {
     let before = entry.clone();
-    entry.cases.retain(|case| entry.questions.contains(&case.0) && !seen.clean_cases.contains(case));
+    entry.cases.retain(|(question, _)| entry.questions.contains(question));
+    entry.cases.retain(|case| !seen.clean_cases.contains(case) && !seen.unreached_cases.contains(case));
     for name in &before.questions {
         if before.has_cases_of(name) && !entry.has_cases_of(name) {
             entry.questions.remove(name);
@@ -180,7 +207,7 @@ fn update_outdated(entries: &mut Vec<Entry>, seen: &Seen) -> usize {
 /// old entry.
 fn can_be_updated(entry: &Entry, seen: &Seen) -> bool {
     let Occurrences { questions, scenarios, .. } = seen.occurrences(&entry.signature);
-    let is_of_seeds = !entry.rates.is_empty() || entry.questions.is_empty() && entry.scenarios.is_empty();
+    let is_of_seeds = !entry.rates.is_empty() || !entry.has_tests();
     seen.shows_outdated(entry)
         && (!is_of_seeds || 0 < seen.runs)
         && entry.questions.is_subset(&questions)

@@ -10,6 +10,7 @@ use super::{
     file::{Entry, KnownFile},
     is_enabled, needs,
     seen::{Absorbed, Occurrences, Seen},
+    tested::Difference,
 };
 use crate::report::{self, Line, Tone};
 
@@ -26,7 +27,8 @@ const SHOWN_ABSORBED: usize = 8;
 pub(crate) enum Objection {
     /// The result is a failure.
     TooFrequent(String),
-    /// Known failures have left nothing tested, or the file is too old to tell them from new ones.
+    /// Known failures have left nothing tested, the exam tests less than when it was accepted, or the file is
+    /// too old to tell known failures from new ones.
     Inconclusive(String),
 }
 
@@ -49,6 +51,11 @@ impl Objection {
                 increases.join("; ")
             )));
         }
+        if seen.is_comparison_interrupted {
+            let path = file.path.display();
+            let reason = format!("the exam ended before it was compared with {path}. Run it again");
+            return Some(Self::Inconclusive(reason));
+        }
         if accepts {
             return None;
         }
@@ -56,7 +63,7 @@ impl Objection {
             missing_rates(file, seen, &format!("and {REQUIRE_RATES} is set"))
                 .filter(|_| is_enabled(REQUIRE_RATES))
         };
-        let reason = required_rates().or_else(|| possible_increase(file, seen));
+        let reason = losses(file, seen).or_else(required_rates).or_else(|| possible_increase(file, seen));
         reason.or_else(|| unlisted_questions(file, seen)).map(Self::Inconclusive)
     }
 
@@ -65,6 +72,28 @@ impl Objection {
         let (Self::TooFrequent(text) | Self::Inconclusive(text)) = self;
         text
     }
+}
+
+fn losses(file: &KnownFile, seen: &Seen) -> Option<String> {
+    let losses = seen.difference.as_ref()?.losses()?;
+    Some(format!(
+        "the exam tests less than when {} was accepted. It has lost {losses}. Find the change that caused this. \
+         If the loss is intended, {ACCEPT} records it",
+        file.path.display()
+    ))
+}
+
+/// Points out that a loss may go unnoticed, because the list of what was tested is missing or out of date.
+fn unguarded_losses(file: &KnownFile, seen: &Seen) -> Option<String> {
+    let problem = match file.tested.get(&seen.examiner) {
+        None => "does not list what this exam tests",
+        Some(list) if *list != list.comparable(&file.questions) => {
+            "lists what another version of the exam has tested"
+        }
+        Some(_) => return None,
+    };
+    let path = file.path.display();
+    Some(format!("{path} {problem}, so a lost feature or question may go unnoticed: {ACCEPT} updates it"))
 }
 
 fn has_own_rate(entry: &Entry, seen: &Seen) -> bool {
@@ -162,6 +191,10 @@ impl Conclusion {
         remarks.extend(near_misses(file, seen));
         if let Some(change) = change {
             remarks.push(format!("{path}: {change}"));
+            remarks.extend(change.removed);
+            let losses = seen.difference.as_ref().and_then(Difference::losses);
+            remarks.extend(losses.map(|losses| format!("accepted the loss of {losses}")));
+            remarks.extend(seen.unaccepted.iter().map(|new| format!("new, and not accepted: {new}")));
         } else if entries.iter().any(|entry| entry.is_fixed) {
             remarks.push(format!("{path} has entries that are no longer needed: {ACCEPT} removes them"));
         }
@@ -170,6 +203,7 @@ impl Conclusion {
                 "{path} was accepted for other questions than those of this version: accept again to update it"
             ));
         }
+        remarks.extend(unguarded_losses(file, seen).filter(|_| !accepts && seen.has_whole_exam));
         warnings.extend(unguarded_rates(file, seen).filter(|_| !accepts));
         Self { entries, remarks, warnings, objection: Objection::of(file, seen, accepts) }
     }
@@ -237,8 +271,7 @@ fn is_broad(entry: &Entry, seen: &Seen) -> bool {
 /// Warns of an entry that is outdated or covers more than was seen, and says how to narrow it.
 fn breadth(entry: &Entry, file: &KnownFile, seen: &Seen) -> Option<String> {
     if seen.shows_outdated(entry) {
-        let has_tests = !entry.questions.is_empty() || !entry.scenarios.is_empty();
-        let condition = if has_tests { " when its questions and scenarios run" } else { "" };
+        let condition = if entry.has_tests() { " when its questions and scenarios run" } else { "" };
         return Some(format!(
             "the entry {} is from an earlier version, and may also match other bugs. {ACCEPT} updates it{condition}",
             entry.signature

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! KnownFailures(
-//!     version: 5,
+//!     version: 6,
 //!     exam: "5be1a9c07d3f4e21",
 //!     failures: [
 //!         (
@@ -12,6 +12,13 @@
 //!             cases: [("read-confirmed-by-old-reply", "the first case")],
 //!         ),
 //!     ],
+//!     tested: {
+//!         "wavetank exam": (
+//!             grading: 1,
+//!             features: ["snapshots"],
+//!             questions: {"no-election": "3fa2c1d0"},
+//!         ),
+//!     },
 //! )
 //! ```
 //!
@@ -19,7 +26,7 @@
 //! entry, above it or at the end of its last line stays with that entry. The file names no program.
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     fmt::Write as _,
     io::ErrorKind,
     path::{Path, PathBuf},
@@ -34,15 +41,15 @@ use wavetank_sim::{
     signature::StableSignature,
 };
 
-use super::{Questions, Source, rate::Rate};
+use super::{Questions, Source, rate::Rate, tested::TestedList};
 use crate::files::{
     io,
     mistake::{self, Mistake, Place},
 };
 
 /// Version 1 has no rates, needs or narrowing fields, version 2 no contexts, the signatures of version 3
-/// name no version, and version 4 has no cases. All are read in the same way.
-const VERSION: u64 = 5;
+/// name no version, version 4 has no cases, and version 5 does not list what was tested. All are read in the same way.
+const VERSION: u64 = 6;
 
 /// The names of a question and of one of its cases.
 pub(super) type Case = (String, String);
@@ -64,6 +71,8 @@ pub(super) struct KnownFile {
     /// The fingerprint of the questions for which the entries were accepted.
     pub(super) exam: Option<String>,
     pub(super) entries: Vec<Entry>,
+    /// What each command or test has tested when its whole exam was accepted.
+    pub(super) tested: BTreeMap<String, TestedList>,
     /// The comments before the first entry, and after the last one.
     header: Vec<String>,
     pub(super) trailer: Vec<String>,
@@ -114,6 +123,8 @@ struct Fields<'s> {
     exam: Option<String>,
     #[serde(borrow)]
     failures: Vec<&'s RawValue>,
+    #[serde(default)]
+    tested: BTreeMap<String, TestedList>,
 }
 
 impl KnownFile {
@@ -123,6 +134,7 @@ impl KnownFile {
             path: path.to_owned(),
             exam: None,
             entries: Vec::new(),
+            tested: BTreeMap::new(),
             header,
             trailer: Vec::new(),
             questions,
@@ -164,9 +176,10 @@ impl KnownFile {
             let label = format!("this wavetank reads versions 1 to {VERSION}, not {version}: {advice}");
             return Err(Mistake::new(name, source, Place::find(source, whole, "version"), TITLE, label));
         }
-        let Fields { exam, failures, .. } =
+        let Fields { exam, failures, tested, .. } =
             language().from_str(source).map_err(|error| syntax(whole, error))?;
         self.exam = exam;
+        self.tested = tested;
 
         let mut comments = mistake::comments(source).peekable();
         let mut comments_before = |end: usize| {
@@ -211,8 +224,7 @@ impl KnownFile {
             return Some(("rates", "a rate needs at least one run, and no more hits than runs".to_owned()));
         }
         // Another version of wavetank may have had other questions.
-        let is_unknown =
-            |name: &&String| !self.has_other_questions() && !self.questions.names.contains(&name.as_str());
+        let is_unknown = |name: &&String| !self.has_other_questions() && !self.questions.has(name);
         let question = entry.questions.iter().find(is_unknown)?;
         Some((question, "the exam has no such question: correct it, or remove it".to_owned()))
     }
@@ -263,9 +275,14 @@ impl KnownFile {
         let read = Self::new(&self.path, Arc::clone(&self.questions)).filled_from("", &text);
         let read = read.map_err(|_| refusal("would be invalid"))?;
         let trailer = |file: &Self| Vec::from_iter(file.trailer.iter().map(|it| it.trim_end().to_owned()));
-        let is_same = (&read.exam, &read.header, &read.entries) == (&self.exam, &self.header, &self.entries)
-            && trailer(&read) == trailer(self);
+        let is_same =
+            read.has_fields_of(self) && read.header == self.header && trailer(&read) == trailer(self);
         if is_same { Ok(text) } else { Err(refusal("would change an entry or a comment")) }
+    }
+
+    /// Returns `true` if two files are the same, apart from the comments outside their entries.
+    pub(super) fn has_fields_of(&self, other: &Self) -> bool {
+        (&self.exam, &self.entries, &self.tested) == (&other.exam, &other.entries, &other.tested)
     }
 
     /// Returns the text of the file.
@@ -275,7 +292,17 @@ impl KnownFile {
             _ = writeln!(text, "    exam: {exam:?},");
         }
         let entries = self.entries.iter().map(Entry::to_text).collect::<String>();
-        text + &format!("    failures: [\n{entries}    ],\n)\n") + &indented("", &self.trailer)
+        _ = writeln!(text, "    failures: [\n{entries}    ],");
+        // These lists are long, so they follow the part that people edit.
+        if !self.tested.is_empty() {
+            text += "    tested: {\n";
+            for (examiner, list) in &self.tested {
+                let fields = indented(&" ".repeat(12), &list.lines());
+                _ = writeln!(text, "        {examiner:?}: (\n{fields}        ),");
+            }
+            text += "    },\n";
+        }
+        text + ")\n" + &indented("", &self.trailer)
     }
 }
 
@@ -284,7 +311,8 @@ impl KnownFile {
 /// # Errors
 /// Returns the error message if the text is invalid.
 pub fn rewrite_known_failures(source: &str) -> Result<String, String> {
-    let questions = Questions { names: vec!["no-write"], fingerprint: "0".to_owned() };
+    let fingerprints = BTreeMap::from([("no-write", "0".to_owned())]);
+    let questions = Questions { fingerprints, fingerprint: "0".to_owned() };
     let file = KnownFile::new(Path::new("known.ron"), questions.into()).filled_from("known.ron", source);
     file.map(|file| file.to_text()).map_err(|error| error.to_string())
 }
@@ -307,6 +335,17 @@ impl Entry {
     /// Returns `true` if no narrower entry is needed for a violation with this signature.
     pub(super) fn fits(&self, signature: &StableSignature) -> bool {
         self.signature.covers(signature) && !self.signature.omits_fields_of(signature)
+    }
+
+    /// Returns `true` if an update may list this failed question here without accepting a new failure.
+    pub(super) fn may_list(&self, question: &str, violation: &Violation) -> bool {
+        // Unrelated questions have the same expectations.
+        let is_specific = violation.check != names::EXPECTATION;
+        self.signature.matches(violation) && (is_specific || self.questions.contains(question))
+    }
+
+    pub(super) fn has_tests(&self) -> bool {
+        !self.questions.is_empty() || !self.scenarios.is_empty()
     }
 
     pub(super) fn has_cases_of(&self, question: &str) -> bool {
@@ -386,7 +425,7 @@ mod tests {
 
     #[test]
     fn a_text_that_reads_back_differently_is_refused() {
-        let questions = Arc::new(Questions { names: Vec::new(), fingerprint: String::new() });
+        let questions = Arc::new(Questions { fingerprints: BTreeMap::new(), fingerprint: String::new() });
         let with_trailer = |comment: String| KnownFile {
             trailer: vec![comment],
             ..KnownFile::new(Path::new("known.ron"), Arc::clone(&questions))

@@ -8,6 +8,7 @@ use wavetank_sim::{random::explore::Outcome, signature::StableSignature};
 use super::{
     file::{Case, Entry},
     rate::Rate,
+    tested::Difference,
 };
 
 /// The minimum number of runs for concluding that nothing was tested. Fewer runs may all end early
@@ -26,8 +27,18 @@ pub(super) struct Seen {
     pub(super) clean_questions: BTreeSet<String>,
     pub(super) clean_cases: BTreeSet<Case>,
     pub(super) clean_scenarios: BTreeSet<String>,
+    /// The questions that were asked, and not reached or not supported.
+    pub(super) unreached_questions: BTreeSet<String>,
+    pub(super) unreached_cases: BTreeSet<Case>,
     /// Whether all questions of the exam have run.
     pub(super) has_whole_exam: bool,
+    /// The command or test that asks the questions. Each has its own list of what was tested.
+    pub(super) examiner: String,
+    /// How the exam differs from that list, if they were compared.
+    pub(super) difference: Option<Difference>,
+    pub(super) is_comparison_interrupted: bool,
+    /// The new failures that an update has left out.
+    pub(super) unaccepted: BTreeSet<StableSignature>,
     pub(super) runs: u64,
     pub(super) inconclusive: u64,
     /// The number of runs that went on after a known failure.
@@ -138,11 +149,15 @@ impl Seen {
         LEAST_RUNS <= self.runs && 0 < judged && UNSERVED_PERCENT * judged <= 100 * self.unserved
     }
 
+    /// Returns `true` if an entry's failure has occurred here, or in the runs of a recorded rate.
+    pub(super) fn has_hits(&self, entry: &Entry) -> bool {
+        entry.rates.iter().any(|rate| 0 < rate.hits) || !self.covered_by(&entry.signature).is_empty()
+    }
+
     /// Returns `true` if all questions and scenarios of an entry have run, and its failure has not
     /// occurred. Passing seeds prove nothing, since a failure may be rare.
     pub(super) fn shows_fix(&self, entry: &Entry) -> bool {
-        let has_tests = !entry.questions.is_empty() || !entry.scenarios.is_empty();
-        has_tests
+        entry.has_tests()
             && entry.questions.is_subset(&self.clean_questions)
             && entry.scenarios.is_subset(&self.clean_scenarios)
             && self.covered_by(&entry.signature).is_empty()

@@ -16,6 +16,7 @@ mod leases;
 mod log_stores;
 #[cfg(feature = "slog")]
 mod logs;
+mod losses;
 mod mistakes;
 #[cfg(feature = "proptest")]
 mod property_gate;

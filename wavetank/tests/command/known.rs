@@ -135,10 +135,10 @@ fn a_broken_outdated_or_empty_file_is_refused_and_kept() {
     for (text, complaint) in [
         ("KnownFailures(version: 1, failures: [".to_owned(), "is never closed"),
         (
-            "KnownFailures(version: 6, entries: [])".to_owned(),
-            "reads versions 1 to 5, not 6: update wavetank",
+            "KnownFailures(version: 7, entries: [])".to_owned(),
+            "reads versions 1 to 6, not 7: update wavetank",
         ),
-        ("KnownFailures(version: 0, failures: [])".to_owned(), "reads versions 1 to 5, not 0"),
+        ("KnownFailures(version: 0, failures: [])".to_owned(), "reads versions 1 to 6, not 0"),
         ("# My notes".to_owned(), "invalid file of known failures"),
         (with_entries(r#"(signature: (check: "Panic"), reasn: "x")"#), "reasn"),
         (with_entries(r#"(signature: (check: "Votes", rule: "gone"))"#), "there is no such rule"),
@@ -179,14 +179,37 @@ fn an_exit_without_a_stack_is_known_by_the_programs_own_words() {
 
 #[test]
 #[ignore = "needs python3"]
-fn a_question_that_was_not_reached_proves_no_fix() {
+fn accepting_removes_a_question_that_is_not_reached_and_keeps_an_entry_that_seeds_need() {
     let sandbox = Sandbox::with_python("known-unreached");
-    let entry = r#"(signature: (check: "Votes"), questions: ["pre-vote-never-repeated"])"#;
-    let file = format!("KnownFailures(version: 1, failures: [{entry}])");
-    sandbox.write("known.ron", &file);
+    let entry = |check: &str, hits: u64| {
+        let rates = format!(r#"rates: [(hits: {hits}, runs: 9, search: "1")]"#);
+        let questions = r#"questions: ["pre-vote-never-repeated"]"#;
+        format!(r#"(signature: (check: "{check}"), reason: "bug in {check}", {rates}, {questions}),"#)
+    };
+    let entries = entry("Votes", 0) + &entry("Promises", 1);
+    sandbox.write("known.ron", &format!("KnownFailures(version: 5, failures: [{entries}])"));
     let exam = ["exam", &sandbox.raft("raft.py", &[]), "--only", "pre-vote-never-repeated", "--accept"];
-    with_known(&sandbox, &[&exam]).says("0 added, 0 removed");
-    assert!(sandbox.read("known.ron").contains("pre-vote-never-repeated"));
+    let said = with_known(&sandbox, &[&exam]).says("0 added, 1 removed").unwrapped();
+    assert!(said.contains("are no longer reached. Its reason was: bug in Votes"), "{said}");
+    let file = sandbox.read("known.ron");
+    assert!(!file.contains("pre-vote-never-repeated") && !file.contains(r#"check: "Votes""#), "{file}");
+    assert!(file.contains(r#"check: "Promises""#), "{file}");
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn accepting_only_known_failures_lists_their_questions_and_leaves_out_new_signatures() {
+    let sandbox = Sandbox::with_python("known-only-known");
+    let entry = r#"(signature: (check: "Monotonic", rule: "vote-kept"))"#;
+    sandbox.write("known.ron", &format!("KnownFailures(version: 5, failures: [{entry}])"));
+    let exam = |edits: &[(&str, &str)], more: &[&str]| {
+        with_known(&sandbox, &[&["exam", &sandbox.raft("raft.py", edits)], &QUESTIONS, more])
+    };
+    exam(&[VOTES_TWICE], &[]).exited(1);
+    exam(&[VOTES_TWICE, IGNORES_LOG], &["--accept=known"]).exited(1).says("new, and not accepted: ");
+    assert_eq!(sandbox.read("known.ron").matches("signature:").count(), 1);
+    exam(&[VOTES_TWICE], &[]).exited(0);
+    exam(&[VOTES_TWICE, IGNORES_LOG], &[]).exited(1);
 }
 
 #[test]

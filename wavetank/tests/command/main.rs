@@ -16,6 +16,7 @@ mod contracts;
 mod diff;
 mod known;
 mod limits;
+mod losses;
 #[cfg(feature = "raft-rs")]
 mod other_rafts;
 mod pages;

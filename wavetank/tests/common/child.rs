@@ -7,7 +7,8 @@ pub(crate) fn run_test(name: &str, variables: &[(&str, &str)]) -> (bool, String)
     let mut command = Command::new(env::current_exe().expect("this is running"));
     // With one thread, as on one core, the test's name would precede its first line.
     command.env("RUST_TEST_THREADS", "2");
-    let command = command.args(["--exact", name, "--nocapture"]).envs(variables.iter().copied());
+    let command =
+        command.args(["--exact", name, "--include-ignored", "--nocapture"]).envs(variables.iter().copied());
     let output = command.output().expect("it can be run");
     (
         output.status.success(),

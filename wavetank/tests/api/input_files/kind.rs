@@ -199,6 +199,7 @@ KnownFailures(
         ),
         (signature: (check: "Panic", at: "raft.go", message: "größer"), reason: r#"raw"#, scenarios: ["a"]),
     ],
+    tested: {"a \"test\"": (grading: 1, features: ["snapshots"], questions: {"no-write": "0"})},
 )
 // A trailer.
 "##;
