@@ -88,12 +88,28 @@ fn a_leader_that_has_removed_itself_need_not_commit_later_entries() {
     assert_eq!(outcome.verdict.unwrap(), Verdict::Pass);
 }
 
-/// In these runs two snapshots become durable at once, so that no log tells the members between them.
+/// Two snapshots become durable at once, so no log has the members of the first one when it is applied.
 #[test]
 fn an_unknown_configuration_is_no_violation() {
-    for seed in [77_049, 1_797_953_657_182] {
-        harness("raft-core").replay(seed);
-    }
+    let text = r#"Scenario(story: "A test.", cluster: (spares: 2, check_quorum: false, pre_vote: false), script: [
+        elect(n1), settle,
+        // n3 misses two membership changes. A snapshot after each of them is delayed.
+        partition([[n3]]), change(learn: [n4]), settle, snapshot(n1), settle,
+        keep_holding(kind: InstallSnapshot, to: n3), heal, run_for("40ms"),
+        change(learn: [n5]), settle, snapshot(n1), run_for("1s"),
+        // It writes and syncs the file of each snapshot, while the two writes to its log wait.
+        stall(n3, 2), release(kind: InstallSnapshot, to: n3, nth: 1),
+        release(kind: InstallSnapshot, to: n3, nth_last: 1), complete(n3, 2), complete(n3, 2),
+        // It syncs for the first of those writes when the second has completed too.
+        pause(n3), complete(n3, 1), complete(n3, 1), resume(n3), complete(n3, 1),
+        // So it has applied the first snapshot, and the second one is durable.
+        expect(applied(n3, 2)),
+        lose_power(n3, lost), restart(n3), expect(applied(n3, 3)),
+    ])"#;
+    let scenario = scenario::parse("test.ron", text).unwrap();
+    let core = wavetank_built_in::built_in();
+    let outcome = internal::play(&scenario, Subject::new(&core[..1]));
+    assert_eq!(outcome.verdict.unwrap(), Verdict::Pass);
 }
 
 /// The functions that change the core's state. The adapter calls them, or they are named here.
