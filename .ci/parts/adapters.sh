@@ -59,32 +59,15 @@ part_workspace() {
     fi
 }
 
-# Runs the exam on the Raft $1, of which only the failures in the file $2 are expected.
-gate() {
-    step "$1" with_known "$2" "$CARGO_TARGET_DIR/debug/wavetank" exam "$1" ${SMALL:+--until 0}
-}
-
 # The third-party Rafts that the command can run, with all their features.
 part_gates() {
-    need python3 gcc libraft-dev:/usr/include/raft.h libjansson-dev:/usr/include/jansson.h
-    need_go
-    need_from_pip PySyncObj==0.3.17
-    local raft built=$CARGO_TARGET_DIR/debug known=quality/rafts/known
-    # Because a test is named, this is the build of the part `workspace`.
-    step "the command" cargo_wide build --bin wavetank --test messages
-    step "compiling Rafts in Rust" cargo build --locked --manifest-path quality/rafts/Cargo.toml
-    step "compiling Canonical's raft" gcc -std=gnu11 -O2 quality/rafts/c-raft.c -lraft -ljansson -o "$built/c-raft"
-    step "compiling etcd's raft" "$GO" -C examples/etcd-raft build -o "$built/etcd-raft"
-    step "compiling HashiCorp's Raft" examples/hashicorp-raft/build
-    gate raft-rs adapters/raft-rs/known.ron
-    for raft in raftlog simple-raft raft-consensus c-raft; do
-        gate "$built/$raft" "$known/$raft.ron"
+    local raft
+    for raft in $(known_of_kind raft); do
+        prepare "$raft"
+        step "the questions on $raft" ask_questions "$raft"
+        [[ $raft != hashicorp-raft ]] || shows_known_bugs "$raft" quality/found/hashicorp-raft/*.ron
+        [[ -n ${SMALL:-} ]] || report_random_search "$raft"
     done
-    gate "python3 quality/rafts/pysyncobj_raft.py" "$known/pysyncobj.ron"
-    gate "$built/etcd-raft" examples/etcd-raft/known.ron
-    gate ./examples/hashicorp-raft/hashicorp-raft examples/hashicorp-raft/known.ron
-    shows_known_bugs examples/hashicorp-raft/known.ron ./examples/hashicorp-raft/hashicorp-raft \
-        quality/found/hashicorp-raft/*.ron
 }
 
 part_openraft() {

@@ -2,6 +2,7 @@
 # Chooses the parts for `.ci/run --changed`.
 
 # Prints the parts that a change of this path needs, in addition to those that always run. The first match counts.
+# A path without a rule gets all per-commit parts.
 parts_for_path() {
     case $1 in
         docs/any-language.md | examples/python-raft/*.py) echo python-guide more-tests ;;
@@ -11,9 +12,8 @@ parts_for_path() {
         .ci/test_hooks) echo hooks:small ;;
         quality/found/hashicorp-raft/*.ron) echo gates:small ;;
         quality/found/etcd-server/*.ron | quality/found/nats/*.ron | quality/found/raftexample/*.ron) echo services:small ;;
-        # Their code is compiled.
-        README.md | docs/*.md) echo more-tests ;;
-        *.md) ;;
+        # Their links are checked, and the code of some is compiled.
+        *.md) echo more-tests ;;
         adapters/go/internal/hooks/* | adapters/go/facts/* | adapters/go/cmd/*/facts.go) echo go hooks:small ;;
         quality/services/on-etcd/*) echo go hooks:small ;;
         # The example for etcd's library imports these.
@@ -38,8 +38,12 @@ parts_for_path() {
         raft-core/* | adapters/raft-core/*) echo more-tests ;;
         sim/* | fs/* | quality/planted/* | wavetank/built-in/* | wavetank/examples/*) echo more-tests ;;
         linearizability/*) echo more-tests known-histories ;;
-        Cargo.* | .cargo/* | wavetank/Cargo.toml | wavetank/build.rs) parts_for commit ;;
+        *) parts_for commit ;;
     esac
+}
+
+# Prints the lints that a change of this path needs, in addition to those of Rust.
+lints_for_path() {
     case $1 in
         *.md | *.rs | *.ron | *.go | *.txt | *.snap) ;;
         *) echo script-lints ;;
@@ -53,6 +57,8 @@ parts_for_changes() {
     # Their failures are the most likely, and the quickest to see.
     printf '%s\n' lints tests
     while read -r path; do
+        [[ -n $path ]] || continue
         parts_for_path "$path"
+        lints_for_path "$path"
     done <<< "$paths" | xargs -r -n 1 | grep -vx -e lints -e tests | sort -u || true
 }

@@ -9,21 +9,3 @@ expect() {
         exit 1
     fi
 }
-
-# Runs a search, which fails on any failure that is not in the file $1. As in a test in Rust, WAVETANK_ACCEPT=1
-# updates that file and records its rates.
-with_known() {
-    local options=(--known "$1")
-    [[ ${WAVETANK_ACCEPT:-0} == 0 ]] || options+=(--accept)
-    "${@:2}" "${options[@]}"
-}
-
-# Each of the scenarios after $2 must fail on the implementation $2, in the way that the file $1 lists for it.
-# Unlike a rate, this shows that a known bug is still reached and noticed after seeds have changed.
-shows_known_bugs() {
-    local scenario play=("$CARGO_TARGET_DIR/debug/wavetank" run --implementation "$2")
-    for scenario in "${@:3}"; do
-        step "$scenario fails" expect 1 '"failed":1' "${play[@]}" "$scenario" --json
-        step "its failure is known" with_known "$1" "${play[@]}" "$scenario"
-    done
-}

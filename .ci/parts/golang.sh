@@ -2,9 +2,6 @@
 # The job `golang`: the Go module, and the Rafts and services that use it. Server binaries are here
 # too, since they run on the same simulated Linux.
 
-# shellcheck source=.ci/parts/expect.sh
-source .ci/parts/expect.sh
-
 # Runs the tests in wavetank/tests/servers that have one of these words in their names.
 test_servers() {
     tests_named "$*" cargo_shared test --test servers --
@@ -18,10 +15,6 @@ test_hashes() {
     else
         not_tested "the hashes of services. None is recorded for $version"
     fi
-}
-
-build_hashicorp_binary() {
-    "$GO" -C examples/hashicorp-service build -trimpath -o target/server .
 }
 
 vet_services() {
@@ -43,27 +36,25 @@ part_go() {
     test_hashes of_small_programs
 }
 
-# Tests the service $2 of the example $1.
+# Tests the example $1, after `prepare`.
 test_example() {
-    local wavetank=$CARGO_TARGET_DIR/debug/wavetank known=examples/$1/known.ron
-    step "$1" with_known "$known" "$wavetank" explore "$2" --seeds "$(amount 200 10)"
-    step "the same runs twice" examples/hashicorp-raft/compare_hashes "$wavetank" "$2" "$(amount 50 4)"
+    report_random_search "$1"
+    step "the same runs twice" examples/hashicorp-raft/compare_hashes "$CARGO_TARGET_DIR/debug/wavetank" \
+        "$implementation" "$(amount 50 4)"
 }
 
 part_services() {
     need python3 patch "$etcd_in_go"
     need_go
     step "the command" build_command
-    local example service wavetank=$CARGO_TARGET_DIR/debug/wavetank
+    local example
     vet_services ./gossip ./badger
     step "memberlist and Badger" test_servers nightly::memberlist nightly::badger
     for example in hashicorp-service raftexample etcd-server nats; do
-        service=./examples/$example/$example
-        step "compiling $example" "examples/$example/build"
+        prepare "$example"
         # The bugs of hashicorp-service are those of its library, which the exam shows in the part `gates`.
-        [[ $example == hashicorp-service ]] ||
-            shows_known_bugs "examples/$example/known.ron" "$service" "quality/found/$example"/*.ron
-        test_example "$example" "$service"
+        [[ $example == hashicorp-service ]] || shows_known_bugs "$example" "quality/found/$example"/*.ron
+        test_example "$example"
     done
     for example in etcd-server nats; do
         step "vet of $example" env --chdir "examples/$example" ../../adapters/go/wavetank-go vet .
@@ -71,13 +62,11 @@ part_services() {
     need curl iproute2:ip
     step "the real etcd on a dump" test_servers nightly::the_real_etcd
     step "NATS with coverage counters" test_servers nightly::counters
-    service=$CARGO_TARGET_DIR/planted-service
-    step "compiling etcd 3.4.23" quality/mutants/services/build etcd-server "$service"
-    step "etcd 3.4.23 without a planted bug" with_known quality/mutants/services/etcd-server/known.ron \
-        "$wavetank" explore "$service" --seeds "$(amount 200 10)"
+    prepare etcd-3.4
+    report_random_search etcd-3.4
     local patch
     for patch in quality/mutants/services/*/*.patch; do
-        step "compiling $patch" quality/mutants/services/build "$patch" "$service"
+        step "compiling $patch" quality/mutants/services/build "$patch" "$CARGO_TARGET_DIR/planted-service"
         [[ -z ${SMALL:-} ]] || break
     done
 }
@@ -100,27 +89,20 @@ part_binaries() {
 }
 
 part_binary_examples() {
-    need python3:/usr/bin/python3 gcc libc6-dev:/usr/lib/x86_64-linux-gnu/libc.a npm patch
-    need ca-certificates:/etc/ssl/certs/ISRG_Root_X1.pem
+    need python3:/usr/bin/python3 gcc libc6-dev:/usr/lib/x86_64-linux-gnu/libc.a patch
     need_go
     step "the command" build_command
-    local example service wavetank=$CARGO_TARGET_DIR/debug/wavetank
+    local example wavetank=$CARGO_TARGET_DIR/debug/wavetank
     step "random runs of the store" test_servers nightly::random_runs
-    # A new container has no package lists, which the download needs.
-    apt-cache show openvswitch-common &> /dev/null || step "updating the package lists" apt-get update -qq
-    for example in ovsdb restate dqlite; do
-        step "installing $example" "examples/$example/install"
-        shows_known_bugs "examples/$example/known.ron" "examples/$example/service.ron" "examples/$example"/crash_*.ron
+    for example in $(known_of_kind binary); do
+        prepare "$example"
+        [[ $example == hashicorp-binary ]] || shows_known_bugs "$example" "examples/$example"/crash_*.ron
+        test_example "$example"
     done
     step "random runs find the bug in the README" expect 1 'does not belong to cluster' \
         "$wavetank" explore examples/ovsdb/service.ron --seeds 100 --shrink 0 --json
     need tshark iproute2:ip
     step "the real ovsdb-server on its dump" test_servers nightly::the_real_ovsdb
-    step "compiling hashicorp-service" build_hashicorp_binary
-    for example in ovsdb restate dqlite hashicorp-service; do
-        service=./examples/$example/service.ron
-        test_example "$example" "$service"
-    done
     step "compiling a planted bug" quality/mutants/services/build --plain \
         quality/mutants/services/hashicorp-service/apply-reads-the-clock.patch "$CARGO_TARGET_DIR/planted-binary"
     step "the planted bug is found" expect 1 'violates StateMachineSafety' \

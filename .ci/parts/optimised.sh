@@ -15,6 +15,7 @@ new_seeds() {
 
 part_seeds() {
     step "new seeds" cargo run -p wavetank --release --locked -- explore --seeds "$(amount 30000 50)" "$(new_seeds)"
+    step "optimised runs of all built-in Rafts are the same" .ci/test_optimised_hashes
 }
 
 part_scopes() {
@@ -22,21 +23,6 @@ part_scopes() {
     for scope in $(amount "$scopes" joint_configuration); do
         step "$scope" cargo run -p wavetank --release --locked -- model-check "scenarios/scopes/$scope.ron"
     done
-}
-
-part_other_seeds() {
-    step "optimised runs are the same" .ci/test_optimised_hashes
-    local explore=(cargo run -p wavetank --release --locked --features raft-rs -- explore)
-    explore+=(--seeds "$(amount 2000 20)")
-    # Not new seeds: some of its known bugs are too rare to have an entry in the file.
-    step "TiKV's raft" with_known adapters/raft-rs/known.ron "${explore[@]}" raft-rs
-}
-
-part_histories() {
-    local profile
-    profile=$(amount release test)
-    step "generated histories" env FUZZ_HISTORIES="$(amount 100000 150)" EXHAUSTIVE_OPERATIONS="$(amount 4 2)" \
-        cargo test --locked --profile "$profile" --package linearizability --lib
 }
 
 part_fuzz() {

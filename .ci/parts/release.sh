@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# The parts that only .ci/prepare_release runs: packaging, and the frozen components.
+# The parts that only .ci/prepare_release runs: packaging, and long tests of components that seldom change.
 
 part_packages() {
     need git python3
@@ -73,6 +73,11 @@ part_export() {
     # etcd's raft elects no leader here: https://github.com/etcd-io/etcd/issues/12359
     shown=$(exits_with 101 etcd_agrees wrong.txt)
     grep "raft-state: expected" <<< "$shown"
+}
+
+part_histories() {
+    step "generated histories" env FUZZ_HISTORIES="$(amount 100000 150)" EXHAUSTIVE_OPERATIONS="$(amount 4 2)" \
+        cargo test --locked --profile "$(amount release test)" --package linearizability --lib
 }
 
 # The power-loss test of a store, on ext4, with at most this many power losses.

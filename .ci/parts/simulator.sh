@@ -112,10 +112,6 @@ part_designs() {
     step "other designs" tests_named designs::nightly cargo_shared test --test programs -- --ignored --nocapture
 }
 
-part_determinism() {
-    DETERMINISM_SEEDS=$(amount 50 3) step "more seeds" tests_named determinism:: cargo_shared test --test seeds --
-}
-
 part_linux() {
     local linux_tests=(cargo_shared test --test linux --)
     # Syncs cost nothing on tmpfs.

@@ -22,8 +22,16 @@ step() {
 }
 
 # Says here, and again at the end, what was left out and why.
+# shellcheck disable=SC2154 # .ci/run sets the file.
 not_tested() {
     echo "           not tested: $1" | tee -a "$not_tested_file"
+}
+
+# Says here, and again at the end, what deserves a look but fails nothing.
+# shellcheck disable=SC2154 # .ci/run sets the file.
+report() {
+    echo "           found: $1" | tee -a "$report_file"
+    [[ -z ${GITHUB_ACTIONS:-} ]] || echo "::warning::$1"
 }
 
 # The first argument, or with SMALL=1 the second one.

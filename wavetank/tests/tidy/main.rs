@@ -13,6 +13,8 @@ mod reference;
 mod revisions;
 mod profile;
 mod ignored;
+mod known_failures;
+mod changed;
 
 use tree::File;
 
@@ -107,6 +109,21 @@ fn documents_point_to_headings_that_exist() {
 #[test]
 fn revisions_follow_the_golden_hashes() {
     assert_tidy(revisions::outdated);
+}
+
+#[test]
+fn known_failures_were_accepted_for_the_current_exam() {
+    assert_tidy(known_failures::outdated);
+}
+
+#[test]
+fn the_update_covers_every_file_of_known_failures() {
+    assert_tidy(known_failures::not_updated);
+}
+
+#[test]
+fn a_change_of_any_file_selects_a_part_of_ci() {
+    assert_tidy(changed::untested);
 }
 
 #[test]

@@ -1,0 +1,47 @@
+//! The project's own files of known failures follow the exam. Only nightly parts read most of them.
+
+use wavetank::internal::exam_fingerprint;
+
+use crate::tree::File;
+
+/// The table of the files that `.ci/update_seeds` updates.
+const TABLE: &str = ".ci/parts/known.sh";
+
+/// The files in this folder are inputs of tests, and stay as they are.
+const TEST_INPUTS: &str = "wavetank/tests/";
+
+fn gates(files: &[File]) -> impl Iterator<Item = &File> {
+    let is_gate = |file: &&File| file.text.lines().any(|line| line == "KnownFailures(");
+    files
+        .iter()
+        .filter(|file| file.has_extension("ron") && !file.path.starts_with(TEST_INPUTS))
+        .filter(is_gate)
+}
+
+pub(crate) fn outdated(files: &[File]) -> Vec<String> {
+    let current = format!("exam: {:?},", exam_fingerprint());
+    let is_outdated = |line: &str| line.starts_with("exam:") && line != current;
+    let outdated = gates(files).filter(|file| file.text.lines().map(str::trim).any(is_outdated));
+    let complaint =
+        |file: &File| format!("{0} was accepted for other questions: run .ci/update_seeds {0}", file.path);
+    outdated.map(complaint).collect()
+}
+
+pub(crate) fn not_updated(files: &[File]) -> Vec<String> {
+    let table = files.iter().find(|file| file.path == TABLE).expect("it is tracked");
+    let missing = gates(files).filter(|file| !table.text.split_whitespace().any(|word| word == file.path));
+    missing.map(|file| format!("{} is never updated: add it to the table in {TABLE}", file.path)).collect()
+}
+
+#[test]
+fn an_outdated_or_forgotten_file_is_found() {
+    let accepted = |path, exam: &str| File::new(path, &format!("KnownFailures(\n    exam: {exam:?},\n)\n"));
+    let files = [
+        File::new(TABLE, "exam a/known.ron"),
+        accepted("a/known.ron", "older"),
+        accepted("b/known.ron", &exam_fingerprint()),
+    ];
+    let paths = |complaints: Vec<String>| Vec::from_iter(complaints.iter().map(|it| it[..11].to_owned()));
+    assert_eq!(paths(outdated(&files)), ["a/known.ron"]);
+    assert_eq!(paths(not_updated(&files)), ["b/known.ron"]);
+}
