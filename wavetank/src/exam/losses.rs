@@ -136,10 +136,11 @@ impl Comparison<'_> {
 
     fn of_feature(&self, feature: Feature, name: &str) -> Option<Shift> {
         let tested = self.under_test.tested;
+        let is_missing = || self.ignored.contains(&feature) || tested.lacks(feature);
         if self.list.features.contains(name) {
-            return tested.lacks(feature).then_some(Shift::Lost);
+            return is_missing().then_some(Shift::Lost);
         }
-        let is_gained = self.records && !tested.lacks(feature) && tested.has(feature) == Some(true);
+        let is_gained = self.records && !is_missing() && tested.has(feature) == Some(true);
         is_gained.then_some(Shift::Gained)
     }
 
