@@ -3,7 +3,7 @@
 
 use std::{
     fs::{self, File, Metadata},
-    io::{self, BufReader, BufWriter, Write},
+    io::{self, BufReader, BufWriter, ErrorKind, Write},
     os::unix::fs::FileTypeExt as _,
     path::{Path, PathBuf},
 };
@@ -14,6 +14,10 @@ use http_body_util::{BodyExt as _, Empty};
 use hyper::{Request, StatusCode, Uri, client::conn::http1};
 use hyper_util::rt::TokioIo;
 use raft_wal::{FileDisk, disk::Disk as _};
+use rustix::{
+    fs::{FlockOperation, flock},
+    io::Errno,
+};
 use rustls::pki_types::ServerName;
 use tokio::{
     io::{AsyncRead, AsyncWrite},
@@ -31,6 +35,7 @@ use wavetank_store::Kv;
 
 use crate::{
     dump::{Lines, is_dump_or_empty, read},
+    durable::{self, folder_of},
     identity::Peers,
     private,
     serve::{node_id, peers},
@@ -112,7 +117,8 @@ pub(crate) fn dump(arguments: &Dump) -> io::Result<()> {
             io::Error::other(format!("other users could read the output file: {error}. Use --output"))
         };
         private::restrict_standard_output().map_err(unprotected)?;
-        return write_dump(arguments, io::stdout());
+        write_dump(arguments, io::stdout())?;
+        return durable::sync_standard_output();
     };
     let at_file = |error: io::Error| named(file, &error);
     // A symlink is followed, not replaced.
@@ -129,9 +135,7 @@ pub(crate) fn dump(arguments: &Dump) -> io::Result<()> {
     let unfinished = tempfile::Builder::new().prefix("unfinished-dump-").tempfile_in(folder_of(&target));
     let mut new = unfinished.map_err(at_file)?;
     write_dump(arguments, &mut new)?;
-    new.as_file().sync_all().map_err(at_file)?;
-    new.persist(&target).map_err(|failed| at_file(failed.error))?;
-    Ok(())
+    durable::rename(new.path(), &target).map_err(at_file)
 }
 
 /// Fails if a dump at this path would destroy other data. `before` is what is there now.
@@ -148,11 +152,6 @@ fn assert_replaceable(file: &Path, before: Option<&Metadata>) -> io::Result<()> 
         return refusal("refusing to overwrite a file that is not a dump");
     }
     Ok(())
-}
-
-/// The folder that holds this file or folder.
-fn folder_of(path: &Path) -> PathBuf {
-    Path::new(".").join(path.parent().unwrap_or(path))
 }
 
 fn write_dump(arguments: &Dump, output: impl Write) -> io::Result<()> {
@@ -280,10 +279,16 @@ fn rescue(folder: &Path, choice: Option<Uncommitted>) -> io::Result<Kv> {
 }
 
 fn stored(folder: &Path) -> io::Result<Stored> {
-    let lock =
-        File::open(folder.join("lock")).map_err(|_| named(folder, &"this is not a member's data folder"))?;
-    let running = |_| named(folder, &"the folder is in use: stop the member, or pass its URL instead");
-    rustix::fs::flock(&lock, rustix::fs::FlockOperation::NonBlockingLockExclusive).map_err(running)?;
+    let lock = File::open(folder.join("lock")).map_err(|error| match error.kind() {
+        ErrorKind::NotFound | ErrorKind::NotADirectory => {
+            named(folder, &"this is not a member's data folder")
+        }
+        _ => named(folder, &error),
+    })?;
+    flock(&lock, FlockOperation::NonBlockingLockExclusive).map_err(|error| match error {
+        Errno::WOULDBLOCK => named(folder, &"the folder is in use: stop the member, or pass its URL instead"),
+        _ => named(folder, &format!("cannot lock the folder: {error}")),
+    })?;
     let (_log, recovered) = Log::open(folder).map_err(|error| named(folder, &error))?;
     let mut store = Kv::default();
     if let Some(snapshot) = &recovered.snapshot {
@@ -321,18 +326,22 @@ pub(crate) fn restore(arguments: &Restore) -> io::Result<()> {
     } else {
         read(&name, BufReader::new(File::open(dump).map_err(|error| named(dump, &error))?))
     }?;
-    let is_free = fs::read_dir(data).map_or(!data.exists(), |mut files| files.next().is_none());
+    let is_free = match fs::read_dir(data) {
+        Ok(mut files) => files.next().is_none(),
+        Err(error) if error.kind() == ErrorKind::NotFound => true,
+        Err(error) => return Err(named(data, &error)),
+    };
     if !is_free {
         return Err(named(data, &"the folder is not empty: a new cluster requires empty data folders"));
     }
     let keys = if values.len() == 1 { "1 key is".to_owned() } else { format!("{} keys are", values.len()) };
     let make = || {
         let parent = folder_of(data);
-        fs::create_dir_all(&parent)?;
+        durable::create_folder(&parent)?;
         // The folder gets its final name when it is complete.
         let new = tempfile::Builder::new().prefix("unfinished-restore-").tempdir_in(parent)?;
         found(new.path(), peers.keys().copied(), values)?;
-        fs::rename(new.path(), data)
+        durable::rename(new.path(), data)
     };
     make().map_err(|error| named(data, &error))?;
     println!(

@@ -9,17 +9,21 @@
 
 use std::{
     fs::{self, File},
-    io::{self, Write as _},
+    io,
     path::{Path, PathBuf},
     sync::{Mutex, MutexGuard, PoisonError},
 };
 
-use rustix::fs::{FlockOperation, flock};
+use rustix::{
+    fs::{FlockOperation, flock},
+    io::Errno,
+};
 use tokio::task::block_in_place;
 use wavetank_process::{StateMachine as _, raft_core::NodeId};
 use wavetank_store::Kv;
 
 use crate::{
+    durable,
     identity::{Identity, Origin, how_to_replace, random_number},
     private,
 };
@@ -54,15 +58,13 @@ impl Data {
     /// with it. The error says what to do.
     pub(crate) fn open(folder: &Path, member: NodeId) -> io::Result<Self> {
         let folder = &std::path::absolute(folder)?;
-        let made = folder.ancestors().take_while(|folder| !folder.exists()).collect::<Vec<_>>();
-        fs::create_dir_all(folder)?;
-        // A new folder is durable once its parent is synced.
-        for parent in made.into_iter().filter_map(Path::parent) {
-            File::open(parent)?.sync_all()?;
-        }
+        durable::create_folder(folder)?;
         let lock = File::options().create(true).truncate(false).write(true).open(folder.join("lock"))?;
-        flock(&lock, FlockOperation::NonBlockingLockExclusive).map_err(|_| {
-            io::Error::other("the folder is in use by another process: stop it, or choose a different --data")
+        flock(&lock, FlockOperation::NonBlockingLockExclusive).map_err(|error| match error {
+            Errno::WOULDBLOCK => io::Error::other(
+                "the folder is in use by another process: stop it, or choose a different --data",
+            ),
+            _ => io::Error::other(format!("cannot lock the folder: {error}")),
         })?;
         // The folder may belong to an administrator who has shared it with this user.
         if let Err(error) = make_private(folder) {
@@ -257,11 +259,8 @@ fn read(folder: &Path, name: &str) -> io::Result<Option<String>> {
 /// new one.
 fn write(folder: &Path, name: &str, text: &str) -> io::Result<()> {
     let new = folder.join(format!("{name}.new"));
-    let mut file = File::create(&new)?;
-    file.write_all(text.as_bytes())?;
-    file.sync_all()?;
-    fs::rename(new, folder.join(name))?;
-    File::open(folder)?.sync_all()
+    fs::write(&new, text)?;
+    durable::rename(&new, &folder.join(name))
 }
 
 #[cfg(test)]

@@ -8,6 +8,7 @@
 mod messages;
 mod identity;
 mod private;
+mod durable;
 mod data;
 mod tls;
 mod measured;

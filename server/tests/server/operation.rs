@@ -169,6 +169,33 @@ pub(super) fn other_fsync(folder: &Path) -> PathBuf {
     library
 }
 
+#[cfg(target_os = "linux")]
+#[test]
+fn a_dump_and_a_restored_folder_are_durable_when_the_command_ends() {
+    let cluster = Cluster::start(1);
+    let url = format!("http://{}", cluster.http[0]);
+    let folder = cluster.data.path().canonicalize().unwrap();
+    let library = other_fsync(&folder);
+    let syncs = |arguments: &[&str], output: Stdio| {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_wavetank-kv"));
+        command.env("LD_PRELOAD", &library).env("SHOWS_SYNCS", "1").current_dir(&folder);
+        let ended = command.args(arguments).stdout(output).output().unwrap();
+        assert!(ended.status.success(), "{ended:?}");
+        String::from_utf8(ended.stderr).unwrap().replace(folder.to_str().unwrap(), "HERE")
+    };
+    let dumped = syncs(&["dump", &url, "--output=backup"], Stdio::null());
+    assert!(dumped.starts_with("sync HERE/unfinished-dump-"), "{dumped}");
+    assert!(dumped.ends_with("rename to backup\nsync HERE\n"), "{dumped}");
+
+    let restore = ["restore", "backup", "--id=1", "--peers=1=127.0.0.1:1", "--data=new/member"];
+    let restored = syncs(&restore, Stdio::null());
+    assert!(restored.starts_with("sync HERE\n"), "the folder `new` is not durable: {restored}");
+    assert!(restored.ends_with("rename to new/member\nsync HERE/new\n"), "{restored}");
+
+    let redirected = File::create(folder.join("redirected")).unwrap();
+    assert_eq!(syncs(&["dump", &url], redirected.into()), "sync HERE/redirected\n");
+}
+
 /// The others serve all clients, and the member says what is wrong with it.
 #[cfg(target_os = "linux")]
 #[test]
