@@ -53,9 +53,15 @@ part_workspace() {
     if has_fuse; then
         # The part `server` runs torture.
         step "power losses on real files" \
-            cargo_wide test --no-fail-fast --test power_loss --test server -- --ignored --skip torture_passes
+            cargo_wide test --no-fail-fast --test power_loss --test server -- --ignored \
+            --skip torture_passes --skip users::
     else
         not_tested "power losses on real files. This needs FUSE"
+    fi
+    if ((EUID == 0)); then
+        step "other users of the server" tests_named users:: cargo_wide test --test server -- --ignored
+    else
+        not_tested "other users of the server. This needs root"
     fi
 }
 

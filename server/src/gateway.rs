@@ -575,6 +575,8 @@ impl Service for Gateway {
 mod tests {
     use std::{fs, net::TcpListener, sync::mpsc};
 
+    use wavetank_driver::Users;
+
     use super::*;
 
     /// This gateway has no process. The test panics if the gateway passes anything on to it.
@@ -585,9 +587,10 @@ mod tests {
         let peers = BTreeMap::from([(other, others.local_addr().unwrap().to_string())]);
         let (sender, inbox) = mpsc::channel();
         let deliver = Arc::new(move |from, _, bytes| sender.send((from, bytes)).unwrap());
-        let _other = Network::start(other, String::new(), "test", others, None, deliver).unwrap();
+        let _other = Network::start(other, String::new(), "test", others, None, Users::All, deliver).unwrap();
         let network =
-            Network::start(id, String::new(), "test", listener, None, Arc::new(|_, _, _| ())).unwrap();
+            Network::start(id, String::new(), "test", listener, None, Users::All, Arc::new(|_, _, _| ()))
+                .unwrap();
         network.set_peers(&peers);
         let folder = tempfile::tempdir().unwrap();
         let data = Data::open(folder.path(), id).unwrap();

@@ -22,6 +22,7 @@ use bytes::Bytes;
 use http_body_util::LengthLimitError;
 use serde_json::json;
 use tokio::time::timeout;
+use wavetank_driver::users::Refusal;
 
 pub(crate) use browsers::without_web_pages;
 
@@ -114,6 +115,15 @@ pub(crate) fn router(gateway: Arc<Gateway>) -> Router {
             response
         }))
         .with_state(gateway)
+}
+
+/// Answers every request on a connection whose user is not served.
+pub(crate) fn refusing(refusal: &Refusal) -> Router {
+    let error = refusal.to_string();
+    let next = "connect as the user who runs this member, or restart it with --allow-all-users";
+    // An idle connection would take the place of another client.
+    let headers = [(header::CONNECTION, "close"), (header::X_CONTENT_TYPE_OPTIONS, "nosniff")];
+    Router::new().fallback(async move || (headers, Problem::new(StatusCode::FORBIDDEN, error, next)))
 }
 
 /// Answers a method that a route does not support. `axum` adds the header `Allow`.

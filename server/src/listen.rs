@@ -15,8 +15,9 @@ use tokio::{
     time::{sleep, timeout},
 };
 use tokio_rustls::TlsAcceptor;
+use wavetank_driver::Users;
 
-use crate::request_timer::RequestTimer;
+use crate::{http, request_timer::RequestTimer};
 
 /// How long a TLS handshake may take.
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -52,10 +53,11 @@ fn places() -> usize {
 }
 
 /// Accepts connections until `stop` is ready. Then waits a limited time until all open requests are
-/// answered. `router` is called for each connection.
+/// answered. `router` is called for each connection of one of the `users`.
 pub(crate) async fn accept(
     listener: TcpListener,
     tls: Option<watch::Receiver<Arc<ServerConfig>>>,
+    users: Users,
     router: impl Fn() -> Router,
     stop: impl Future<Output = ()>,
 ) {
@@ -71,7 +73,8 @@ pub(crate) async fn accept(
             };
             let _slower = stream.set_nodelay(true);
             let tls = tls.as_ref().map(|tls| TlsAcceptor::from(Arc::clone(&tls.borrow())));
-            let (router, watcher) = (router(), connections.watcher());
+            let router = users.admit(&stream).map_or_else(|refusal| http::refusing(&refusal), |()| router());
+            let watcher = connections.watcher();
             tokio::spawn(async move {
                 match tls {
                     None => serve_connection(stream, places, router, watcher).await,

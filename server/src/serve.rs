@@ -3,7 +3,7 @@
 use std::{
     collections::BTreeMap,
     io,
-    net::{SocketAddr, TcpListener},
+    net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener},
     os::fd::{AsFd as _, OwnedFd},
     path::{Path, PathBuf},
     sync::{Arc, OnceLock},
@@ -20,7 +20,7 @@ use tokio::{
     sync::{mpsc::unbounded_channel, oneshot, watch},
     time::sleep,
 };
-use wavetank_driver::{Network, Node, network::For};
+use wavetank_driver::{Network, Node, Users, network::For};
 use wavetank_process::{Boot, RaftOptions, SnapshotOptions, Tuning, raft_core::NodeId};
 
 use crate::{
@@ -75,6 +75,10 @@ pub(crate) struct Serve {
     cluster: String,
     #[command(flatten)]
     certificates: Certificates,
+    /// Let every user of this machine read and write all keys. By default, a member without
+    /// certificates only serves root and the user who runs it
+    #[arg(long)]
+    allow_all_users: bool,
     /// The base port for --local. Members use the ports that follow it
     #[arg(long, hide = true, default_value_t = 7100)]
     port: u16,
@@ -112,7 +116,8 @@ pub(crate) fn serve(arguments: Serve) -> io::Result<()> {
         match arguments.local {
             Some(members) => {
                 let data = arguments.data.as_deref().unwrap_or(Path::new("wavetank-kv"));
-                serve_locally(members, arguments.port, data).await
+                let users = users(&arguments, Ipv4Addr::LOCALHOST.into())?;
+                serve_locally(members, arguments.port, data, users).await
             }
             None => serve_member(arguments).await,
         }
@@ -120,6 +125,18 @@ pub(crate) fn serve(arguments: Serve) -> io::Result<()> {
     // Otherwise this would wait for threads that wait for the disk.
     runtime.shutdown_background();
     ended
+}
+
+/// The users whom a member without certificates serves at this address.
+fn users(arguments: &Serve, address: IpAddr) -> io::Result<Users> {
+    let users = if arguments.allow_all_users { Users::All } else { Users::Owner };
+    users.try_out(address).map_err(|refusal| {
+        io::Error::other(format!(
+            "cannot keep the other users of this machine away from {address} ({refusal}): use certificates, \
+             or pass --allow-all-users"
+        ))
+    })?;
+    Ok(users)
 }
 
 async fn serve_member(arguments: Serve) -> io::Result<()> {
@@ -148,6 +165,8 @@ async fn serve_member(arguments: Serve) -> io::Result<()> {
                      --tls-certificate and --tls-key";
         return Err(io::Error::other(error));
     }
+    // A certificate grants access to its holder, who may be on another machine.
+    let users = if tls.is_some() { Users::All } else { users(&arguments, http.ip())? };
     messages::show(id);
     let named = |error: io::Error| io::Error::other(format!("{}: {error}", folder.display()));
     let data = Data::open(&folder, id).map_err(named)?;
@@ -174,7 +193,7 @@ async fn serve_member(arguments: Serve) -> io::Result<()> {
     };
     let listener = TcpListener::bind(listen).map_err(taken(listen))?;
     let own = peers.get(&id).cloned().unwrap_or_else(|| listen.to_string());
-    let network = Network::start(id, own, &arguments.cluster, listener, tls.clone(), deliver)?;
+    let network = Network::start(id, own, &arguments.cluster, listener, tls.clone(), users, deliver)?;
     let tls = tls.map(|tls| arguments.certificates.clone().follow(tls, Arc::clone(&network)));
     let mut stop = std::pin::pin!(stop_signal());
 
@@ -185,7 +204,7 @@ async fn serve_member(arguments: Serve) -> io::Result<()> {
     let has_tls = tls.is_some();
     let waiting = http::without_web_pages(waiting::router(when_it_serves.clone(), missing), has_tls);
     let router = move || when_it_serves.borrow().clone().unwrap_or_else(|| waiting.clone());
-    let accepting = listen::accept(clients, tls, router, has_stopped.map(drop));
+    let accepting = listen::accept(clients, tls, users, router, has_stopped.map(drop));
     let accepting = tokio::spawn(accepting);
     if data.origin().is_none() && !data.is_unnamed {
         network.set_peers(&peers);
@@ -315,7 +334,7 @@ fn stop_signal() -> impl Future<Output = ()> {
     }
 }
 
-async fn serve_locally(members: u16, port: u16, data: &Path) -> io::Result<()> {
+async fn serve_locally(members: u16, port: u16, data: &Path, users: Users) -> io::Result<()> {
     let address = |base: u16, member: u16| SocketAddr::from(([127, 0, 0, 1], base + member));
     let peers = (1..=members)
         .map(|member| format!("{member}={}", address(port + 100, member)))
@@ -336,6 +355,9 @@ async fn serve_locally(members: u16, port: u16, data: &Path) -> io::Result<()> {
         command.stdin(OwnedFd::from(http)).kill_on_drop(true);
         command.args(["serve", "--for-trying", "--peers", &peers, "--id", &member.to_string()]);
         command.args(["--http", &address, "--data"]).arg(data.join(format!("n{member}")));
+        if users == Users::All {
+            command.arg("--allow-all-users");
+        }
         let running = command.spawn()?;
         println!("n{member}: http://{address}");
         cluster.push((command, running));

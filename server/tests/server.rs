@@ -9,6 +9,9 @@ mod http;
 mod operation;
 #[path = "server/folders.rs"]
 mod folders;
+#[cfg(target_os = "linux")]
+#[path = "server/users.rs"]
+mod users;
 
 use std::{
     fs,

@@ -18,6 +18,7 @@
 //! [`node`] wires these components together.
 
 pub mod disk;
+pub mod users;
 pub mod network;
 pub mod node;
 
@@ -26,3 +27,4 @@ pub use node::{Node, Service};
 /// Re-exported because [`Tls`] contains `rustls` configuration types.
 #[doc(no_inline)]
 pub use rustls;
+pub use users::Users;

@@ -10,7 +10,8 @@
 //! connections to accept; see [`GreetingPolicy`]. The first release attaches no data, and ignores
 //! data attached by other members.
 //!
-//! With [`Tls`], both ends present a certificate signed by the same certificate authority.
+//! With [`Tls`], both ends present a certificate signed by the same certificate authority. Without
+//! it, [`Users`] decides who may be at the other end, of incoming and of outgoing connections.
 
 use std::{
     collections::BTreeMap,
@@ -37,6 +38,8 @@ use rustls::{
 };
 use serde::{Deserialize, Serialize};
 use wavetank_process::raft_core::NodeId;
+
+use crate::users::{Refusal, Users};
 
 /// TLS configuration for authenticating both ends of a connection.
 #[derive(Clone, Debug)]
@@ -84,6 +87,9 @@ const TIMEOUT: Duration = Duration::from_secs(3);
 const MIN_BACKOFF: Duration = Duration::from_millis(50);
 const MAX_BACKOFF: Duration = Duration::from_secs(1);
 
+/// How often a member checks whether a new connection has been accepted.
+const ACCEPT_POLL: Duration = Duration::from_millis(2);
+
 /// Who has opened a connection, and to whom.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Greeting {
@@ -116,6 +122,7 @@ pub struct Network {
     address: String,
     cluster: String,
     tls: Mutex<Option<Tls>>,
+    users: Users,
     peers: Mutex<BTreeMap<NodeId, Peer>>,
     greeting_policy: OnceLock<Arc<dyn GreetingPolicy>>,
     /// How often greetings have become outdated.
@@ -172,6 +179,7 @@ impl Network {
         cluster: &str,
         listener: TcpListener,
         tls: Option<Tls>,
+        users: Users,
         deliver: Deliver,
     ) -> io::Result<Arc<Self>> {
         let network = Arc::new(Self {
@@ -179,6 +187,7 @@ impl Network {
             address,
             cluster: cluster.to_owned(),
             tls: Mutex::new(tls),
+            users,
             peers: Mutex::default(),
             greeting_policy: OnceLock::new(),
             generation: AtomicU64::new(0),
@@ -362,6 +371,7 @@ impl Network {
 
     /// Reads the greeting of a new connection. `None` if the member is refused.
     fn greeted(self: &Arc<Self>, stream: TcpStream) -> io::Result<Option<Greeted>> {
+        self.users.admit(&stream).map_err(io::Error::other)?;
         set_keepalive(&stream)?;
         let socket = stream.try_clone()?;
         let (_until_it_has_greeted, greets) = channel::<()>();
@@ -502,6 +512,8 @@ impl PeerSender {
             }
         }
         let stream = reached?;
+        // While a member is down, another user can listen on its port, and would be sent the log.
+        admit_listener(self.network.users, &stream).map_err(io::Error::other)?;
         set_keepalive(&stream)?;
         let socket = stream.try_clone()?;
         stream.set_nodelay(true)?;
@@ -545,6 +557,19 @@ impl PeerSender {
                 write_frame(stream, what, &bytes)?;
             }
             stream.flush()?;
+        }
+    }
+}
+
+/// Checks the user of an outgoing connection. It has none until the other end has accepted it.
+fn admit_listener(users: Users, stream: &TcpStream) -> Result<(), Refusal> {
+    let begin = Instant::now();
+    loop {
+        match users.admit(stream) {
+            Err(Refusal::NoProcess) if begin.elapsed() < TIMEOUT && !has_hung_up(stream) => {
+                thread::sleep(ACCEPT_POLL);
+            }
+            decided => return decided,
         }
     }
 }

@@ -12,7 +12,7 @@ use std::{
     time::Duration,
 };
 
-use wavetank_driver::Network;
+use wavetank_driver::{Network, Users};
 use wavetank_process::raft_core::NodeId;
 
 use super::{Answer, Running, ask, free_address, try_ask, wait};
@@ -336,7 +336,15 @@ fn the_format_does_not_change_while_a_member_is_rolled_back() {
     // The first release greets without an introduction.
     let id = |place: &Place| NodeId::new(place.id).unwrap();
     let (listener, address) = (TcpListener::bind("127.0.0.1:0").unwrap(), rolled_back.listen.to_string());
-    let old = Network::start(id(rolled_back), address, "wavetank", listener, None, Arc::new(|_, _, _| ()));
+    let old = Network::start(
+        id(rolled_back),
+        address,
+        "wavetank",
+        listener,
+        None,
+        Users::All,
+        Arc::new(|_, _, _| ()),
+    );
     let old = old.unwrap();
     old.set_peers(&[first, last].map(|place| (id(place), place.listen.to_string())).into());
     let _last = last.start(&peers);

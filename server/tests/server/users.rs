@@ -1,0 +1,115 @@
+//! Tests that a member without certificates only serves its owner.
+
+use std::{
+    io::{Read as _, Write as _},
+    net::{SocketAddr, TcpListener, TcpStream},
+    thread,
+    time::Duration,
+};
+
+use rustix::{
+    process::{Pid, Signal, Uid, WaitOptions, kill_process, waitpid},
+    thread::set_thread_uid,
+};
+
+use super::{Running, ask, free_address, start, try_ask, wait};
+
+/// Less than the time for which a member waits for a greeting.
+const SHORT_WAIT: Duration = Duration::from_secs(2);
+
+struct Member {
+    http: SocketAddr,
+    listen: SocketAddr,
+    running: Running,
+    _data: tempfile::TempDir,
+}
+
+impl Member {
+    /// `others` continues the list of peers.
+    fn start(others: &str, options: &[&str]) -> Self {
+        let (http, listen, data) = (free_address(), free_address(), tempfile::tempdir().unwrap());
+        let places = [
+            format!("--peers=1={listen}{others}"),
+            format!("--http={http}"),
+            format!("--data={}", data.path().display()),
+        ];
+        let running =
+            start(&[&["serve", "--id=1"], &places.each_ref().map(String::as_str)[..], options].concat());
+        Self { http, listen, running, _data: data }
+    }
+
+    fn serving(options: &[&str]) -> Self {
+        let member = Self::start("", options);
+        wait("it serves", || {
+            try_ask(member.http, "PUT", "/kv/x", "", b"mine").is_some_and(|put| put.0 == 204)
+        });
+        member
+    }
+}
+
+/// The sockets that `action` opens belong to another user.
+fn as_other_user<R: Send>(action: impl FnOnce() -> R + Send) -> R {
+    let in_thread = || {
+        set_thread_uid(Uid::from_raw(54_321)).expect("this test needs root");
+        action()
+    };
+    thread::scope(|scope| scope.spawn(in_thread).join().unwrap())
+}
+
+/// Whether a member waits for a greeting on a new connection to its port for peers.
+fn awaits_greeting(address: SocketAddr) -> bool {
+    let mut stream = TcpStream::connect(address).unwrap();
+    stream.set_read_timeout(Some(SHORT_WAIT)).unwrap();
+    stream.read(&mut [0]).is_err()
+}
+
+/// Linux reports a closed socket as root's, whoever has opened it.
+#[test]
+fn a_request_is_refused_if_its_client_is_gone_before_it_is_identified() {
+    let members = [Member::serving(&[]), Member::serving(&["--allow-all-users"])];
+    for member in &members {
+        let process = Pid::from_child(&member.running.0);
+        kill_process(process, Signal::STOP).unwrap();
+        waitpid(Some(process), WaitOptions::UNTRACED).unwrap();
+        let request = b"DELETE /kv/x HTTP/1.1\r\nhost: localhost\r\n\r\n";
+        let sent = TcpStream::connect(member.http).and_then(|mut stream| stream.write_all(request));
+        kill_process(process, Signal::CONT).unwrap();
+        sent.unwrap();
+    }
+    let [private, open] = &members;
+    wait("the open member deletes the key", || ask(open.http, "GET", "/kv/x", "", "").0 == 404);
+    // This write takes as long as the deletion would.
+    assert_eq!(ask(private.http, "PUT", "/kv/y", "", "").0, 204);
+    assert_eq!(ask(private.http, "GET", "/kv/x", "", "").2, "mine");
+}
+
+#[test]
+#[ignore = "needs root"]
+fn another_user_is_refused_on_both_ports_unless_all_are_allowed() {
+    let private = Member::serving(&[]);
+    for (method, path) in [("GET", "/kv/x"), ("DELETE", "/kv/x"), ("GET", "/dump")] {
+        let answer = as_other_user(|| ask(private.http, method, path, "", ""));
+        assert_eq!(answer.0, 403);
+        assert!(answer.2.contains("uid 54321") && answer.2.contains("--allow-all-users"), "{}", answer.2);
+    }
+    assert_eq!(ask(private.http, "GET", "/kv/x", "", "").2, "mine");
+    assert!(awaits_greeting(private.listen));
+    assert!(!as_other_user(|| awaits_greeting(private.listen)));
+
+    let open = Member::serving(&["--allow-all-users"]);
+    assert_eq!(as_other_user(|| ask(open.http, "GET", "/kv/x", "", "")).2, "mine");
+    assert!(as_other_user(|| awaits_greeting(open.listen)));
+}
+
+#[test]
+#[ignore = "needs root"]
+fn another_user_who_listens_on_the_port_of_a_peer_is_sent_nothing() {
+    let is_sent_something = |options: &[&str]| {
+        let listener = as_other_user(|| TcpListener::bind("127.0.0.1:0").unwrap());
+        let _member = Member::start(&format!(",2={}", listener.local_addr().unwrap()), options);
+        let (mut stream, _) = as_other_user(|| listener.accept().unwrap());
+        0 < stream.read(&mut [0]).unwrap()
+    };
+    assert!(!is_sent_something(&[]));
+    assert!(is_sent_something(&["--allow-all-users"]));
+}
