@@ -142,6 +142,10 @@ unsafe extern "C-unwind" fn unwind(exception: *mut c_void) -> c_int {
     }
 }
 
+fn real_syscall(number: c_long, [a, b, c, d, e, f]: [usize; 6]) -> c_long {
+    real!(syscall(number: c_long, a: usize, b: usize, c: usize, d: usize, e: usize, f: usize) -> c_long)
+}
+
 replace! {
     /// Older versions of `rand` call `getrandom` in this way. Locks and channels wait in `futex`.
     fn syscall(number: c_long, a: usize, b: usize, c: usize, d: usize, e: usize, f: usize) -> c_long {
@@ -151,7 +155,10 @@ replace! {
             // SAFETY: the arguments are those of the system call.
             libc::SYS_futex => unsafe { waits::futex(a, b as c_int, c as u32, d as *const libc::timespec) },
             libc::SYS_fcntl => locks::refuse_range(a as c_int, b as c_int),
-            _ => None,
+            // SAFETY: the arguments are those of the system call.
+            _ => unsafe {
+                real_files::calls::system_call(number, [a, b, c, d, e], || real_syscall(number, [a, b, c, d, e, f]))
+            },
         }
     }
 

@@ -4,6 +4,7 @@
 use std::{
     cell::Cell,
     panic::{self, AssertUnwindSafe},
+    thread,
 };
 
 use wavetank_process::{Abort, CrashInfo};
@@ -57,8 +58,31 @@ enum Starts {
 thread_local! {
     /// `None` outside `Application::open`.
     static OPENING: Cell<Option<Starts>> = const { Cell::new(None) };
-    /// The first thing that was refused in `Application::open`.
+    /// Whether the simulator's thread runs code of the application.
+    static IS_WATCHING: Cell<bool> = const { Cell::new(false) };
+    /// The first thing that was refused to that code.
     static REFUSED: Cell<Option<Fatal>> = const { Cell::new(None) };
+}
+
+/// Runs code of the application on the simulator's thread. Also returns what was refused to it.
+pub(crate) fn try_watching<R>(code: impl FnOnce() -> R) -> (thread::Result<R>, Option<Fatal>) {
+    let was_watching = IS_WATCHING.replace(true);
+    let ended = panic::catch_unwind(AssertUnwindSafe(code));
+    IS_WATCHING.set(was_watching);
+    (ended, REFUSED.take())
+}
+
+/// Runs code of the application on the simulator's thread.
+///
+/// # Panics
+/// When the code panics, or something was refused to it. The refusal may be the cause of that panic, so it
+/// is reported instead.
+pub(crate) fn watching<R>(code: impl FnOnce() -> R) -> R {
+    let (ended, refused) = try_watching(code);
+    if let Some(fatal) = refused {
+        fatal.report();
+    }
+    ended.unwrap_or_else(|payload| panic::resume_unwind(payload))
 }
 
 /// Calls `Application::open` on the simulator's thread. It may start threads once, for example for
@@ -66,9 +90,12 @@ thread_local! {
 /// not start threads every time.
 ///
 /// # Panics
-/// When `open` panics, or something was refused to it. The refusal may be the cause of that panic, so it
-/// is reported instead.
+/// Like [`watching`].
 pub(crate) fn while_opening<R>(open: impl Fn() -> R) -> R {
+    watching(|| open_once_or_twice(open))
+}
+
+fn open_once_or_twice<R>(open: impl Fn() -> R) -> R {
     OPENING.set(Some(Starts::Allowed));
     let mut opened = panic::catch_unwind(AssertUnwindSafe(&open));
     if OPENING.replace(Some(Starts::Refused)) == Some(Starts::Happened) {
@@ -78,9 +105,6 @@ pub(crate) fn while_opening<R>(open: impl Fn() -> R) -> R {
         }));
     }
     OPENING.set(None);
-    if let Some(fatal) = REFUSED.take() {
-        fatal.report();
-    }
     opened.unwrap_or_else(|payload| panic::resume_unwind(payload))
 }
 
@@ -88,8 +112,12 @@ pub(crate) fn is_opening() -> bool {
     OPENING.get().is_some()
 }
 
-/// Ends the run when `Application::open` returns.
-pub(crate) fn refuse_while_opening(fatal: Fatal) {
+pub(crate) fn is_watching() -> bool {
+    IS_WATCHING.get()
+}
+
+/// Ends the run once the [watched code](try_watching) has returned.
+pub(crate) fn refuse_while_watching(fatal: Fatal) {
     REFUSED.set(REFUSED.take().or(Some(fatal)));
 }
 
@@ -100,7 +128,7 @@ pub(crate) fn refuses_thread() -> bool {
     if is_refused {
         let advice =
             "`Application::open` is also used to read disk copies. Start threads in `Application::start`";
-        refuse_while_opening(Fatal::unsupported("starts a thread", advice));
+        refuse_while_watching(Fatal::unsupported("starts a thread", advice));
     } else if is_opening() {
         OPENING.set(Some(Starts::Happened));
     }

@@ -1,9 +1,9 @@
 //! Wraps a tokio-based Raft as a process that the simulator can drive.
 
 use std::{
-    cell::RefCell,
+    cell::{Cell, RefCell},
     collections::{BTreeMap, BTreeSet},
-    io, mem,
+    io, mem, panic,
     sync::{Arc, OnceLock},
     time::Duration,
 };
@@ -48,6 +48,8 @@ pub struct Tokio<A: Application> {
     unrestored: Option<Stored>,
     open_requests: OpenRequests,
     progress: Progress,
+    /// What was refused to the application while it was observed. Only an input can end the run.
+    refused: Cell<Option<Fatal>>,
 }
 
 enum Phase<A: Application> {
@@ -80,8 +82,10 @@ fn open_for_checks<A: Application>(boot: &Boot, now: u64) -> io::Result<A::Stora
         runtime.shutdown_background();
     }
     let opened = opened?;
-    let Some(reading) = A::read_back(&opened) else { return Ok(opened) };
-    read_back::run(reading, flavor::<A>()).inspect(|_| A::after_read_back())
+    fatal::watching(|| {
+        let Some(reading) = A::read_back(&opened) else { return Ok(opened) };
+        read_back::run(reading, flavor::<A>()).inspect(|_| A::after_read_back())
+    })
 }
 
 fn flavor<A: Application>() -> Flavor {
@@ -147,7 +151,12 @@ impl<A: Application> Tokio<A> {
 
     /// Calls the application with its storage. It sees the server's clock.
     fn show<R>(&self, show: impl FnOnce(&A::Storage) -> Option<R>) -> Option<R> {
-        system::with_clock(self.now.0, || show(self.storage()?))
+        let (shown, refused) =
+            fatal::try_watching(|| system::with_clock(self.now.0, || show(self.storage()?)));
+        if refused.is_some() {
+            self.refused.set(self.refused.take().or(refused));
+        }
+        shown.unwrap_or_else(|payload| panic::resume_unwind(payload))
     }
 
     fn view<R>(&self, show: impl FnOnce(&dyn LogView) -> Option<R>) -> Option<R> {
@@ -175,8 +184,24 @@ impl<A: Application> Tokio<A> {
     }
 }
 
+impl<A: Application> Drop for Tokio<A> {
+    fn drop(&mut self) {
+        if matches!(self.phase, Phase::Opened(_)) {
+            // The storage of a disk copy must not harm real files either. A server reports the same
+            // refusal when it starts.
+            let (dropped, refused) = fatal::try_watching(|| self.phase = Phase::Off);
+            if let (Err(payload), None) = (dropped, refused) {
+                panic::resume_unwind(payload);
+            }
+        }
+    }
+}
+
 impl<A: Application> Process for Tokio<A> {
     fn handle(&mut self, input: Input, context: &mut Context<'_>) {
+        if let Some(fatal) = self.refused.take() {
+            fatal.report();
+        }
         // A server runs in every tick unless it is paused or waits for its disk, which does not count.
         let awake = context.now().0.saturating_sub(self.now.0).min(self.tick);
         self.now = context.now();
@@ -190,7 +215,8 @@ impl<A: Application> Process for Tokio<A> {
         }
         if matches!(self.phase, Phase::Opened(_)) {
             self.unrestored = self.show(|storage| Some(Stored::of::<A>(storage, &A::observe(storage, None))));
-            self.phase = Phase::Off;
+            // This drops the storage.
+            fatal::watching(|| self.phase = Phase::Off);
             self.start(context);
         }
         let Phase::Running(parts, host) = &self.phase else { return };
@@ -327,6 +353,7 @@ impl<A: Application> Server for Tokio<A> {
             unrestored: None,
             open_requests: OpenRequests::default(),
             progress: Progress::start(),
+            refused: Cell::default(),
         }
     }
 

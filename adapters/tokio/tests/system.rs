@@ -6,6 +6,8 @@
 mod child;
 #[path = "system/disk.rs"]
 mod disk;
+#[path = "system/real_files.rs"]
+mod real_files;
 
 use std::{
     cell::RefCell,

@@ -15,7 +15,9 @@ use wavetank_process::fs;
 use super::{
     buffer_at,
     descriptors::{self, Open, done, find, resolve, returned},
-    elements, fail, maps, real_files, refuse, waits, warn,
+    elements, fail, maps,
+    real_files::RealPath,
+    refuse, waits, warn,
 };
 
 /// Opens a file or folder, and returns its descriptor.
@@ -44,13 +46,15 @@ pub(super) fn open(path: PathBuf, flags: c_int) -> io::Result<c_int> {
     Ok(descriptors::add(Arc::new(open)))
 }
 
-/// Opens a path, which begins at `folder` if it is relative. `None` on the real disk.
-unsafe fn open_at(folder: c_int, path: *const c_char, flags: c_int) -> Option<c_int> {
+/// Opens a path, which begins at `folder` if it is relative. `None` for a real file, outside a server.
+unsafe fn open_at(folder: c_int, path: *const c_char, flags: c_int, mode: mode_t) -> Option<c_int> {
     // SAFETY: the caller passes a path.
     let Some(simulated) = (unsafe { resolve(folder, path) }) else {
         // SAFETY: as above.
-        unsafe { real_files::note_open(folder, path, flags) };
-        return None;
+        let real = unsafe { RealPath::file(folder, path) }?;
+        let call =
+            || real!(openat64(folder: c_int, path: *const c_char, flags: c_int, mode: mode_t) -> c_int);
+        return Some(real.open(flags, call));
     };
     Some(returned(simulated.and_then(|path| open(path, flags))))
 }
@@ -95,12 +99,12 @@ unsafe fn metadata(
 replace! {
     fn open64(path: *const c_char, flags: c_int, mode: mode_t) -> c_int {
         // SAFETY: the caller passes a path.
-        unsafe { open_at(AT_FDCWD, path, flags) }
+        unsafe { open_at(AT_FDCWD, path, flags, mode) }
     }
 
     fn openat64(folder: c_int, path: *const c_char, flags: c_int, mode: mode_t) -> c_int {
         // SAFETY: the caller passes a path.
-        unsafe { open_at(folder, path, flags) }
+        unsafe { open_at(folder, path, flags, mode) }
     }
 
     fn close(descriptor: c_int) -> c_int {
@@ -158,7 +162,7 @@ replace! {
     }
 
     fn ftruncate64(descriptor: c_int, length: off64_t) -> c_int {
-        let open = find(descriptor)?;
+        let Some(open) = find(descriptor) else { return RealPath::of_descriptor(descriptor)?.refuse("truncate") };
         Some(done(open.file.set_len(length as u64).inspect(|()| maps::show_length(&open, length as u64))))
     }
 
@@ -183,32 +187,42 @@ replace! {
     }
 
     fn fallocate(descriptor: c_int, mode: c_int, offset: libc::off_t, length: libc::off_t) -> c_int {
-        find(descriptor)?;
+        if find(descriptor).is_none() {
+            return RealPath::of_descriptor(descriptor)?.refuse("resize");
+        }
         refuse("calls `fallocate`", "Call `set_len` instead");
         Some(fail(libc::EOPNOTSUPP))
     }
 
     fn posix_fallocate(descriptor: c_int, offset: libc::off_t, length: libc::off_t) -> c_int {
-        find(descriptor)?;
+        if find(descriptor).is_none() {
+            return RealPath::of_descriptor(descriptor)?.refuse("resize").map(|_| libc::EPERM);
+        }
         refuse("calls `posix_fallocate`", "Call `set_len` instead");
         Some(libc::EOPNOTSUPP)
     }
 
     /// `fs4` calls this, and may go on without it.
     fn fallocate64(descriptor: c_int, mode: c_int, offset: off64_t, length: off64_t) -> c_int {
-        find(descriptor)?;
+        if find(descriptor).is_none() {
+            return RealPath::of_descriptor(descriptor)?.refuse("resize");
+        }
         warn("calls `fallocate`", || "The simulated disk does not support that. Call `set_len` instead".to_owned());
         Some(fail(libc::EOPNOTSUPP))
     }
 
     /// Files have no permissions. `fs::copy` sets them.
     fn fchmod(descriptor: c_int, mode: mode_t) -> c_int {
-        find(descriptor).map(|_| 0)
+        find(descriptor).map(|_| 0).or_else(|| RealPath::of_descriptor(descriptor)?.refuse("change"))
     }
 
     fn chmod(path: *const c_char, mode: mode_t) -> c_int {
         // SAFETY: the caller passes a path.
-        Some(done(unsafe { metadata(AT_FDCWD, path) }?.map(drop)))
+        match unsafe { metadata(AT_FDCWD, path) } {
+            Some(simulated) => Some(done(simulated.map(drop))),
+            // SAFETY: as above.
+            None => unsafe { RealPath::file(AT_FDCWD, path) }?.refuse("change"),
+        }
     }
 
     /// With this error, `fs::copy` reads and writes instead.

@@ -16,6 +16,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 use super::{
     descriptors::{self, Listing, done, find, resolve, returned},
     fail, files,
+    real_files::{RealPath, refuse_rename},
 };
 use crate::system::{self, lock};
 
@@ -51,18 +52,22 @@ fn list(path: &Path) -> io::Result<Listing> {
     Ok(Listing { entries, read: 0 })
 }
 
-/// Renames as renameat2(2) does. Each path comes with the folder where it begins. `None` on the real disk.
+/// Renames as renameat2(2) does. Each path comes with the folder where it begins. `None` if the
+/// C library is to do it.
 unsafe fn rename_at(paths: [(c_int, *const c_char); 2], flags: c_uint) -> Option<c_int> {
     // SAFETY: the caller passes two paths.
     let (from, to) = match paths.map(|(folder, path)| unsafe { resolve(folder, path) }) {
         [Some(from), Some(to)] => (from, to),
         [None, None] => {
             // SAFETY: as above.
-            let to = unsafe { descriptors::path_at(paths[1].1) }?;
-            descriptors::warn_of_real_file("renames a real file", || to.to_owned());
-            // SAFETY: as above.
-            unsafe { super::real_files::note_rename(paths[1].0, paths[1].1) };
-            return None;
+            let [from, to] = paths.map(|(folder, path)| unsafe { RealPath::entry(folder, path) });
+            let (from, to) = from.zip(to)?;
+            let refused = refuse_rename(&from, &to, flags);
+            if refused.is_none() {
+                descriptors::warn_of_real_file("renames a real file", || to.shown());
+                to.note_write();
+            }
+            return refused;
         }
         _ => return Some(fail(libc::EXDEV)),
     };
@@ -75,6 +80,17 @@ unsafe fn rename_at(paths: [(c_int, *const c_char); 2], flags: c_uint) -> Option
         }
     };
     Some(done(rename()))
+}
+
+/// Removes as unlinkat(2) does. `None` if the C library is to do it.
+unsafe fn remove_at(folder: c_int, path: *const c_char, flags: c_int) -> Option<c_int> {
+    let remove = if flags & libc::AT_REMOVEDIR == 0 { fs::remove_file } else { fs::remove_dir };
+    // SAFETY: the caller passes a path.
+    match unsafe { resolve(folder, path) } {
+        Some(simulated) => Some(done(simulated.and_then(remove))),
+        // SAFETY: as above.
+        None => unsafe { RealPath::entry(folder, path) }?.refuse("remove"),
+    }
 }
 
 replace! {
@@ -111,23 +127,27 @@ replace! {
 
     fn mkdir(path: *const c_char, mode: libc::mode_t) -> c_int {
         // SAFETY: the caller passes a path.
-        Some(done(unsafe { resolve(AT_FDCWD, path) }?.and_then(fs::create_dir)))
+        if let Some(simulated) = unsafe { resolve(AT_FDCWD, path) } {
+            return Some(done(simulated.and_then(fs::create_dir)));
+        }
+        // SAFETY: as above.
+        let real = unsafe { RealPath::entry(AT_FDCWD, path) }?;
+        Some(real.create(|| real!(mkdir(path: *const c_char, mode: libc::mode_t) -> c_int)))
     }
 
     fn rmdir(path: *const c_char) -> c_int {
         // SAFETY: the caller passes a path.
-        Some(done(unsafe { resolve(AT_FDCWD, path) }?.and_then(fs::remove_dir)))
+        unsafe { remove_at(AT_FDCWD, path, libc::AT_REMOVEDIR) }
     }
 
     fn unlink(path: *const c_char) -> c_int {
         // SAFETY: the caller passes a path.
-        Some(done(unsafe { resolve(AT_FDCWD, path) }?.and_then(fs::remove_file)))
+        unsafe { remove_at(AT_FDCWD, path, 0) }
     }
 
     fn unlinkat(folder: c_int, path: *const c_char, flags: c_int) -> c_int {
-        let remove = if flags & libc::AT_REMOVEDIR == 0 { fs::remove_file } else { fs::remove_dir };
         // SAFETY: the caller passes a path.
-        Some(done(unsafe { resolve(folder, path) }?.and_then(remove)))
+        unsafe { remove_at(folder, path, flags) }
     }
 
     fn rename(from: *const c_char, to: *const c_char) -> c_int {

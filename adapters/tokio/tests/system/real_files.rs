@@ -1,0 +1,249 @@
+//! A server cannot change a user's real files, but it can write a log.
+
+#![expect(unsafe_code, reason = "libraries call these functions of the C library")]
+
+use std::{
+    env,
+    ffi::CString,
+    fs::{self, File, Permissions},
+    io::{self, Write as _},
+    os::{
+        fd::AsRawFd as _,
+        unix::{
+            ffi::OsStrExt as _,
+            fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, chown, symlink},
+        },
+    },
+    path::{Path, PathBuf},
+    sync::{Arc, Mutex},
+    time::UNIX_EPOCH,
+};
+
+use bytes::Bytes;
+use tempfile::TempDir;
+use wavetank::Harness;
+use wavetank_tokio::{
+    Application, DISK, Network, Settings, Tokio,
+    process::{Boot, Observation, Outcome},
+};
+
+use crate::{Deed, Idle, child::stderr_of, play};
+
+/// A user's folder, with a file, an empty folder and links to the file.
+fn users_folder() -> TempDir {
+    let folder = TempDir::new_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
+    let at = |name| folder.path().join(name);
+    fs::write(at("data"), "precious").unwrap();
+    fs::create_dir(at("empty")).unwrap();
+    symlink("data", at("soft")).unwrap();
+    fs::hard_link(at("data"), at("hard")).unwrap();
+    folder
+}
+
+/// Everything about the entries of such a folder that a server could change.
+fn state(folder: &Path) -> impl PartialEq + std::fmt::Debug + use<> {
+    ["data", "empty", "soft", "hard"].map(|name| {
+        let entry = fs::symlink_metadata(folder.join(name)).ok()?;
+        let facts = (entry.ino(), entry.mode(), entry.nlink(), entry.mtime(), entry.ctime_nsec());
+        Some((facts, fs::read(folder.join(name)).ok()))
+    })
+}
+
+fn refusal<A: Application>() -> String {
+    let played = Harness::server::<Tokio<A>>().try_play(r#"run_for("100ms")"#);
+    let report = played.err().map(|report| report.to_string()).unwrap_or_default();
+    report.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+fn in_c(path: &Path) -> CString {
+    CString::new(path.as_os_str().as_bytes()).unwrap()
+}
+
+fn appending(path: impl AsRef<Path>) -> io::Result<File> {
+    File::options().create(true).append(true).open(path)
+}
+
+/// A new file of the server.
+fn own(folder: &Path) -> PathBuf {
+    fs::write(folder.join("own"), "new").unwrap();
+    folder.join("own")
+}
+
+/// The same path, relative to the working folder.
+fn relative(path: &Path) -> PathBuf {
+    let up = PathBuf::from_iter(env::current_dir().unwrap().components().map(|_| ".."));
+    up.join(path.strip_prefix("/").unwrap())
+}
+
+type Harm = fn(&Path);
+
+const HARMS: &[(&str, Harm)] = &[
+    ("remove", |at| _ = fs::remove_file(at.join("data"))),
+    ("remove", |at| _ = fs::remove_file(at.join("soft"))),
+    ("remove", |at| _ = fs::remove_file(relative(&at.join("empty/../data")))),
+    ("remove", |at| _ = fs::remove_dir(at.join("empty"))),
+    ("remove", |at| _ = fs::remove_dir_all(at)),
+    ("rename", |at| _ = fs::rename(at.join("data"), at.join("moved"))),
+    ("replace", |at| _ = fs::rename(own(at), at.join("data"))),
+    ("overwrite", |at| _ = fs::write(at.join("data"), "lost")),
+    ("overwrite", |at| _ = fs::write(at.join("soft"), "lost")),
+    ("overwrite", |at| _ = fs::write(at.join("hard"), "lost")),
+    ("overwrite", |at| _ = fs::copy(concat!(env!("CARGO_MANIFEST_DIR"), "/Cargo.toml"), at.join("data"))),
+    ("overwrite", |at| _ = File::options().write(true).open(at.join("data"))),
+    ("overwrite", |at| _ = File::options().read(true).append(true).open(at.join("data"))),
+    ("overwrite", |at| _ = File::options().read(true).custom_flags(libc::O_TRUNC).open(at.join("data"))),
+    ("overwrite", |at| _ = fs::read(at.join("data")).and_then(|_| appending(at.join("data")))),
+    ("overwrite", |at| {
+        _ = symlink("data", at.join("own"));
+        _ = fs::write(at.join("own"), "lost");
+    }),
+    ("truncate", |at| _ = appending(at.join("data")).unwrap().set_len(0)),
+    ("link to", |at| _ = fs::hard_link(at.join("data"), at.join("own"))),
+    ("change", |at| _ = fs::set_permissions(at.join("data"), Permissions::from_mode(0o600))),
+    ("change", |at| _ = chown(at.join("data"), None, None)),
+    ("change", |at| _ = File::open(at.join("data")).unwrap().set_modified(UNIX_EPOCH)),
+    // SAFETY: in all of these, the strings end with a zero and the folders are open.
+    ("remove", |at| _ = unsafe { libc::remove(in_c(&at.join("data")).as_ptr()) }),
+    ("truncate", |at| _ = unsafe { libc::truncate(in_c(&at.join("soft")).as_ptr(), 0) }),
+    ("overwrite", |at| _ = unsafe { libc::creat(in_c(&at.join("data")).as_ptr(), 0o600) }),
+    ("overwrite", |at| _ = unsafe { libc::fopen(in_c(&at.join("data")).as_ptr(), c"w".as_ptr()) }),
+    ("overwrite", |at| {
+        let folder = File::open(at.join("empty")).unwrap();
+        unsafe { libc::openat(folder.as_raw_fd(), c"../data".as_ptr(), libc::O_WRONLY | libc::O_TRUNC) };
+    }),
+    ("replace", |at| {
+        let [from, to] = [own(at), at.join("data")].map(|path| in_c(&path));
+        let (here, swap) = (libc::AT_FDCWD, libc::RENAME_EXCHANGE);
+        unsafe { libc::syscall(libc::SYS_renameat2, here, from.as_ptr(), here, to.as_ptr(), swap) };
+    }),
+];
+
+#[test]
+fn every_change_of_a_users_file_ends_the_run_before_it_happens() {
+    static CASE: Mutex<Option<(Harm, PathBuf)>> = Mutex::new(None);
+    struct Harms;
+    impl Deed for Harms {
+        async fn on_start() {
+            let (harm, folder) = CASE.lock().unwrap().clone().unwrap();
+            harm(&folder);
+        }
+    }
+    for (number, (deed, harm)) in HARMS.iter().enumerate() {
+        let folder = users_folder();
+        let before = state(folder.path());
+        *CASE.lock().unwrap() = Some((*harm, folder.path().to_owned()));
+        let report = refusal::<Idle<Harms>>();
+        assert_eq!(state(folder.path()), before, "case {number}");
+        assert!(report.contains(&format!("tries to {deed} a real file in ")), "case {number}: {report}");
+    }
+}
+
+#[test]
+fn code_on_the_thread_of_the_simulator_is_guarded_too() {
+    static FILE: Mutex<PathBuf> = Mutex::new(PathBuf::new());
+    fn remove() -> io::Result<()> {
+        let file = FILE.lock().unwrap().clone();
+        fs::remove_file(file)
+    }
+    struct Opens;
+    impl Deed for Opens {
+        fn on_open() {
+            remove().unwrap();
+        }
+    }
+    struct Observes;
+    impl Deed for Observes {
+        fn on_observe() {
+            _ = remove();
+        }
+    }
+    struct CleansUp;
+    impl Drop for CleansUp {
+        fn drop(&mut self) {
+            _ = remove();
+        }
+    }
+    struct Drops;
+    impl Application for Drops {
+        const NAME: &'static str = "drops";
+        type Storage = Arc<CleansUp>;
+        type Call = ();
+
+        fn open(_boot: &Boot) -> io::Result<Self::Storage> {
+            Ok(Arc::new(CleansUp))
+        }
+
+        async fn start(_: Settings, _: Self::Storage, _: Network<()>) -> Result<Self, String> {
+            Ok(Self)
+        }
+
+        async fn propose(&self, _command: Bytes) -> Option<Outcome> {
+            None
+        }
+
+        fn observe(_: &Self::Storage, _server: Option<&Self>) -> Observation {
+            Observation::default()
+        }
+
+        fn log(_: &Self::Storage) -> Vec<(u64, Option<Bytes>)> {
+            Vec::new()
+        }
+    }
+    let folder = users_folder();
+    let file = folder.path().join("data");
+    FILE.lock().unwrap().clone_from(&file);
+    for refusal in [refusal::<Idle<Opens>>, refusal::<Idle<Observes>>, refusal::<Drops>] {
+        let report = refusal();
+        assert!(file.exists() && report.contains("tries to remove a real file"), "{report}");
+    }
+}
+
+#[test]
+fn a_path_cannot_climb_out_of_the_simulated_disk() {
+    static FILE: Mutex<PathBuf> = Mutex::new(PathBuf::new());
+    struct Climbs;
+    impl Deed for Climbs {
+        async fn on_start() {
+            let file = format!("{DISK}/..{}", FILE.lock().unwrap().display());
+            assert!(fs::write(&file, "lost").is_err() && fs::remove_file(&file).is_err());
+        }
+    }
+    let folder = users_folder();
+    let before = state(folder.path());
+    *FILE.lock().unwrap() = folder.path().join("data");
+    play::<Climbs>();
+    assert_eq!(state(folder.path()), before);
+}
+
+#[test]
+fn logs_are_written_and_rotated_also_by_a_later_process() {
+    const FOLDER: &str = "FOLDER_OF_LOGS";
+    struct Logs;
+    impl Deed for Logs {
+        async fn on_start() {
+            let folder = PathBuf::from(env::var_os(FOLDER).unwrap());
+            let at = |name| folder.join(name);
+            let level = fs::read(at("settings")).unwrap();
+            appending(at("data")).unwrap().write_all(&level).unwrap();
+            fs::create_dir_all(at("logs")).unwrap();
+            fs::write(at("logs/truncated"), &level).unwrap();
+            if at("logs/rotated").exists() {
+                fs::rename(at("logs/rotated"), at("logs/rotated.1")).unwrap();
+            }
+            appending(at("logs/rotated")).unwrap().write_all(&level).unwrap();
+            fs::write(at("prepared"), &level).unwrap();
+        }
+    }
+    let folder = users_folder();
+    fs::write(folder.path().join("settings"), "debug").unwrap();
+    for _ in 0..2 {
+        fs::write(folder.path().join("prepared"), "").unwrap();
+        let Some(said) = stderr_of(&[(FOLDER, folder.path().to_str().unwrap())], play::<Logs>) else {
+            return;
+        };
+        assert!(said.ends_with("it has passed"), "{said}");
+    }
+    let read = |name| fs::read_to_string(folder.path().join(name)).unwrap();
+    assert!(read("data").starts_with("preciousdebug"));
+    assert_eq!(["logs/truncated", "logs/rotated.1", "prepared"].map(read), ["debug"; 3]);
+}
