@@ -386,17 +386,8 @@ pub(crate) fn fitting(line: &Line) -> Vec<Line> {
 /// backslash, and never within quotes. Only a word that is longer than a line makes one too long.
 pub(crate) fn command(text: &str) -> Vec<Line> {
     const GOES_ON: &str = " \\";
-    let mut quote = None;
-    let words = text.split(|letter: char| {
-        match quote {
-            None if matches!(letter, '\'' | '"') => quote = Some(letter),
-            Some(open) if open == letter => quote = None,
-            _ => (),
-        }
-        letter == ' ' && quote.is_none()
-    });
+    let words = shell_words(text);
     // An option stays with its value.
-    let words = words.collect::<Vec<_>>();
     let words = words.chunk_by(|word, next| word.starts_with("--") && !next.starts_with("--"));
     let mut lines = Vec::<String>::new();
     let room = if text.chars().count() <= WIDTH { WIDTH } else { WIDTH - GOES_ON.len() };
@@ -411,6 +402,19 @@ pub(crate) fn command(text: &str) -> Vec<Line> {
         }
     }
     lines.into_iter().map(Line::plain).collect()
+}
+
+/// Splits a text at the spaces that end a word in a shell. The words keep their quotes.
+fn shell_words(text: &str) -> Vec<String> {
+    let mut words = Vec::<String>::new();
+    for part in text.split(' ') {
+        match words.last_mut() {
+            // The word ends within quotes, or with a backslash.
+            Some(word) if shlex::split(word).is_none() => *word += &format!(" {part}"),
+            _ => words.push(part.to_owned()),
+        }
+    }
+    words
 }
 
 /// A text on a single line of at most this many characters.
@@ -594,6 +598,19 @@ mod tests {
         let program = format!("'python3 ./{}.py --fast'", "a".repeat(70));
         let wrapped = texts(&command(&format!("next: wavetank exam {program} --only no-write")));
         assert_eq!(wrapped, ["next: wavetank exam \\", &format!("  {program} \\"), "  --only no-write"]);
+    }
+
+    #[test]
+    fn a_wrapped_command_gives_a_shell_the_same_words() {
+        let padding = "and so on ".repeat(12);
+        for odd in [r#"--name "Ann's raft""#, r#"5" disk"#, r"it's C:\", "$HOME 'a' `b` !c", "# \"'"] {
+            let word = format!("{odd} {padding}{odd} {padding}");
+            let line = format!(r"printf '%s\n' {} one\ word last", crate::shell::quoted(&word));
+            let wrapped = texts(&command(&line));
+            assert!(1 < wrapped.len());
+            let shell = std::process::Command::new("sh").args(["-c", &wrapped.join("\n")]).output().unwrap();
+            assert_eq!(String::from_utf8(shell.stdout).unwrap(), format!("{word}\none word\nlast\n"));
+        }
     }
 
     #[test]
