@@ -89,7 +89,12 @@ part_ignored() {
     # The parts `libraries` and `designs` run the skipped tests.
     step "what the other packages ignore" cargo_shared test --no-fail-fast \
         --test={api,command,linux,programs,scenarios,seeds,servers,services,tidy,wal} -- --ignored \
-        --skip libraries:: --skip designs::nightly
+        --skip libraries:: --skip designs::nightly --skip with_mounts
+    if unshare --map-root-user --mount true 2> /dev/null; then
+        step "mounted files" tests_named with_mounts cargo_shared test --test command -- --ignored
+    else
+        not_tested "mounted files. This needs mount namespaces"
+    fi
 }
 
 # With UPDATE_GOLDEN=1, this records the hashes.

@@ -38,7 +38,10 @@ pub(super) fn written_file(kind: OutputKind) -> impl TypedValueParser<Value = Pa
                 "{refusal}. This option takes an output path: pass a new file, or delete this one first"
             ));
         }
-        let tried = if awaits_folder(&path) { Ok(()) } else { check_writable(&path) };
+        // A missing folder can be created if a file could be created in its place.
+        let missing = path.ancestors().take_while(|above| !above.as_os_str().is_empty() && !above.exists());
+        let first_new = missing.last().filter(|_| awaits_folder(&path)).unwrap_or(&path);
+        let tried = check_writable(first_new);
         tried.map(|()| path).map_err(|mistake| mistake.to_string())
     })
 }
@@ -113,8 +116,7 @@ pub(super) fn check_writable(path: &Path) -> Result<(), Mistake> {
 /// Like [`OutputKind::write`], and creates the default folder.
 pub(super) fn write(kind: OutputKind, path: &Path, text: &str) -> Result<(), Mistake> {
     if let Some(folder) = path.parent().filter(|_| awaits_folder(path)) {
-        // If the folder cannot be created, writing the file fails, and that error is reported.
-        _ = fs::create_dir_all(folder);
+        fs::create_dir_all(folder).map_err(|source| Mistake::unwritable(path, &source))?;
     }
     kind.write(path, text).map_err(|source| Mistake::unwritable(path, &source))
 }

@@ -3,7 +3,10 @@
 use std::{path::PathBuf, time::Duration};
 
 use crate::{
-    files::page::{self, Drawing},
+    files::{
+        generated,
+        page::{self, Drawing},
+    },
     minimize::{Effort, ShrunkFailure},
     report, run_summary, service_report,
     warning::Warning,
@@ -115,7 +118,9 @@ pub(super) fn replay(arguments: &Arguments, output: &mut Output) -> Result<Exit,
     breakpoint.assert_reached(report.events)?;
     let checked = arguments.check_determinism;
     let difference = if checked { check_determinism(arguments, &target, &report)? } else { None };
-    let save = |path: &PathBuf| files::write(OutputKind::Run, path, &target.saved_text(&report));
+    let save = |path: &PathBuf| {
+        files::write(OutputKind::Run, path, &generated::stamped(&target.saved_text(&report)))
+    };
     let saved = arguments.save.as_ref().map(save);
     let history = report.history.as_deref().unwrap_or_default();
     let written = arguments.history.as_ref().map(|path| files::write(OutputKind::History, path, history));

@@ -62,10 +62,6 @@ pub(crate) fn is_unedited_file(path: &Path) -> bool {
     io::read(path, io::MAX_RUN_BYTES).is_ok_and(|text| is_unedited(&text))
 }
 
-pub(super) fn has_stamp(text: &str) -> bool {
-    text.contains(STAMP)
-}
-
 fn is_unedited(file: &str) -> bool {
     file.rsplit_once(STAMP).is_some_and(|(text, _)| stamped(text) == file)
 }

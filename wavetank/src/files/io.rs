@@ -1,4 +1,5 @@
-//! Reads and writes text files. Reads are limited in size, and writes are atomic.
+//! Reads and writes text files. Reads are limited in size, and writes are atomic where the system
+//! allows it.
 
 use std::{
     fs::{self, File},
@@ -8,6 +9,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use tempfile::NamedTempFile;
+
 /// The most bytes of a scenario or a saved run. The longest random runs need a tenth of this.
 pub(crate) const MAX_RUN_BYTES: u64 = 1 << 26;
 
@@ -16,6 +19,9 @@ const MAX_LINKS: usize = 41;
 
 /// The permissions of a new file, before the umask is applied.
 const USUAL_MODE: u32 = 0o666;
+
+/// Some editors begin UTF-8 with this.
+const BYTE_ORDER_MARK: &str = "\u{feff}";
 
 /// The path that stands for standard input.
 const STANDARD_INPUT: &str = "-";
@@ -30,8 +36,7 @@ pub(crate) fn read(path: &Path, most: u64) -> io::Result<String> {
         let line = 1 + bytes[..error.valid_up_to()].iter().filter(|byte| **byte == b'\n').count();
         not_utf8(line)
     })?;
-    // Some editors begin UTF-8 with a byte order mark.
-    Ok(with_line_feeds(text.strip_prefix('\u{feff}').unwrap_or(text)))
+    Ok(with_line_feeds(text.strip_prefix(BYTE_ORDER_MARK).unwrap_or(text)))
 }
 
 pub(crate) fn not_utf8(line: usize) -> io::Error {
@@ -42,6 +47,16 @@ pub(crate) fn not_utf8(line: usize) -> io::Error {
 /// Turns all line endings into `\n`.
 pub(crate) fn with_line_feeds(text: &str) -> String {
     if text.contains('\r') { text.replace("\r\n", "\n").replace('\r', "\n") } else { text.to_owned() }
+}
+
+/// Gives a text what [`read`] has removed from a file: its byte order mark, and the ending of its first line.
+pub(crate) fn in_style_of(path: &Path, text: &str) -> String {
+    // A pipe can be read only once.
+    let before = if path.is_file() { fs::read_to_string(path).unwrap_or_default() } else { String::new() };
+    let mark = if before.starts_with(BYTE_ORDER_MARK) { BYTE_ORDER_MARK } else { "" };
+    let after_first_line = before.trim_start_matches(|letter| !matches!(letter, '\r' | '\n'));
+    let ending = ["\r\n", "\r"].into_iter().find(|ending| after_first_line.starts_with(ending));
+    format!("{mark}{}", text.replace('\n', ending.unwrap_or("\n")))
 }
 
 /// Like [`read`], for a file that need not be text.
@@ -60,8 +75,8 @@ pub(crate) fn read_bytes(path: &Path, most: u64) -> io::Result<Vec<u8>> {
 }
 
 /// Replaces the content of a file. After a crash at any moment, the file has either its old content
-/// or the new one. A link stands for its target, and a pipe or a device just gets the text. For a user's
-/// file, call [`OutputKind::write`](super::output::OutputKind::write) instead.
+/// or the new one, unless it is a mount point. A link stands for its target, and a pipe or a device just
+/// gets the text. For a user's file, call [`OutputKind::write`](super::output::OutputKind::write) instead.
 ///
 /// # Errors
 /// When the file cannot be written.
@@ -115,6 +130,10 @@ fn replace(path: &Path, text: Option<&str>) -> io::Result<()> {
     if before.as_ref().is_some_and(fs::Permissions::readonly) {
         return Err(io::ErrorKind::PermissionDenied.into());
     }
+    if before.is_some() {
+        // The permissions do not show that a file is another user's, or is mounted read-only.
+        File::options().write(true).open(&file)?;
+    }
     let folder = Path::new(".").join(file.with_file_name(""));
     // It is removed when it is dropped.
     let mut new = tempfile::Builder::new()
@@ -127,8 +146,29 @@ fn replace(path: &Path, text: Option<&str>) -> io::Result<()> {
     }
     new.as_file_mut().write_all(text.as_bytes())?;
     new.as_file().sync_all()?;
-    new.persist(&file)?;
-    // This makes the rename durable. Some file systems cannot sync a folder.
-    _ = File::open(folder).and_then(|folder| folder.sync_all());
+    match new.persist(&file) {
+        // This makes the rename durable. Some file systems cannot sync a folder.
+        Ok(_) => _ = File::open(folder).and_then(|folder| folder.sync_all()),
+        // No rename can replace a mount point, such as a file that is passed to a container.
+        Err(failed) if failed.error.kind() == io::ErrorKind::ResourceBusy => {
+            overwrite(&file, text, failed.file)?;
+        }
+        Err(failed) => return Err(failed.error),
+    }
     Ok(())
+}
+
+/// Writes a file in place. If that fails or is interrupted, `copy` remains with the whole text.
+fn overwrite(path: &Path, text: &str, mut copy: NamedTempFile) -> io::Result<()> {
+    let write = || {
+        // Truncating first would give away the space that the file has on a full disk.
+        let mut file = File::options().write(true).open(path)?;
+        file.write_all(text.as_bytes())?;
+        file.set_len(text.len() as u64)?;
+        file.sync_all()
+    };
+    write().map_err(|error| {
+        copy.disable_cleanup(true);
+        io::Error::other(format!("{error}. Its new content is in {}", copy.path().display()))
+    })
 }

@@ -12,12 +12,14 @@ use std::{
     path::Path,
 };
 
-use super::{generated, io as files, saved};
+use super::{generated, io as files, mistake::plainly};
 
 /// The default folder for scenarios that show bugs. It is created when it is needed.
+#[cfg(feature = "cli")]
 pub(crate) const FOLDER: &str = "found";
 
 /// The folder for the scenarios of `explore` that are too long to read.
+#[cfg(feature = "cli")]
 pub(crate) const FOLDER_FOR_LONG: &str = "target/wavetank";
 
 /// The first line of a Markdown summary. A later run recognises the file by it, so it must not change.
@@ -86,8 +88,8 @@ impl OutputKind {
         }
     }
 
-    /// Adds the mark, unless the text of such an output has it anyway.
-    fn marked(self, text: &str) -> Cow<'_, str> {
+    /// The content of the file. It gets the mark, unless the text of such an output has it anyway.
+    fn content<'t>(self, path: &Path, text: &'t str) -> Cow<'t, str> {
         match self {
             Self::Page => text.replacen(DOCTYPE, &format!("{DOCTYPE}{PAGE_MARK}"), 1).into(),
             Self::History => format!("{HISTORY_MARK}{text}").into(),
@@ -97,7 +99,9 @@ impl OutputKind {
                 Some(start) => format!("{}{PROFILE_PADDING}{}", &text[..start], &text[start..]).into(),
                 None => text.into(),
             },
-            Self::Run | Self::Summary | Self::KnownFailures => text.into(),
+            // A user edits this file, and commits it.
+            Self::KnownFailures => files::in_style_of(path, text).into(),
+            Self::Run | Self::Summary => text.into(),
         }
     }
 
@@ -106,10 +110,10 @@ impl OutputKind {
         self.has_mark(path, text) || self.is_of_earlier_release(path, text)
     }
 
-    /// Earlier releases marked only some of their files.
+    /// Earlier releases marked only some of their files. A scenario, a history or a profile without its mark
+    /// may be a user's work, wherever it is.
     fn is_of_earlier_release(self, path: &Path, text: &str) -> bool {
         let folder = path.parent().unwrap_or(path);
-        let is_in_our_folder = [FOLDER, FOLDER_FOR_LONG].iter().any(|ours| folder.ends_with(ours));
         match self {
             Self::Page => {
                 text.starts_with(EARLIER_PAGE[0]) && EARLIER_PAGE.iter().all(|part| text.contains(part))
@@ -117,18 +121,14 @@ impl OutputKind {
             Self::Trace | Self::Answers if !folder.ends_with(FOLDER_FOR_TESTS) => false,
             Self::Trace => text.starts_with("# seed ") || text.starts_with("# wavetank refuses to run seed "),
             Self::Answers => text.starts_with("exam of "),
-            _ if !is_in_our_folder => false,
-            Self::Run => text.starts_with("Scenario(\n    implementation: \"") && !generated::has_stamp(text),
-            Self::History => text.starts_with(r#"{"event":"invoke","op":1,"client":"#),
-            Self::Profile => text.starts_with(PROFILE_MARK) && first_line_number(text).is_some(),
-            Self::Summary | Self::KnownFailures => false,
+            Self::Run | Self::History | Self::Profile | Self::Summary | Self::KnownFailures => false,
         }
     }
 
     fn has_mark(self, path: &Path, text: &str) -> bool {
         match self {
             Self::Page => text.strip_prefix(DOCTYPE).is_some_and(|rest| rest.starts_with(PAGE_MARK)),
-            Self::Run => text.starts_with(saved::HEADER) || generated::is_unedited_file(path),
+            Self::Run => generated::is_unedited_file(path),
             Self::History => text.starts_with(HISTORY_MARK),
             Self::Summary => text.starts_with(SUMMARY_MARK),
             Self::Profile => {
@@ -143,18 +143,25 @@ impl OutputKind {
         }
     }
 
-    /// Whether this output may go to a path. Only a regular file has content to lose.
+    /// Whether this output may go to a path.
     pub(crate) fn may_replace(self, path: &Path) -> bool {
-        let mut beginning = Vec::new();
-        let mut read = || File::open(path)?.take(RECOGNISED_BYTES).read_to_end(&mut beginning);
-        !path.is_file()
-            || read().is_ok_and(|bytes| bytes == 0 || self.is_in(path, &String::from_utf8_lossy(&beginning)))
+        self.refusal(path).is_none()
     }
 
     /// Returns the reason why this output may not go to a path, if there is one.
     pub(crate) fn refusal(self, path: &Path) -> Option<String> {
-        (!self.may_replace(path))
-            .then(|| format!("refusing to overwrite {} with {}", path.display(), self.name()))
+        // Only a regular file has content to lose.
+        if !path.is_file() {
+            return None;
+        }
+        let mut beginning = Vec::new();
+        let read = File::open(path).and_then(|file| file.take(RECOGNISED_BYTES).read_to_end(&mut beginning));
+        let refusal = format!("refusing to overwrite {} with {}", path.display(), self.name());
+        match read {
+            Ok(bytes) if bytes == 0 || self.is_in(path, &String::from_utf8_lossy(&beginning)) => None,
+            Ok(_) => Some(refusal),
+            Err(error) => Some(format!("{refusal}, because it cannot be read: {}", plainly(&error))),
+        }
     }
 
     /// Writes this output. If that fails, the old content stays.
@@ -162,8 +169,10 @@ impl OutputKind {
     /// # Errors
     /// Returns an error if the file is not such an output of wavetank, or cannot be written.
     pub(crate) fn write(self, path: &Path, text: &str) -> io::Result<()> {
-        self.refusal(path)
-            .map_or_else(|| files::write(path, &self.marked(text)), |refusal| Err(io::Error::other(refusal)))
+        self.refusal(path).map_or_else(
+            || files::write(path, &self.content(path, text)),
+            |refusal| Err(io::Error::other(refusal)),
+        )
     }
 }
 

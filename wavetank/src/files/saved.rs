@@ -42,8 +42,7 @@ pub struct SavedRun {
 const MAX_CLOCK: u64 = 100 * 365 * 24 * 3_600 * 1_000_000_000;
 
 /// The first line of a saved run.
-pub(crate) const HEADER: &str =
-    "// A run that wavetank has saved. To see it again: wavetank replay THIS_FILE --trace\n";
+const HEADER: &str = "// A run that wavetank has saved. To see it again: wavetank replay THIS_FILE --trace\n";
 
 impl SavedRun {
     /// Creates a saved run from a run's options and report. The report must include the

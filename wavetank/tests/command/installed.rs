@@ -95,6 +95,7 @@ fn a_folder_that_a_file_names_is_not_built() {
         add_solution(&sandbox, folder);
         sandbox
             .write("bug.ron", &PASSES.replace("cluster:", &format!("implementation: {folder:?}, cluster:")));
+        _ = fs::remove_file(sandbox.0.join("run.ron"));
         sandbox.wavetank(&["replay", "3", "--save", "run.ron"]).exited(0);
         _ = fs::remove_dir_all(sandbox.0.join("night"));
         sandbox.wavetank(&["explore", "--seeds", "1", "--output", "night"]).exited(0);

@@ -418,7 +418,7 @@ fn runs_and_scenarios_are_drawn_as_pages() {
 
 #[test]
 fn a_saved_run_that_diverges_proves_nothing() {
-    let saved = path("tampered.ron");
+    let saved = file("tampered.ron", "");
     let hash = wavetank(&["replay", "5", "--json", "--save", &saved]).exited(0).last_json()["hash"].clone();
     let hash = hash.as_str().expect("a text");
     let other = "0123456789abcdef0123456789abcdef";

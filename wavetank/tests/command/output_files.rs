@@ -7,8 +7,8 @@ use std::{
 };
 
 use super::{
-    PASSES, file, path,
-    sandbox::{Sandbox, TWO_CANDIDATES, VOTES_TWICE},
+    PASSES, Told, file, path,
+    sandbox::{Sandbox, TWO_CANDIDATES, VOTES_TWICE, told},
     wavetank,
 };
 
@@ -18,14 +18,15 @@ const EARLIER_HISTORY: &str =
     r#"{"event":"invoke","op":1,"client":7,"time_ns":5,"input":{"get":{"key":"k"}}}"#;
 
 #[test]
-fn files_of_earlier_releases_are_replaced_in_our_folders() {
+fn of_the_files_without_a_mark_only_earlier_reports_are_replaced() {
     let sandbox = Sandbox::new("earlier-outputs");
     fs::create_dir(sandbox.0.join("found")).unwrap();
     for (option, name, text) in
         [("--save", "found/a.ron", EARLIER_SCENARIO), ("--history", "found/a.jsonl", EARLIER_HISTORY)]
     {
         sandbox.write(name, text);
-        sandbox.wavetank(&["replay", "3", option, name]).exited(0);
+        sandbox.wavetank(&["replay", "3", option, name]).exited(2).complains("refusing to overwrite");
+        assert_eq!(sandbox.read(name), text);
     }
     let explore = || sandbox.wavetank(&["explore", "--seeds=1", "--output=night"]).exited(0);
     explore();
@@ -34,6 +35,70 @@ fn files_of_earlier_releases_are_replaced_in_our_folders() {
     assert_ne!(earlier, marked);
     sandbox.write("night/index.html", &earlier);
     explore().complains("night/index.html");
+}
+
+#[test]
+fn a_saved_run_is_kept_after_any_edit() {
+    let sandbox = Sandbox::new("edited-run");
+    let save = || sandbox.wavetank(&["replay", "3", "--save", "found/run.ron"]);
+    save().exited(0);
+    let saved = sandbox.read("found/run.ron");
+    let (without_checksum, _) = saved.trim_end().rsplit_once('\n').unwrap();
+    for edited in [format!("{saved}// my notes\n"), format!("{without_checksum}\n// my notes\n")] {
+        sandbox.write("found/run.ron", &edited);
+        save().exited(2).complains("refusing to overwrite");
+        assert_eq!(sandbox.read("found/run.ron"), edited);
+    }
+}
+
+/// A scenario that fails with the reference Raft.
+const FAILS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../scenarios/violations/stale_read.ron");
+const ACCEPT: [&str; 4] = ["run", FAILS, "--known=known.ron", "--accept"];
+
+#[test]
+fn accepting_keeps_the_line_endings_and_the_byte_order_mark() {
+    let sandbox = Sandbox::new("line-endings");
+    let accepted = |before: &str| {
+        sandbox.write("known.ron", before);
+        sandbox.wavetank(&ACCEPT).exited(0);
+        sandbox.read("known.ron")
+    };
+    let empty = "// mine\nKnownFailures(version: 2, failures: [])\n";
+    let plain = accepted(empty);
+    assert!(plain.contains("Linearizability") && !plain.contains('\r'), "{plain}");
+    let as_on_windows = |text: &str| format!("\u{feff}{}", text.replace('\n', "\r\n"));
+    assert_eq!(accepted(&as_on_windows(empty)), as_on_windows(&plain));
+}
+
+/// Runs the command in a mount namespace of its own, after these commands of a shell.
+fn after_mounting(sandbox: &Sandbox, mounts: &str, arguments: &[&str]) -> Told {
+    let script = format!(r#"{mounts} && exec "$0" "$@""#);
+    let mut unshare = Command::new("unshare");
+    unshare.args(["--map-root-user", "--mount", "sh", "-c", &script, env!("CARGO_BIN_EXE_wavetank")]);
+    told(unshare.args(arguments).current_dir(&sandbox.0))
+}
+
+#[test]
+#[ignore = "needs mount namespaces"]
+fn with_mounts_a_file_is_written_or_refused_before_the_runs() {
+    let sandbox = Sandbox::new("mounted-file");
+    sandbox.write("outside.ron", "");
+    sandbox.write("known.ron", "");
+    let refused = after_mounting(&sandbox, "mount --bind -r outside.ron known.ron", &ACCEPT);
+    assert_eq!(refused.exited(2).complains("the file system is read-only").stdout, "");
+    after_mounting(&sandbox, "mount --bind outside.ron known.ron", &ACCEPT).exited(0);
+    assert!(sandbox.read("outside.ron").contains("Linearizability"));
+    assert_eq!(fs::read_dir(&sandbox.0).unwrap().count(), 2, "a temporary file is left");
+}
+
+#[test]
+#[ignore = "needs mount namespaces"]
+fn with_mounts_a_read_only_folder_is_named_as_the_cause() {
+    let sandbox = Sandbox::new("read-only-folder");
+    let read_only = |arguments| after_mounting(&sandbox, r#"mount --bind -r . . && cd "$PWD""#, arguments);
+    read_only(&["shrink", FAILS, "--runs=1"]).complains("the file system is read-only");
+    let refused = read_only(&["replay", "3", "--save=found/run.ron"]);
+    assert_eq!(refused.exited(2).complains("the file system is read-only").stdout, "");
 }
 
 #[test]

@@ -280,6 +280,8 @@ fn a_saved_run_whose_program_is_gone_is_an_error() {
     _ = fs::remove_dir_all(&folder);
     fs::create_dir_all(&folder).expect("it can be made");
     let run = Path::new(&folder).join("a.ron").display().to_string();
+    // An earlier test run has edited it.
+    _ = fs::remove_file(&run);
     wavetank(&["replay", "3", "--save", &run]).exited(0);
     let text = fs::read_to_string(&run).expect("it is there");
     fs::write(&run, text.replace("\"raft-core\"", "\"./gone\"")).expect("it can be written");
