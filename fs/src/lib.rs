@@ -64,6 +64,8 @@
 //! - [`Path::exists`](std::path::Path::exists) and similar methods (use [`exists`] instead);
 //! - `canonicalize`, file locks, file descriptors, links, permissions and timestamps.
 
+#[doc(hidden)] // Internal.
+pub mod durable;
 #[cfg(feature = "disk")]
 #[doc(hidden)] // The model of a disk, for the simulator and the power-loss test.
 pub mod disk;

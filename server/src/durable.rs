@@ -1,30 +1,14 @@
 //! Makes new files and folders survive a power loss.
-//!
-//! A sync of a file does not cover its name, which is part of its folder. Every rename of the server
-//! therefore goes through [`rename`].
 
 use std::{
     fs::{self, File},
-    io::{self, ErrorKind},
+    io,
     os::fd::AsFd as _,
-    path::{self, Path, PathBuf},
+    path::{self, Path},
 };
 
-/// The folder that holds this file or folder.
-pub(crate) fn folder_of(path: &Path) -> PathBuf {
-    Path::new(".").join(path.parent().unwrap_or(path))
-}
-
-/// Gives a finished file or folder its final name, in the same folder. After a power loss, that name
-/// has its old content or all of the new one. Once this has returned, it has the new one.
-///
-/// # Errors
-/// When the rename or a sync fails.
-pub(crate) fn rename(finished: &Path, to: &Path) -> io::Result<()> {
-    sync(finished)?;
-    fs::rename(finished, to)?;
-    sync(&folder_of(to))
-}
+use wavetank_process::fs::durable::sync;
+pub(crate) use wavetank_process::fs::durable::{folder_of, rename};
 
 /// Creates a folder and its missing parents.
 ///
@@ -50,13 +34,4 @@ pub(crate) fn sync_standard_output() -> io::Result<()> {
         rustix::fs::syncfs(&output)?;
     }
     Ok(())
-}
-
-fn sync(path: &Path) -> io::Result<()> {
-    match File::open(path).and_then(|opened| opened.sync_all()) {
-        // Some network file systems have no sync for folders.
-        Err(error) if error.kind() == ErrorKind::InvalidInput && path.is_dir() => Ok(()),
-        Err(error) => Err(io::Error::new(error.kind(), format!("cannot sync {}: {error}", path.display()))),
-        Ok(()) => Ok(()),
-    }
 }

@@ -10,6 +10,7 @@ use std::{
 };
 
 use tempfile::NamedTempFile;
+use wavetank_process::fs::durable;
 
 /// The most bytes of a scenario or a saved run. The longest random runs need a tenth of this.
 pub(crate) const MAX_RUN_BYTES: u64 = 1 << 26;
@@ -134,28 +135,21 @@ fn replace(path: &Path, text: Option<&str>) -> io::Result<()> {
         // The permissions do not show that a file is another user's, or is mounted read-only.
         File::options().write(true).open(&file)?;
     }
-    let folder = Path::new(".").join(file.with_file_name(""));
     // It is removed when it is dropped.
     let mut new = tempfile::Builder::new()
         .suffix(".new")
         .permissions(fs::Permissions::from_mode(USUAL_MODE))
-        .tempfile_in(&folder)?;
+        .tempfile_in(durable::folder_of(&file))?;
     let Some(text) = text else { return Ok(()) };
     if let Some(permissions) = before {
         new.as_file().set_permissions(permissions)?;
     }
     new.as_file_mut().write_all(text.as_bytes())?;
-    new.as_file().sync_all()?;
-    match new.persist(&file) {
-        // This makes the rename durable. Some file systems cannot sync a folder.
-        Ok(_) => _ = File::open(folder).and_then(|folder| folder.sync_all()),
+    match durable::rename(new.path(), &file) {
         // No rename can replace a mount point, such as a file that is passed to a container.
-        Err(failed) if failed.error.kind() == io::ErrorKind::ResourceBusy => {
-            overwrite(&file, text, failed.file)?;
-        }
-        Err(failed) => return Err(failed.error),
+        Err(error) if error.kind() == io::ErrorKind::ResourceBusy => overwrite(&file, text, new),
+        renamed => renamed,
     }
-    Ok(())
 }
 
 /// Writes a file in place. If that fails or is interrupted, `copy` remains with the whole text.

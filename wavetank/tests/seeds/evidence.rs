@@ -93,7 +93,8 @@ fn a_question_does_not_pass_if_one_of_its_requests_had_no_effect() {
 
 #[test]
 fn an_option_without_an_effect_fails_only_if_it_is_declared() {
-    let losses: [(RaftOption, fn(&mut Boot), &str); 3] = [
+    type Loss = fn(&mut Boot);
+    let losses: [(RaftOption, Loss, &str); 3] = [
         (RaftOption::PreVote, |boot| boot.options.pre_vote = false, "declares pre-votes"),
         (RaftOption::CheckQuorum, |boot| boot.options.check_quorum = false, "declares CheckQuorum"),
         (RaftOption::MaxMessageBytes, |boot| boot.options.max_message_bytes = 1 << 20, "declares a limit"),

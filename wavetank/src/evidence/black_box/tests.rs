@@ -1,3 +1,5 @@
+//! A property of a service counts as checked only if the runs could have disproved it.
+
 use std::ops::ControlFlow;
 
 use planted::black_box::{self, Bug};

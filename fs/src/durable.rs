@@ -1,0 +1,41 @@
+//! Renames real files so that the new name survives a power loss.
+//!
+//! A sync of a file does not cover its name, which is part of its folder. So every rename of a user's file, by the
+//! command or by the server, goes through [`rename`]. Nothing here is simulated.
+
+use std::{
+    fs::{self, File},
+    io::{self, ErrorKind},
+    path::{Path, PathBuf},
+};
+
+/// The folder that holds this file or folder.
+pub fn folder_of(path: &Path) -> PathBuf {
+    Path::new(".").join(path.parent().unwrap_or(path))
+}
+
+/// Gives a finished file or folder its final name, in the same folder. After a power loss, that name
+/// has its old content or all of the new one. Once this has returned, it has the new one.
+///
+/// # Errors
+/// When the rename or a sync fails.
+pub fn rename(finished: &Path, to: &Path) -> io::Result<()> {
+    sync(finished)?;
+    fs::rename(finished, to)?;
+    sync(&folder_of(to))
+}
+
+/// Syncs a file or a folder.
+///
+/// # Errors
+/// When it cannot be opened or synced.
+pub fn sync(path: &Path) -> io::Result<()> {
+    let is_unsupported =
+        |error: &io::Error| matches!(error.kind(), ErrorKind::InvalidInput | ErrorKind::Unsupported);
+    match File::open(path).and_then(|opened| opened.sync_all()) {
+        // Some network file systems have no sync for folders.
+        Err(error) if is_unsupported(&error) && path.is_dir() => Ok(()),
+        Err(error) => Err(io::Error::new(error.kind(), format!("cannot sync {}: {error}", path.display()))),
+        Ok(()) => Ok(()),
+    }
+}
