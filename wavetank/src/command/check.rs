@@ -196,15 +196,21 @@ fn files_of(path: &Path) -> Result<Vec<PathBuf>, Mistake> {
     if !folder.is_dir() {
         return Ok(vec![path.to_owned()]);
     }
-    let within = fs::read_dir(folder).into_iter().flatten().filter_map(|entry| Some(entry.ok()?.path()));
-    let folders = within.chain([folder.to_owned()]);
-    let mut files: Vec<_> =
-        folders.flat_map(|folder| FILES_OF_CLIENT.map(|name| folder.join(name))).collect();
-    files.retain(|file| file.is_file());
+    let within = fs::read_dir(folder).and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());
+    let within: Vec<_> = within.map_err(|source| Mistake::unreadable(folder, &source))?;
+    // A file that is there but cannot be read is an error later.
+    let is_there = |file: &PathBuf| file.symlink_metadata().is_ok();
+    let mut files = Vec::new();
+    for part in within.iter().map(PathBuf::as_path).chain([folder]) {
+        if is_client(&part) {
+            fs::read_dir(part).map_err(|source| Mistake::unreadable(part, &source))?;
+        }
+        files.extend(FILES_OF_CLIENT.map(|name| part.join(name)).into_iter().filter(is_there));
+    }
     files.sort();
     if files.is_empty() {
         let of_jepsen = ["history.edn", "history.txt", "jepsen.log"].map(|name| path.join(name));
-        files.extend(of_jepsen.into_iter().find(|file| file.is_file()));
+        files.extend(of_jepsen.into_iter().find(is_there));
     }
     if files.is_empty() {
         return Err(Mistake::with_advice(

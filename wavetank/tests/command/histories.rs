@@ -478,12 +478,30 @@ fn a_character_that_cannot_be_seen_is_named() {
             write.clone() + &answered("read", "nil", "2").replace(' ', "\u{200b}"),
             r"\u{200b}",
         ),
+        ("colour.log", write.clone() + "INFO jepsen.util - 1 \u{1b}[31m:ok\u{1b}[0m :read 2", "colour codes"),
+        (
+            "colour-second.txt",
+            write.clone() + "1 :invoke :read nil \u{1b}[1m1 \u{1b}[0m:ok\u{1b}(B :read 2",
+            "colour codes",
+        ),
+        ("bell.txt", write.clone() + "1\u{7} :ok\u{7} :read 2", "colour codes"),
         ("zero-map.txt", write + "{\u{2060}:process 1, :type :invoke, :f :read}", r"\u{2060}"),
     ] {
         wavetank(&["check", &file(name, &(text + "\n"))]).exited(2).complains(cause);
     }
     let within = event.replace("\"x\"", "\"x\u{a0}y\"");
     wavetank(&["check", &file("nbsp-in-key.jsonl", &within)]).exited(3).says("1 operation");
+}
+
+#[test]
+fn a_client_of_an_etcd_report_that_cannot_be_read_is_not_left_out() {
+    for link in ["client-2", "client-1/watch.json"] {
+        let sandbox = super::sandbox::Sandbox::new("unreadable-client");
+        fs::create_dir(sandbox.0.join("client-1")).unwrap();
+        sandbox.write("client-1/operations.json", "{}");
+        std::os::unix::fs::symlink("gone", sandbox.0.join(link)).unwrap();
+        sandbox.wavetank(&["check", "."]).exited(2).complains(link);
+    }
 }
 
 #[test]

@@ -1,5 +1,7 @@
 //! Scans the contents of a file for events.
 
+use std::iter;
+
 use super::{
     super::{
         CUT_OFF, Contents, NOT_FROM_WRITER, ReadError, ReadProblem, UNCLOSED,
@@ -58,16 +60,40 @@ fn is_last_event(text: &str) -> bool {
         && !text.lines().skip(1).any(|line| event_in(line).is_some_and(begins_event))
 }
 
-/// Whether a line looks like an event, but has none because of invisible characters. Skipping such a line
-/// could hide a violation.
+/// Whether a terminal shows more events in a line than it has, because of invisible characters or colour codes.
+/// Skipping such an event could hide a violation.
 fn hides_event(line: &str) -> bool {
-    if line.is_ascii() || !line.contains(is_invisible) {
+    let is_hidden =
+        |character: char| is_invisible(character) || character.is_control() && !character.is_whitespace();
+    let is_plain = |byte: u8| byte.is_ascii_graphic() || byte.is_ascii_whitespace();
+    if line.bytes().all(is_plain) || !line.contains(is_hidden) {
         return false;
     }
     // A reader sees each of these characters as a space, or not at all.
-    let seen = [" ", ""].map(|seen| line.replace(is_invisible, seen));
+    let plain = without_escape_codes(line);
+    let seen = [" ", ""].map(|seen| plain.replace(is_hidden, seen));
     let is_comment = line.trim_start().starts_with([';', '#']);
-    !is_comment && !has_event(line) && seen.iter().any(|seen| has_event(seen))
+    !is_comment && seen.iter().any(|seen| count_events(line) < count_events(seen))
+}
+
+/// The number of well-formed events in a line.
+fn count_events(line: &str) -> usize {
+    let events = iter::successors(event_in(line), |event| event_in(event.split_once(char::is_whitespace)?.1));
+    events.filter(|event| begins_event(event)).count().max(usize::from(has_event(line)))
+}
+
+/// A line without the escape sequences of ECMA-48, which include colours.
+fn without_escape_codes(line: &str) -> String {
+    let mut parts = line.split('\u{1b}');
+    let first = parts.next();
+    let after_codes = parts.map(|part| {
+        let last_letter = match part.strip_prefix('[') {
+            Some(control) => control.trim_start_matches(|letter| (' '..='?').contains(&letter)),
+            None => part.trim_start_matches(|letter| (' '..='/').contains(&letter)),
+        };
+        last_letter.get(1..).unwrap_or(last_letter)
+    });
+    first.into_iter().chain(after_codes).collect()
 }
 
 /// The descriptions of what is left out of a log.
@@ -134,7 +160,8 @@ impl<'a> Scanner<'a, '_> {
             if line.chars().all(|character| character.is_whitespace() || "[](),".contains(character)) {
                 // What stands between maps.
             } else if hides_event(line) {
-                return Err(self.error(ReadProblem::expected("an event without invisible characters")));
+                return Err(self
+                    .error(ReadProblem::expected("an event without invisible characters or colour codes")));
             } else if !loggers.admit(line) {
                 self.contents.leave_out(if has_event(line) { NOT_FROM_WRITER } else { NO_EVENT }, self.line);
             } else if line.trim_start().starts_with([';', '#']) && !line.trim_start().starts_with("#jepsen") {
