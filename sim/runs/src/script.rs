@@ -24,6 +24,7 @@
 mod scene;
 mod messages;
 mod evaluation;
+mod impossible;
 mod sight;
 mod repertoire;
 mod settings;

@@ -38,6 +38,7 @@
 mod options;
 mod workload;
 pub mod anomaly;
+mod answers;
 mod recorder;
 
 use std::hash::Hash;

@@ -458,6 +458,10 @@ impl Recorder for Clients {
         decode_own(answer).map_or_else(|| self.history.answer(answer), |text| Ok(text.to_owned()))
     }
 
+    fn other_answers(&self, client: ClientId, text: &str) -> Option<String> {
+        self.history.other_answers(client, text)
+    }
+
     fn parse(&self, text: &str) -> Result<Bytes, String> {
         if let Some(own) = OwnRequest::parse(text) {
             return self.mix.validate(own).map(|()| own.encode());

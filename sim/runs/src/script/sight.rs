@@ -5,7 +5,7 @@
 
 use wavetank_process::{Observation, service_branches::STATUS_REPORTED};
 
-use super::{Condition, Kind, Player, RoleName, Step, evaluation::evaluate, scene::Scene};
+use super::{Condition, Kind, Player, RoleName, Step, evaluation::evaluate, impossible, scene::Scene};
 use wavetank_engine::{cluster::implementation::Capability, environment::time::Time};
 
 /// Something that not every implementation shows.
@@ -103,10 +103,11 @@ fn row(condition: &Condition) -> (Sight<'_>, Needed, Trend) {
     }
 }
 
-/// Says what the implementation does not show, if this condition needs that, and what to write instead.
+/// Says what the implementation does not show, if this condition needs that, and what to write instead. Also
+/// objects to the negation of an [impossible] condition.
 pub(super) fn blind_spot(condition: &Condition, scene: &Scene<'_>) -> Option<String> {
     if let Condition::Not(inner) = condition {
-        return blind_spot(inner, scene);
+        return blind_spot(inner, scene).or_else(|| impossible::reason(inner, scene));
     }
     let (sight, needed, _) = row(condition);
     scene.lack_of(sight).filter(|_| needed == Needed::Always || evaluate(condition, scene).is_err())

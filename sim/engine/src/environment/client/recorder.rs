@@ -15,7 +15,7 @@ use linearizability::{
 };
 use wavetank_process::{ClientId, StateHasher, raft_core::NodeId};
 
-use super::{Retries, Turn, Workload, anomaly};
+use super::{Retries, Turn, Workload, anomaly, answers};
 use crate::environment::{
     kv::{Command, Reply},
     shared::Fork,
@@ -157,6 +157,12 @@ pub trait Recorder {
     /// Returns the back-off that a client adds to its usual pause after its latest answer.
     fn back_off(&self, _client: ClientId) -> Span {
         Span::ZERO
+    }
+
+    /// Says which answers a client's latest request can get, if this text is none of them. `None` if it is one, or
+    /// if that is not known.
+    fn other_answers(&self, _client: ClientId, _text: &str) -> Option<String> {
+        None
     }
 
     /// Is called when the probers of a service are stopped. New ones may replace them.
@@ -507,6 +513,10 @@ impl<W: Workload> Recorder for Recorded<W> {
 
     fn answer(&self, answer: &[u8]) -> Result<String, String> {
         W::decode_output(answer).map(|output| output.to_string())
+    }
+
+    fn other_answers(&self, client: ClientId, text: &str) -> Option<String> {
+        answers::other_than((&self.history as &dyn Any).downcast_ref()?, client, text)
     }
 
     fn parse(&self, text: &str) -> Result<Bytes, String> {
