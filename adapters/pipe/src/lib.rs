@@ -37,8 +37,8 @@ mod piped;
 pub use piped::Piped;
 // For the simulator and its command.
 pub use program::{
-    ANSWER_SECONDS, FirstItem, Subprocess, answers_with_open, command_line, end_programs, is_any_running,
-    plain_words, set_first_items, start_as,
+    ANSWER_SECONDS, FirstItem, HostProcess, Subprocess, command_line, end_programs, inspect_answerers,
+    is_any_running, plain_words, set_first_items, start_as, take_loaded_code, watch_loaded_code,
 };
 pub use trial::cannot_start;
 pub use trial::service_version;

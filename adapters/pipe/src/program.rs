@@ -4,6 +4,8 @@
 mod words;
 mod aliases;
 mod variables;
+mod processes;
+mod loaded;
 mod group;
 mod usage;
 mod answerers;
@@ -24,12 +26,14 @@ use crate::{
     input::{ProgramInput, StartInput},
 };
 pub use aliases::{command_line, start_as};
-pub use answerers::answers_with_open;
-use blame::host_problem;
+pub use answerers::inspect_answerers;
+use blame::{Killed, host_problem};
 use group::ProcessGroup;
 pub use group::is_any_running;
+pub use loaded::{take_loaded_code, watch_loaded_code};
 use logs::Printed;
 use pipes::{Broken, MAX_LINE_MIB, Pipes, Wait};
+pub use processes::HostProcess;
 pub use subprocess::{ANSWER_SECONDS, Subprocess};
 use subprocess::{RAISE_TIME, crash_of, hang_of, last_status, wait_for_run};
 pub use variables::{FirstItem, set_first_items};
@@ -60,7 +64,9 @@ pub(crate) struct Program {
     name: String,
     group: ProcessGroup,
     pipes: Pipes,
+    /// How many servers have started, and how many of them have stopped.
     servers: u64,
+    stopped_servers: u64,
     /// The line whose answer is awaited, or was read last.
     question: Vec<u8>,
     /// The line after it, if there is one, and whether that is written already.
@@ -111,6 +117,7 @@ impl Program {
             group,
             pipes,
             servers: 0,
+            stopped_servers: 0,
             question: Vec::new(),
             next_question: Vec::new(),
             is_next_written: false,
@@ -236,6 +243,11 @@ impl Program {
 
     /// Tells the program that a server has stopped.
     pub(crate) fn stop_server(&mut self, server: u64) {
+        self.stopped_servers += 1;
+        // A run has ended. To look at each stop would slow it down.
+        if self.stopped_servers == self.servers && !self.is_lost {
+            self.group.note_loaded_code();
+        }
         if !self.is_lost && self.send(server, &ProgramInput::Stop(true), None, &mut self.wait()).is_err() {
             self.end();
         }
@@ -291,7 +303,8 @@ impl Program {
     fn report_exit(&mut self) -> String {
         self.is_lost = true;
         let what = "the program exited without answering";
-        let crash = self.crash.insert(crash_of(&mut self.group, &mut self.pipes, what));
+        let crash =
+            self.crash.insert(crash_of(&mut self.group, &mut self.pipes, what, Killed::BySignalOrExitCode));
         let what = mem::take(&mut crash.report);
         // That is a bug of the Raft. The report shows its input in words, and the trace its whole stack.
         if crash.place.is_some() { format!("{}: {what}", self.name) } else { self.report(&what) }

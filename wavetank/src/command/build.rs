@@ -1,11 +1,12 @@
 //! Identifies the build that a result belongs to: wavetank itself, and every file that the runs read.
 //!
 //! What a command line or a service file names is known before the first run, and makes up the digest. So do the
-//! modules that a program [imports] at its start, if its results are stored. A program, a binary and its client also
+//! modules and libraries that a program [imports] at its start, if its results are stored. A program, a binary and its client also
 //! open other files, which depend on the run. These are listed as they become known, and two results are of one build
 //! if they agree on all files that both have read. A mounted folder may be too large to read whole, and may contain
 //! the results themselves.
 
+mod native;
 mod imports;
 mod named;
 mod running;
@@ -105,6 +106,7 @@ impl Build {
             |path: &Path| digest_of_file(path).map(|digest| format!("{digest:032x}")).unwrap_or_default();
         // To read all of this executable would take as long as several runs.
         let mut digests = linkers_digest(&this).unwrap_or_else(|| of_file(&this));
+        digests.extend(BTreeSet::from_iter(native::own_libraries().iter().map(|path| of_file(path))));
         digests.extend(named_files(programs).iter().map(|path| of_file(path)));
         Ok(Self { digest: digest(digests.as_bytes()), files: Vec::new() })
     }

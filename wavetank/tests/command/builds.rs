@@ -206,19 +206,84 @@ import lib.raft
     }
 }
 
+/// Compiles this C code with these further arguments.
+fn compile(sandbox: &Sandbox, code: &str, output: &str, arguments: &[&str]) {
+    needs::program("cc");
+    sandbox.write("code.c", code);
+    told(Command::new("cc").current_dir(&sandbox.0).args(["code.c", "-o", output]).args(arguments)).exited(0);
+}
+
+fn compile_library(sandbox: &Sandbox, name: &str) {
+    compile(sandbox, "int limit(void) { return 1; }", name, &["-shared", "-fPIC"]);
+}
+
+/// The program resumes until a byte is added to this file.
+#[track_caller]
+fn assert_build_has_binary(sandbox: &Sandbox, explore: impl Fn() -> Told, name: &str) {
+    assert!(!explore().stderr.contains("cannot be resumed"));
+    assert!(!explore().stderr.contains("cannot be continued"));
+    let path = sandbox.0.join(name);
+    let bytes = fs::read(&path).unwrap();
+    fs::write(&path, [&bytes[..], b"\n"].concat()).unwrap();
+    explore().exited(2).complains(&format!("{name} differs now"));
+    fs::write(&path, bytes).unwrap();
+}
+
 #[test]
-#[ignore = "needs python3"]
-fn a_compiled_program_resumes_although_its_folder_is_in_the_path() {
-    let sandbox = Sandbox::with_python("folder-in-path");
-    sandbox.raft("raft.py", &[]);
+#[cfg(target_os = "linux")]
+#[ignore = "needs cc"]
+fn a_compiled_program_resumes_with_the_same_libraries_although_its_folder_is_in_the_path() {
+    let sandbox = Sandbox::new("linked-library");
     fs::create_dir(sandbox.0.join("bin")).unwrap();
-    // Any executable in machine code will do.
-    fs::copy("/bin/sh", sandbox.0.join("bin/my-raft")).unwrap();
+    compile_library(&sandbox, "liblimit.so");
+    // Its runs fail, and are stored like any others.
+    let idle = r#"#include <stdio.h>
+#include <string.h>
+int limit(void);
+int main(void) {
+    char *line = NULL;
+    for (size_t size = 0; 0 < getline(&line, &size, stdin) && limit(); fflush(stdout))
+        if (!strstr(line, "\"stop\"")) puts("{}");
+}"#;
+    compile(&sandbox, idle, "bin/my-raft", &["-L.", "-llimit", "-Wl,-rpath,$ORIGIN/.."]);
     let path = format!("{}/bin:{}", sandbox.0.display(), std::env::var("PATH").unwrap());
-    let program = "./bin/my-raft -c 'python3 -I raft.py'";
-    for _ in 0..2 {
-        let explore = ["explore", program, "--seeds=1", "--without=all", "--output=night"];
-        told(sandbox.command(&explore).env("PATH", &path)).exited(0);
+    let explore =
+        ["explore", "./bin/my-raft -v", "--seeds=1", "--without=all", "--shrink=0", "--output=night"];
+    assert_build_has_binary(&sandbox, || told(sandbox.command(&explore).env("PATH", &path)), "liblimit.so");
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+#[ignore = "needs python3 and cc"]
+fn libraries_count_however_and_whenever_they_are_loaded() {
+    let sandbox = Sandbox::with_python("loaded-libraries");
+    let libraries = ["preloaded.so", "opened.so"];
+    libraries.iter().for_each(|name| compile_library(&sandbox, name));
+    let raft = raft_that_does(&sandbox, "import ctypes; 'propose' in event and ctypes.CDLL('./opened.so')");
+    sandbox.write("start.sh", &format!("LD_PRELOAD=$PWD/preloaded.so exec {raft}\n"));
+    for name in libraries {
+        assert_build_has_binary(&sandbox, || explore(&sandbox, "sh ./start.sh", "night"), name);
+    }
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+#[ignore = "needs python3"]
+fn the_code_that_an_executable_or_a_relay_starts_is_unknown() {
+    let sandbox = Sandbox::with_python("compiled-wrapper");
+    sandbox.raft("raft.py", &[]);
+    // Any executable in machine code will do.
+    fs::copy("/bin/sh", sandbox.0.join("my-raft")).unwrap();
+    let relay = "import subprocess as sub, sys
+raft = sub.Popen([sys.executable, '-I', 'raft.py'], stdin=sys.stdin, stdout=sub.PIPE, text=True)
+for answer in raft.stdout: print(answer, end='', flush=True)
+";
+    sandbox.write("relay.py", relay);
+    for (folder, program) in
+        [("execs", "./my-raft -c 'exec python3 -I raft.py'"), ("relays", "python3 ./relay.py")]
+    {
+        explore(&sandbox, program, folder).exited(0).complains("cannot be resumed");
+        explore(&sandbox, program, folder).exited(2).complains("cannot tell which code");
     }
 }
 

@@ -1,45 +1,29 @@
 //! Finds the process that answers for a program, behind any wrappers. This needs the `/proc` of Linux.
 
-use std::{
-    fs::{self, Metadata},
-    os::unix::fs::MetadataExt as _,
-    path::Path,
-};
+use std::fs::Metadata;
 
 use raft_types::NodeId;
 
-use super::Program;
+use super::{Program, processes::HostProcess};
 use crate::input::{ProgramInput, StartInput};
 
-/// Starts a program once more, and returns whether the process that answers has this file open.
-pub fn answers_with_open(name: &str, file: &Path) -> bool {
+/// Starts a program once more, and returns whether all processes that answer are `accepted`. Also notes its code.
+pub fn inspect_answerers(name: &str, accepted: impl Fn(&HostProcess) -> bool) -> bool {
     let Ok(mut program) = Program::start(name) else { return false };
     let (id, server) = (NodeId::new(1).expect("not zero"), program.new_server());
     let has_answered = program.ask(server, &ProgramInput::Start(StartInput::alone(&id))).is_ok();
-    let output = program.pipes.output_metadata();
-    let answerers = output.map(|output| innermost_with_open(program.group.program.id(), &output));
+    let outermost = HostProcess::with_id(program.group.program.id());
+    let answerers = program.pipes.output_metadata().map(|output| innermost_with_open(outermost, &output));
     let answerers = answerers.unwrap_or_default();
-    let all_have_file =
-        fs::metadata(file).is_ok_and(|file| answerers.iter().all(|process| has_open(*process, &file)));
+    let are_accepted = answerers.iter().all(accepted);
+    program.group.note_loaded_code();
     program.end();
-    has_answered && !answerers.is_empty() && all_have_file
+    has_answered && !answerers.is_empty() && are_accepted
 }
 
 /// A wrapper that waits for its child has the pipe open too, so a process counts only if no descendant does.
-fn innermost_with_open(process: u32, pipe: &Metadata) -> Vec<u32> {
-    let below = children(process).into_iter().flat_map(|child| innermost_with_open(child, pipe));
+fn innermost_with_open(process: HostProcess, pipe: &Metadata) -> Vec<HostProcess> {
+    let below = process.children().into_iter().flat_map(|child| innermost_with_open(child, pipe));
     let below = Vec::from_iter(below);
-    if below.is_empty() && has_open(process, pipe) { vec![process] } else { below }
-}
-
-fn children(process: u32) -> Vec<u32> {
-    let threads = fs::read_dir(format!("/proc/{process}/task")).into_iter().flatten().flatten();
-    let lists = threads.filter_map(|thread| fs::read_to_string(thread.path().join("children")).ok());
-    String::from_iter(lists).split_whitespace().filter_map(|child| child.parse().ok()).collect()
-}
-
-fn has_open(process: u32, file: &Metadata) -> bool {
-    let descriptors = fs::read_dir(format!("/proc/{process}/fd")).into_iter().flatten().flatten();
-    let mut opened = descriptors.filter_map(|descriptor| fs::metadata(descriptor.path()).ok());
-    opened.any(|opened| (opened.dev(), opened.ino()) == (file.dev(), file.ino()))
+    if below.is_empty() && process.has_open(pipe) { vec![process] } else { below }
 }

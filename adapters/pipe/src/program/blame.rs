@@ -20,8 +20,21 @@ const STARVED: [&str; 4] = [
 /// The signals that users, job schedulers and the OOM killer send. A crash raises other signals.
 const FROM_OUTSIDE: [Signal; 5] = [Signal::KILL, Signal::TERM, Signal::INT, Signal::HUP, Signal::XCPU];
 
-pub(super) fn is_killed_from_outside(status: ExitStatus) -> bool {
-    FROM_OUTSIDE.iter().any(|signal| status.signal() == Some(signal.as_raw()))
+/// A shell whose child is killed exits with this number plus the signal. So does the JVM when it is terminated.
+const EXIT_FOR_SIGNAL: i32 = 128;
+
+/// How a subprocess may show that it was killed.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Killed {
+    /// A service may choose any exit code after a simulated signal.
+    BySignal,
+    BySignalOrExitCode,
+}
+
+pub(super) fn is_killed_from_outside(status: ExitStatus, killed: Killed) -> bool {
+    let of_code = status.code().filter(|_| killed == Killed::BySignalOrExitCode);
+    let signal = status.signal().or(of_code.map(|code| code - EXIT_FOR_SIGNAL));
+    FROM_OUTSIDE.iter().any(|outside| signal == Some(outside.as_raw()))
 }
 
 /// The cause of a crash with this error line.
@@ -83,6 +96,7 @@ mod tests {
             assert_eq!(service.read(&mut Vec::new()).unwrap_err().cause, cause, "{script}");
             assert_eq!(cause_in_run(&line), cause, "{script}");
         }
+        assert_eq!(cause_in_run("/bin/sh -c '/bin/sh -c \"kill -s KILL \\$\\$\"; exit'"), CrashCause::Host);
         assert_eq!(cause_in_run("./removed-since-its-trial"), CrashCause::Host);
     }
 }

@@ -20,6 +20,8 @@ use rustix::{
 };
 
 use super::{
+    loaded::note_loaded_code,
+    processes::HostProcess,
     variables::first_items,
     words::{plain_words, script},
 };
@@ -82,6 +84,14 @@ impl ProcessGroup {
             thread::sleep(PAUSE);
         }
         None
+    }
+
+    /// Notes the files of code that the program and its descendants have loaded, if those are watched.
+    pub(super) fn note_loaded_code(&self) {
+        // Once the program is reaped, another process may have its number.
+        if self.guard.is_some() {
+            note_loaded_code(|| HostProcess::with_id(self.program.id()).with_descendants());
+        }
     }
 
     /// Makes a Go program print its stack, even behind a wrapper script. Unlike SIGQUIT, this signal cannot be

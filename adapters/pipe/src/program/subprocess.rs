@@ -14,7 +14,7 @@ use wavetank_process::{
 };
 
 use super::{
-    blame::{cause_of, host_problem, is_killed_from_outside},
+    blame::{Killed, cause_of, host_problem, is_killed_from_outside},
     group::ProcessGroup,
     logs::Printed,
     pipes::{Broken, Pipes, Wait},
@@ -61,11 +61,11 @@ pub(super) fn last_status(group: &mut ProcessGroup, pipes: &mut Pipes) -> String
 }
 
 /// Describes the crash of a program that has closed its pipes, and ends it. The report begins with `what`.
-pub(super) fn crash_of(group: &mut ProcessGroup, pipes: &mut Pipes, what: &str) -> CrashInfo {
+pub(super) fn crash_of(group: &mut ProcessGroup, pipes: &mut Pipes, what: &str, killed: Killed) -> CrashInfo {
     // Check this before we kill the process, or the signal could be our own.
     let own_status = group.own_status();
     let status = last_status(group, pipes);
-    if own_status.is_some_and(is_killed_from_outside) {
+    if own_status.is_some_and(|status| is_killed_from_outside(status, killed)) {
         return host_problem(format!("the process was killed from outside{status}"));
     }
     let death = match own_status.and_then(|status| status.signal()) {
@@ -143,6 +143,12 @@ pub struct Subprocess {
     further_time: Duration,
     /// The samples that have shown such a loop.
     repeated_hang: Option<Samples>,
+}
+
+impl Drop for Subprocess {
+    fn drop(&mut self) {
+        self.group.note_loaded_code();
+    }
 }
 
 impl Subprocess {
@@ -233,7 +239,12 @@ impl Subprocess {
         if let Broken::Closed = broken {
             // A busy computer must not cut the stack short, or the same crash would have no place.
             self.pipes.read_last_errors(self.wait.left + self.further_time);
-            return Box::new(crash_of(&mut self.group, &mut self.pipes, "the process ended"));
+            return Box::new(crash_of(
+                &mut self.group,
+                &mut self.pipes,
+                "the process ended",
+                Killed::BySignal,
+            ));
         }
         if let Broken::Other(error) = broken {
             return Box::new(host_problem(format!("the pipe to the process failed: {error}")));

@@ -2,11 +2,11 @@
 //!
 //! A program may append their paths to the file that `WAVETANK_CODE_FILES` names. For Python and Node.js, a module
 //! that the interpreter loads first keeps a second list. So imports count wherever they come from and whenever they
-//! happen, and other files in the same folders do not.
+//! happen, and other files in the same folders do not. Linux shows the executables, libraries and jars of any process.
 //!
 //! That list makes the code known only if the process that answers has loaded the module. This is the innermost
 //! process that has the program's standard output open. Finding it needs Linux. On other systems, any process of the
-//! program that loads the module counts.
+//! program that loads the module counts, and the code of a compiled program is unknown.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -19,9 +19,15 @@ use std::{
 };
 
 use tempfile::TempDir;
-use wavetank_pipe::{FirstItem, answers_with_open, set_first_items};
+use wavetank_pipe::{
+    FirstItem, HostProcess, inspect_answerers, service_version, set_first_items, take_loaded_code,
+    watch_loaded_code,
+};
 
-use super::digest_of_file;
+use super::{
+    digest_of_file,
+    native::{self, Compiled},
+};
 use crate::command::mistake::Mistake;
 
 pub(super) const VARIABLE: &str = "WAVETANK_CODE_FILES";
@@ -43,13 +49,15 @@ pub(super) type Hashes = BTreeMap<String, u64>;
 
 /// While this exists, programs report their code.
 pub(super) struct Imports {
-    folder: TempDir,
+    _folder: TempDir,
     /// When the watch began, by the clock of files.
     start: ChangeTime,
     /// What programs list by themselves.
     listed: List,
     /// What the modules for Python and Node.js list.
     modules: List,
+    /// The executables, libraries and jars so far, each with the time of the version that was hashed.
+    native: BTreeMap<PathBuf, Option<ChangeTime>>,
     /// `None` until the list is read for the first time.
     loaded: Option<Hashes>,
 }
@@ -95,22 +103,35 @@ impl Imports {
             first("PYTHONPATH", folder.path().display().to_string(), Some(':')),
             first("NODE_OPTIONS", format!("--require \"{}\"", for_node.display()), Some(' ')),
         ]);
-        Ok(Self { folder, start, listed, modules, loaded: None })
+        watch_loaded_code(true);
+        Ok(Self { _folder: folder, start, listed, modules, native: BTreeMap::new(), loaded: None })
     }
 
     /// Whether all the code of a program is reported. This starts the program once more.
     pub(super) fn covers(&self, program: &str) -> bool {
         let lengths = || [self.listed.length(), self.modules.length()];
         let [listed, modules] = lengths();
-        if listed == 0 && modules == 0 {
+        let compiled = Compiled::of(program);
+        if service_version(program).is_some() {
+            // A service does not answer lines, and cannot start other executables.
+            return compiled.is_some();
+        }
+        if listed == 0 && modules == 0 && compiled.is_none() {
             return false;
         }
-        // A wrapper may run a Python script first, and then a program that reports nothing.
-        let is_answerer_reporting = answers_with_open(program, &self.folder.path().join(MODULES));
+        let list = self.modules.file.metadata();
+        let shows_code = |process: &HostProcess| {
+            let is_reporting = list.as_ref().is_ok_and(|list| process.has_open(list));
+            is_reporting || compiled.as_ref().is_some_and(|compiled| compiled.is_run_by(process))
+        };
+        // A wrapper may hand over to a program that reports nothing, or relay the answers of one.
+        let is_answerer_known = inspect_answerers(program, |answerer| {
+            let is_known = |helper: &HostProcess| shows_code(helper) || native::is_compiled_helper(helper);
+            shows_code(answerer) && answerer.with_descendants().iter().all(is_known)
+        });
         let [listed_now, modules_now] = lengths();
-        let has_modules =
-            if cfg!(target_os = "linux") { is_answerer_reporting } else { modules < modules_now };
-        has_modules || listed < listed_now
+        let is_known = if cfg!(target_os = "linux") { is_answerer_known } else { modules < modules_now };
+        is_known || listed < listed_now
     }
 
     /// Whether a file is as it was before any program started.
@@ -118,12 +139,36 @@ impl Imports {
         change_time(path).is_ok_and(|time| time <= self.start)
     }
 
+    /// The executables, libraries and jars that processes have had since the last call, if they are new or changed.
+    fn new_native_code(&mut self, is_first_call: bool) -> BTreeSet<PathBuf> {
+        // A program that lists its sources may build them at each start, as `cargo run` does. So what it has loaded
+        // is left out of the digest, and what it has built is left out altogether.
+        let may_build = 0 < self.listed.length();
+        if may_build && is_first_call {
+            return BTreeSet::new();
+        }
+        let mut paths = take_loaded_code();
+        paths.extend(native::own_libraries());
+        paths.retain(|path| {
+            let is_built = may_build && !self.native.contains_key(path) && !self.is_untouched(path);
+            if native::is_of_system(path) || is_built {
+                return false;
+            }
+            // Every run shows the same files, which may be large.
+            let version = change_time(path).ok();
+            self.native.insert(path.clone(), version) != Some(version)
+        });
+        paths
+    }
+
     /// All files that were loaded so far. Make the first call as soon as a program has started.
     pub(super) fn loaded(&mut self) -> &Hashes {
         let is_first_call = self.loaded.is_none();
         let mut loaded = self.loaded.take().unwrap_or_default();
         let here = env::current_dir().unwrap_or_default();
-        for path in &self.listed.new_paths() | &self.modules.new_paths() {
+        let mut paths = self.new_native_code(is_first_call);
+        paths.extend(self.listed.new_paths().into_iter().chain(self.modules.new_paths()));
+        for path in paths {
             // Another machine may have the same project in another folder.
             let name = path.strip_prefix(&here).unwrap_or(&path).to_string_lossy().into_owned();
             let now = hash_of(&path);
@@ -162,5 +207,6 @@ impl List {
 impl Drop for Imports {
     fn drop(&mut self) {
         set_first_items(Vec::new());
+        watch_loaded_code(false);
     }
 }

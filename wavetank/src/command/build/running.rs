@@ -2,7 +2,7 @@
 //!
 //! Invariant: a search continues only results whose code is known to be unchanged.
 
-use std::{collections::BTreeSet, fs, io::Write as _, mem, path::Path};
+use std::{collections::BTreeSet, io::Write as _, mem, path::Path};
 
 use linearizability::printable::printable;
 use wavetank_sim::cluster::implementation::UPGRADED_TO;
@@ -11,7 +11,7 @@ use super::{
     Build, digest,
     imports::{self, Hashes, Imports},
     named::{self, NamedFile},
-    words_of,
+    native::Compiled,
 };
 use crate::command::{binaries, journal::CHANGED, manual, mistake::Mistake, programs};
 
@@ -47,7 +47,10 @@ impl PendingBuild {
     /// Adds a way out to the error of a program that the watch of its imports may keep from starting.
     pub(in crate::command) fn explain(&self, mistake: Mistake) -> Mistake {
         let may_be_node = |name: &str| {
-            !is_self_contained(name) && !programs::is_missing_path(name) && !Path::new(name).is_dir()
+            !is_built_in_or_binary(name)
+                && Compiled::of(name).is_none()
+                && !programs::is_missing_path(name)
+                && !Path::new(name).is_dir()
         };
         match mistake {
             Mistake::Other { problem, advice: Some(advice) }
@@ -76,7 +79,7 @@ impl RunningBuild {
         let mut build = Build::of(programs)?;
         let mut versions = programs.iter().flat_map(|name| name.split(UPGRADED_TO));
         let opaque =
-            versions.find(|name| !is_self_contained(name) && !imports.covers(name)).map(str::to_owned);
+            versions.find(|name| !is_built_in_or_binary(name) && !imports.covers(name)).map(str::to_owned);
         // Only the contents count, so the digest also shows if a module comes from another place.
         let is_named = |hash: u64| named.iter().any(|file| file.hash == hash);
         for hash in BTreeSet::from_iter(imports.loaded().values().filter(|hash| !is_named(**hash))) {
@@ -194,25 +197,7 @@ pub(in crate::command) fn unknown_code(program: &str) -> String {
     )
 }
 
-/// Whether all the code of an implementation is in wavetank, or in files that its name leads to.
-fn is_self_contained(name: &str) -> bool {
-    if !wavetank_built_in::is_piped(name) || !binaries::among(&[name.to_owned()]).is_empty() {
-        return true;
-    }
-    let is_assignment = |word: &String| word.split_once('=').is_some_and(|(name, _)| !name.contains('/'));
-    let words = Vec::from_iter(words_of(name).into_iter().skip_while(is_assignment));
-    let Some((first, arguments)) = words.split_first() else { return false };
-    let tool = first.rsplit('/').next().unwrap_or_default();
-    if tool == "java" {
-        return arguments.iter().any(|word| word == "-jar");
-    }
-    // Interpreters, and installed tools such as `cargo`, run code from elsewhere.
-    let whole = |path: &Path| fs::canonicalize(path).ok();
-    let is_installed = programs::installed(tool).is_some_and(|path| whole(&path) == whole(Path::new(first)));
-    // A tool needs arguments, and is not given by a relative path. A user's own folder may be in `PATH` too.
-    let is_tool = is_installed && Path::new(first).is_absolute() && !arguments.is_empty();
-    first.contains('/')
-        && programs::is_compiled(Path::new(first))
-        && !is_tool
-        && !programs::is_interpreter(tool)
+/// Whether the simulator itself loads all the code of an implementation.
+fn is_built_in_or_binary(name: &str) -> bool {
+    !wavetank_built_in::is_piped(name) || !binaries::among(&[name.to_owned()]).is_empty()
 }
