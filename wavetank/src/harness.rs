@@ -604,9 +604,8 @@ impl Harness {
 
     /// Plays the scenarios beside the test.
     fn play_kept(&self, place: &Place, kept: Option<&Path>, gate: &Gate) -> Result<(), Failure> {
-        let Some(folder) = kept.filter(|folder| folder.is_dir()) else { return Ok(()) };
-        let paths = scenario::files_in(folder)
-            .map_err(|error| Failure::Folder { folder: folder.to_owned(), reason: error.to_string() })?;
+        let Some(folder) = kept.filter(|folder| folder.symlink_metadata().is_ok()) else { return Ok(()) };
+        let paths = self.scenarios_in(folder)?;
         paths.iter().try_for_each(|path| self.play_as_written(path, place, gate, false))
     }
 

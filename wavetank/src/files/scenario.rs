@@ -6,14 +6,12 @@ pub(crate) mod text;
 mod may;
 mod steps;
 mod validate;
+pub(crate) mod folder;
 mod in_test;
 mod timing;
 mod variants;
 
-use std::{
-    fs,
-    path::{Path, PathBuf},
-};
+use std::path::Path;
 
 use ron::value::RawValue;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
@@ -22,6 +20,7 @@ use wavetank_sim::{
     script::{Messages, ScenarioCluster, Script, Step, language},
 };
 
+pub use folder::files_in;
 pub use given::Given;
 use may::May;
 
@@ -275,18 +274,6 @@ pub(crate) fn messages(step: &Step) -> Option<&Messages> {
         | Step::Release(messages) => Some(messages),
         _ => None,
     }
-}
-
-/// Returns the scenario files in a folder, sorted by name.
-///
-/// # Errors
-/// Returns an error if the folder cannot be read.
-pub fn files_in(folder: &Path) -> std::io::Result<Vec<PathBuf>> {
-    let paths = fs::read_dir(folder)?.map(|entry| entry.map(|entry| entry.path()));
-    let mut paths = paths.collect::<std::io::Result<Vec<_>>>()?;
-    paths.retain(|path| path.extension().is_some_and(|extension| extension == "ron"));
-    paths.sort();
-    Ok(paths)
 }
 
 /// Reads a scenario file.

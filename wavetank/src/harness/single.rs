@@ -3,8 +3,14 @@
 //! These runs use all the settings of the [`Harness`]. A single run cannot exercise every check, so
 //! unexercised checks and faults do not fail the test.
 
-use std::{cell::RefCell, collections::BTreeSet, ops::Range, path::Path};
+use std::{
+    cell::RefCell,
+    collections::BTreeSet,
+    ops::Range,
+    path::{Path, PathBuf},
+};
 
+use linearizability::printable::printable;
 use wavetank_sim::{
     checking::{checks::Violation, invariants::Warnings},
     cluster::Keep,
@@ -20,7 +26,13 @@ use super::{
     passed, skipped,
 };
 use crate::{
-    files::scenario::{self, Scenario},
+    files::{
+        mistake::plainly,
+        scenario::{
+            self, Scenario,
+            folder::{self, LeftOut},
+        },
+    },
     known::{self, Source},
     minimize::Account,
     play::Skipping,
@@ -106,7 +118,7 @@ impl Harness {
         Ok(())
     }
 
-    /// Runs every scenario file in a directory, sorted by file name. To also compare the traces
+    /// Runs every scenario file in a directory, sorted by file name, and names the subfolders that it leaves out. To also compare the traces
     /// with snapshots, use [`assert_golden_traces!`](crate::assert_golden_traces).
     ///
     /// # Panics
@@ -115,18 +127,25 @@ impl Harness {
     #[track_caller]
     pub fn play_folder(&self, folder: impl AsRef<Path>) -> Vec<Run> {
         let folder = folder.as_ref();
-        let unread = |reason| Failure::Folder { folder: folder.to_owned(), reason };
-        let paths =
-            scenario::files_in(folder).map_err(|error| unread(crate::files::mistake::plainly(&error)));
-        let paths = passed(paths);
+        let paths = passed(self.scenarios_in(folder));
         if paths.is_empty() {
-            return passed(Err(unread("the directory contains no .ron files".to_owned())));
+            let reason = "the directory contains no .ron files".to_owned();
+            return passed(Err(Failure::Folder { folder: folder.to_owned(), reason }));
         }
         let mut runs = Vec::new();
         for path in paths {
             runs.push(self.play(path));
         }
         runs
+    }
+
+    /// Returns the scenario files in a folder, and names whatever else in it looks like one.
+    pub(super) fn scenarios_in(&self, folder: &Path) -> Result<Vec<PathBuf>, Failure> {
+        let unread = |error| Failure::Folder { folder: folder.to_owned(), reason: plainly(&error) };
+        for LeftOut { path, reason } in folder::left_out_of(folder).map_err(unread)? {
+            self.announce(&printable(&format!("not tested: {}: {reason}", path.display())));
+        }
+        scenario::files_in(folder).map_err(unread)
     }
 
     /// Runs a single seed with all checks enabled, and returns the completed run. The same seed may
