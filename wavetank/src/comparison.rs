@@ -139,16 +139,17 @@ impl Builds {
     fn find_unrepeatable(&self, results: &Results) -> Option<Unrepeatable> {
         let runs = results.suspect_runs(REPEATED_RUNS);
         for (build, tested) in [("old", &self.old), ("new", &self.new)] {
-            let hashes = Vec::from_iter(runs.iter().map(|run| run.play(tested, false).hash));
+            let firsts = Vec::from_iter(runs.iter().map(|run| run.play(tested, false)));
             // What a program draws when it starts differs only in another process.
             if !runs.is_empty() {
                 wavetank_built_in::end_programs();
             }
-            for (run, hash) in runs.iter().zip(hashes) {
+            for (run, first) in runs.iter().zip(firsts) {
                 // A shadow also notices what is not in the hash, such as a timer that never fires.
                 let (again, record) =
                     shadow::beside([&tested.program; 2], run, None, || run.play(tested, false));
-                if again.hash != hash || !record.changes.is_empty() {
+                let is_disturbed = record.is_disturbed([&first.verdict, &again.verdict]);
+                if !is_disturbed && (again.hash != first.hash || !record.changes.is_empty()) {
                     return Some(Unrepeatable { build, run: run.clone() });
                 }
             }
@@ -190,7 +191,7 @@ impl Comparer<'_> {
         // Then the new build would have the very same run.
         let is_repetition =
             record.is_identical && old.violation().is_none() && self.results().declarations.is_none();
-        let new = match is_repetition {
+        let new = match is_repetition || record.is_disturbed([old; 2]) {
             true => old.clone(),
             false => self.interrupt.apply(|| play(&self.builds.new))?,
         };

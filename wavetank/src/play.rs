@@ -512,7 +512,8 @@ impl Scenario {
             ),
         };
         // A scenario that fails has shown its bug, even if it has a step too many.
-        if let Some(step) = idle.filter(|_| !matches!(report.verdict, Verdict::Fail(_))) {
+        let has_stopped = report.verdict.violation().is_some() || report.verdict.is_ended_by_host();
+        if let Some(step) = idle.filter(|_| !has_stopped) {
             let reason = match steps[step].step {
                 _ if were_lost => "all messages that matched this rule were lost anyway, as on a cut link",
                 Step::KeepDropping(_) | Step::KeepHolding(_) => "no message matched this rule",
@@ -521,7 +522,7 @@ impl Scenario {
             };
             ended = Err(self.mistake(steps[step].place, "this step had no effect", reason));
         }
-        if let Some(mistake) = late_refusal.filter(|_| !matches!(report.verdict, Verdict::Fail(_))) {
+        if let Some(mistake) = late_refusal.filter(|_| !has_stopped) {
             ended = Err(mistake);
         }
         if ended.is_ok() && report.verdict == Verdict::Pass {
@@ -585,7 +586,7 @@ impl Scenario {
         for (position, scripted) in self.script.iter().enumerate() {
             self.announce(player, scripted);
             match (take(player, position, scripted), player.cluster().violation()) {
-                (_, Some(violation)) => return Ok(Some(Verdict::Fail(violation.clone()))),
+                (_, Some(violation)) => return Ok(Some(Verdict::of_violation(violation.clone()))),
                 (Err(_), None) if self.tolerates_refusal(player, &scripted.step) => (),
                 (Err(failure), None) => return self.fail(player, failure, scripted),
                 (Ok(()), None) => (),

@@ -192,6 +192,10 @@ impl Search<'_> {
 
     fn run_seeds(&self, mut runs: Runs, observer: &mut dyn Observer) -> Runs {
         self.gate.set_aside(&mut runs.summary);
+        if self.seeds.is_some() {
+            // First of all, since an observer expects that the runs it has seen stay as they are.
+            Seeds::repeat_ended(self, &mut runs, observer);
+        }
         observer.seeds_ended(&runs);
         let Some(seeds) = &self.seeds else { return runs };
         if self.gate.has_file() {

@@ -385,6 +385,37 @@ impl Summary {
         self.condensed.append(later.condensed);
     }
 
+    /// Returns the outcomes that end a run without a pass or a known failure.
+    pub fn last_outcomes_mut(&mut self) -> impl Iterator<Item = &mut Outcome> {
+        let continued = self.continued.values_mut().filter_map(|outcomes| outcomes.last_mut());
+        self.failed.iter_mut().chain(&mut self.inconclusive).chain(continued)
+    }
+
+    /// Returns the runs that a problem of this computer has ended.
+    pub fn ended_by_host(&self) -> impl Iterator<Item = &Outcome> {
+        let outcomes = self.inconclusive.iter().chain(self.continued.values().flatten());
+        outcomes.filter(|outcome| outcome.verdict.is_ended_by_host())
+    }
+
+    /// Replaces a run that [the host has ended](Self::ended_by_host) by `again`, the summary of its seed alone.
+    /// The hash is then that of an undisturbed search. Counters keep what happened in the first attempt.
+    pub fn repeat(&mut self, again: Self) {
+        let seed = again.first_seed;
+        let Some(ended) = self.ended_by_host().find(|outcome| outcome.seed == seed).cloned() else { return };
+        self.hash = Fingerprint(self.hash.0.wrapping_sub(ended.hash.0));
+        self.events = self.events.saturating_sub(ended.events);
+        self.failed.retain(|outcome| outcome.seed != seed);
+        self.inconclusive.retain(|outcome| outcome.seed != seed);
+        self.continued.remove(&seed);
+        self.failed_unserved.remove(&seed);
+        if seed == self.first_seed {
+            self.first_hash = again.first_hash;
+        }
+        self.append(again);
+        self.failed.sort_by_key(|outcome| outcome.seed);
+        self.inconclusive.sort_by_key(|outcome| outcome.seed);
+    }
+
     /// Adds a single run to the summary.
     pub fn add(&mut self, seed: u64, report: Report) {
         self.add_continued(seed, Vec::new(), report);

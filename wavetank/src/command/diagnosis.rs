@@ -35,7 +35,7 @@ pub(super) struct Diagnosis {
 
 /// Returns the violation of a run in which the service, or one of its members, may never have worked.
 fn failure_to_serve(report: &Report) -> Option<&Violation> {
-    let violation = report.verdict.violation().filter(|violation| !violation.is_of_host())?;
+    let violation = report.verdict.violation()?;
     let is_suspect = match &*violation.check {
         names::LIVENESS | names::LINEARIZABILITY | names::STATE_MACHINE_SAFETY | names::HISTORY => true,
         names::PANIC | names::UNSUPPORTED => !report.tally.has_served,

@@ -83,7 +83,10 @@ impl Object {
                 let violation = Violation { about, ..violation.clone() };
                 self.with("verdict", "fail").with("violation", violation)
             }
-            Verdict::Inconclusive(reason) => self.with("verdict", "inconclusive").with("reason", reason),
+            Verdict::Inconclusive(reason) => self
+                .with("verdict", "inconclusive")
+                .with("reason", reason)
+                .with_any("ended_by_host", verdict.is_ended_by_host().then_some(true)),
         }
     }
 }

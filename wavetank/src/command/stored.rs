@@ -4,7 +4,8 @@
 //! Blocks are added up as they are read, so the memory does not grow with their number.
 //!
 //! Invariant: a stored failure is never dropped. A block counts only if it begins where the previous one has ended.
-//! After a gap, its failures are kept as [ahead](Runs::ahead) of the other runs.
+//! After a gap, its failures are kept as [ahead](Runs::ahead) of the other runs. A run that the host has ended is no
+//! failure, and a later block may replace it.
 
 pub(super) mod writer;
 pub(super) mod merged;
@@ -18,7 +19,10 @@ use wavetank_service::coverage::Coverage;
 use wavetank_sim::{
     checking::{checks::Violation, names},
     cluster::event::Fingerprint,
-    random::explore::{Outcome, Summary},
+    random::{
+        explore::{Outcome, Summary},
+        run::{Inconclusive, Verdict},
+    },
 };
 
 use super::{build::Build, journal, mistake::Mistake, rules::RuleFlags};
@@ -83,6 +87,12 @@ struct Block {
     /// See [`Runs::ahead`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     ahead: Vec<Outcome>,
+    /// The seeds in `summary` and `repeated` that the host has ended. A stored verdict has only its message.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    ended_by_host: Vec<u64>,
+    /// The new results of such seeds of earlier blocks, with one summary for each.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    repeated: Vec<Summary>,
     /// The code that no earlier block of this folder has reached.
     #[serde(default, skip_serializing_if = "Coverage::is_empty")]
     code: Coverage,
@@ -92,7 +102,28 @@ struct Block {
 
 impl Block {
     fn has_results(&self) -> bool {
-        0 < self.summary.runs() || !self.ahead.is_empty()
+        0 < self.summary.runs() || !self.ahead.is_empty() || !self.repeated.is_empty()
+    }
+
+    /// Gives the runs that the host has ended their verdict. The first release stored them as failures.
+    fn recognise_ended_runs(&mut self) {
+        let summaries = self.repeated.iter_mut().chain([&mut self.summary]);
+        for summary in summaries {
+            for Outcome { seed, verdict, .. } in summary.last_outcomes_mut() {
+                match verdict {
+                    Verdict::Fail(violation) => *verdict = Verdict::of_violation(violation.clone()),
+                    Verdict::Inconclusive(doubt) if self.ended_by_host.contains(seed) => {
+                        doubt.reason = Inconclusive::EndedByHost;
+                    }
+                    Verdict::Pass | Verdict::Inconclusive(_) => (),
+                }
+            }
+            let is_ended = |outcome: &mut Outcome| outcome.verdict.is_ended_by_host();
+            summary.inconclusive.extend(summary.failed.extract_if(.., is_ended));
+            summary.inconclusive.sort_by_key(|outcome| outcome.seed);
+        }
+        // The search has yet to reach these seeds.
+        self.ahead.retain(|outcome| !outcome.verdict.violation().is_some_and(Violation::is_of_host));
     }
 }
 
@@ -157,9 +188,10 @@ impl Stored {
         Ok(stored)
     }
 
-    fn add(&mut self, block: Block) -> Result<(), String> {
+    fn add(&mut self, mut block: Block) -> Result<(), String> {
+        block.recognise_ended_runs();
         let has_results = block.has_results();
-        let Block { task, build, files, wall, summary, ahead, code, status } = block;
+        let Block { task, build, files, wall, summary, ahead, repeated, code, status, .. } = block;
         match &self.task {
             Some(earlier) if !self.builds.is_empty() => earlier.check_alike(&task)?,
             // An attempt without results does not bind the folder.
@@ -171,6 +203,7 @@ impl Stored {
         _ = self.code.merge(code);
         self.has_gap = self.next_seed < summary.first_seed;
         self.keep_ahead(ahead);
+        repeated.into_iter().for_each(|again| self.repeat(again));
         if summary.first_seed == self.next_seed {
             self.append(summary, wall);
         } else {
@@ -190,12 +223,20 @@ impl Stored {
         self.runs.ahead.extend(later.map(|outcome| (outcome.seed, outcome)));
     }
 
+    fn repeat(&mut self, again: Summary) {
+        if again.first_seed < self.next_seed {
+            self.runs.summary.repeat(again);
+        } else {
+            // The first attempt is behind a damaged line.
+            self.keep_ahead(again.failed);
+        }
+    }
+
     fn append(&mut self, summary: Summary, wall: Duration) {
-        let is_unrepeatable =
-            |violation: &Violation| violation.is_of_host() || violation.check == names::DETERMINISM;
-        if summary.failed.iter().filter_map(|outcome| outcome.verdict.violation()).any(is_unrepeatable) {
+        let is_first_ended = summary.ended_by_host().any(|outcome| outcome.seed == summary.first_seed);
+        if summary.failed.iter().any(|outcome| outcome.check() == Some(names::DETERMINISM)) {
             self.sample = None;
-        } else if 0 < summary.runs() {
+        } else if 0 < summary.runs() && !is_first_ended {
             self.sample = Some((summary.first_seed, summary.first_hash));
         }
         self.next_seed = self.next_seed.saturating_add(summary.runs());

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use wavetank_process::{Input, Output, TypedMessage};
+use wavetank_sim::random::run::Verdict;
 
 use super::{
     change::{Change, Example, Occurrences},
@@ -27,6 +28,8 @@ pub(super) struct Record {
     pub(super) is_identical: bool,
     /// Whether the new build's subprocess has ended, and with it all shadows.
     pub(super) has_lost_program: bool,
+    /// Whether a problem of this computer has ended a shadow.
+    pub(super) is_ended_by_host: bool,
     pub(super) switch: Option<Switch>,
     pub(super) twins: Twins,
 }
@@ -48,9 +51,15 @@ impl Record {
             changes: BTreeMap::new(),
             is_identical: true,
             has_lost_program: false,
+            is_ended_by_host: false,
             switch: switch.map(|input| Switch { input, example: None }),
             twins: Twins::default(),
         }
+    }
+
+    /// Whether a problem of this computer has ended a shadow, or a run with one of these verdicts.
+    pub(super) fn is_disturbed(&self, verdicts: [&Verdict; 2]) -> bool {
+        self.is_ended_by_host || verdicts.into_iter().any(Verdict::is_ended_by_host)
     }
 
     /// Whether shadows continue for as long as they can, however much they have differed.

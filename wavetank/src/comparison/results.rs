@@ -26,6 +26,8 @@ pub(crate) struct Amount {
     pub(crate) compared_inputs: u64,
     /// The runs that have ended early, because both builds violate the same check.
     pub(crate) failing_in_both: u64,
+    /// The runs that a problem of this computer has ended. Nothing in them is compared.
+    pub(crate) ended_by_host: u64,
 }
 
 /// The check that each build violates in a run. New failures come first in the order.
@@ -65,6 +67,9 @@ pub(crate) enum Conclusion {
 #[derive(Debug, Default)]
 pub(crate) struct Results {
     pub(crate) amount: Amount,
+    /// The runs that both builds have passed, and that were therefore compared to their end.
+    passed_cases: u64,
+    passed_seeds: u64,
     verdicts: BTreeMap<VerdictChange, ChangedRuns>,
     changes: BTreeMap<Change, Occurrences>,
     /// The lowest seed with a change.
@@ -91,6 +96,16 @@ impl Results {
             RunName::Seed(_) => self.amount.seeds += 1,
         }
         self.amount.inputs += record.inputs;
+        if record.is_disturbed(verdicts) {
+            self.amount.ended_by_host += 1;
+            return;
+        }
+        if 0 < record.inputs && verdicts == [&Verdict::Pass; 2] {
+            *match run {
+                RunName::Question { .. } => &mut self.passed_cases,
+                RunName::Seed(_) => &mut self.passed_seeds,
+            } += 1;
+        }
         self.amount.compared_inputs += record.compared_inputs;
         if let RunName::Seed(seed) = *run
             && !record.changes.is_empty()

@@ -294,6 +294,7 @@ impl Shadow {
     }
 
     fn note_loss(&self, crash: &Crash, record: &mut Record) {
+        record.is_ended_by_host |= matches!(crash.abort, Some(Abort::Host(_)));
         record.has_lost_program |= crash.abort.is_some() && self.programs[1].declaration().shares_subprocess;
     }
 

@@ -58,7 +58,7 @@ pub(super) enum Open {
     NotSupported,
     /// The question was stopped because the servers kept exchanging messages.
     Endless,
-    /// The exam ended early.
+    /// The exam ended early, or a problem of this computer has ended the run.
     NotAsked,
 }
 
@@ -92,6 +92,7 @@ pub(crate) struct Answer {
     /// Whether the file of known failures lists the question, with any signature.
     pub(super) is_listed: bool,
     has_hung: bool,
+    is_ended_by_host: bool,
     /// Whether an election was lost, although a correct Raft can win it.
     is_unsteered: bool,
     warnings: Warnings,
@@ -141,6 +142,7 @@ impl Answer {
             divergence: None,
             is_listed: false,
             has_hung: false,
+            is_ended_by_host: false,
             is_unsteered: false,
             warnings: Warnings::default(),
             deviations: Vec::new(),
@@ -164,6 +166,9 @@ impl Answer {
         match &self.grade {
             Grade::Passed => Verdict::Pass,
             Grade::Failed(violation) | Grade::Known(violation) => Verdict::Fail(violation.clone()),
+            Grade::Open(_, why) if self.is_ended_by_host => {
+                Verdict::Inconclusive(Inconclusive::EndedByHost.because(why))
+            }
             Grade::Open(open, why) => Verdict::Inconclusive(
                 Inconclusive::ImpossibleScenario.because(format!("{}: {why}", open.words())),
             ),
@@ -346,6 +351,8 @@ const NO_BASICS: &str = "every other question needs a leader and a write, so fix
 /// Why only questions about elections follow them.
 const NO_WRITE: &str = "they need working writes, so implement those next";
 
+const NO_HOST: &str = "a problem of this computer has ended each of the first questions";
+
 const HIDDEN_CAMPAIGNS: &str = "a server is reported as a follower during its pre-vote";
 
 /// The implementation that takes the exam.
@@ -403,6 +410,8 @@ impl UnderTest<'_> {
                 true => answer(question),
                 false => Answer::unplayed(question, Open::NotAsked, why),
             }));
+        } else if 1 < answers.len() && answers.iter().all(|answer| answer.is_ended_by_host) {
+            answers.extend(others.iter().map(|question| Answer::unplayed(question, Open::NotAsked, NO_HOST)));
         } else {
             answers.par_extend(others.par_iter().map(answer));
         }
@@ -498,12 +507,12 @@ impl UnderTest<'_> {
         answer.has_hung = has_hung;
         let fails = answer.violation().is_some();
         let mut other_violation = None;
-        if !has_hung && (fails || is_repeated) {
+        if !has_hung && !answer.is_ended_by_host && (fails || is_repeated) {
             if is_repeated {
                 // What a program draws when it starts differs only in another process.
                 wavetank_built_in::end_programs();
             }
-            let other = play().filter(|again| again.hash != answer.hash);
+            let other = play().filter(|again| again.hash != answer.hash && !again.is_ended_by_host);
             answer.is_unrepeatable = other.is_some();
             other_violation = other.and_then(|other| other.violation().cloned());
         }
@@ -527,9 +536,11 @@ impl UnderTest<'_> {
         let Asked { outcome, warnings, deviations, was_decisive, is_unsteered, has_recovered } =
             play::ask(&question.scenario, subject);
         let play::Outcome { verdict, trace, events, hash, .. } = outcome;
+        let is_ended_by_host = verdict.as_ref().is_ok_and(Verdict::is_ended_by_host);
         let grade = match verdict {
             Ok(Verdict::Pass) => Grade::Passed,
             Ok(Verdict::Fail(violation)) => Grade::Failed(violation),
+            Ok(Verdict::Inconclusive(why)) if is_ended_by_host => Grade::Open(Open::NotAsked, why.message),
             Ok(Verdict::Inconclusive(why)) => Grade::Open(Open::NotReached, why.message),
             Err(mistake) => {
                 let open = match mistake.cause {
@@ -558,6 +569,7 @@ impl UnderTest<'_> {
             hash,
             was_decisive,
             has_recovered,
+            is_ended_by_host,
             is_unsteered,
             warnings,
             deviations,

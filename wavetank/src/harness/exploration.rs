@@ -9,7 +9,7 @@ use wavetank_sim::{
     limits::cutoff::Cutoff,
     random::{
         explore::{Outcome, Summary},
-        run::Doubt,
+        run::{Doubt, Report},
         swarm::{FaultModel, RateKind},
         trial::Feature,
     },
@@ -164,6 +164,10 @@ impl Harness {
         if let Some((Outcome { seed, hash, verdict, after, .. }, shrunk, traced)) = cause.or_else(unjudged) {
             let tested = &tested.passing(&after);
             let report = traced.unwrap_or_else(|| tested.run(seed, Keep { trace: true, ..Keep::default() }));
+            // Two attempts differ if the host has ended one, and the implementation is not to blame for that.
+            let is_disturbed = verdict.is_ended_by_host() || report.verdict.is_ended_by_host();
+            let report =
+                if is_disturbed { Report { verdict: verdict.clone(), hash, ..report } } else { report };
             if report.hash != hash {
                 let again = || Some(tested.run(seed, Keep { trace: true, ..Keep::default() }));
                 let traced = || again().map(|again| (again.verdict, again.trace));

@@ -107,11 +107,6 @@ struct SeedRun {
     unrepeatable: Option<Unrepeatable>,
 }
 
-/// Whether a problem on the host has ended the run. Such a run is not expected to be reproducible.
-fn is_disturbed(report: &Report) -> bool {
-    matches!(&report.verdict, Verdict::Fail(violation) if violation.is_of_host())
-}
-
 impl Seeds {
     /// The key under which known failures have their rates.
     pub(crate) fn fingerprint(&self, tested: &Tested) -> String {
@@ -143,6 +138,28 @@ impl Seeds {
         };
         self.samples_determinism
             && (early.contains(&position) || position.is_multiple_of(REPEATED_SEEDS_APART))
+    }
+
+    /// Runs the stored seeds again that the host has ended. They have no verdict, so no time limit applies.
+    pub(super) fn repeat_ended(search: &Search<'_>, runs: &mut Runs, observer: &mut dyn Observer) {
+        let seeds = Vec::from_iter(runs.summary.ended_by_host().map(|outcome| outcome.seed));
+        let hangs = Hangs::default();
+        let cutoff = search.interrupt.or(&hangs.cutoff());
+        for seed in seeds {
+            let run = run_seed(search, seed, false, &cutoff, &hangs, observer);
+            if run.report.is_none() {
+                return;
+            }
+            let wall = run.time;
+            let mut again = runs.add_up(vec![run], search.gate);
+            let stored = observer.store(&again, wall);
+            search.gate.set_aside(&mut again);
+            runs.summary.repeat(again);
+            runs.wall += wall;
+            if stored.is_break() || runs.unrepeatable.is_some() {
+                return;
+            }
+        }
     }
 
     /// Adds the seeds that `runs` does not have yet.
@@ -287,7 +304,7 @@ fn run_seed(
         return SeedRun { seed, outcomes: Vec::new(), report: None, time, unrepeatable: None };
     };
     let mut unrepeatable = None;
-    if !has_hung && !is_disturbed(&report) {
+    if !has_hung && !report.verdict.is_ended_by_host() {
         let is_new =
             report.verdict.violation().is_some_and(|violation| !gate.excuses(violation, Source::Seed(seed)));
         if is_repeated {
@@ -295,7 +312,9 @@ fn run_seed(
             wavetank_built_in::end_programs();
         }
         let again = (is_repeated || is_new).then(|| run(&tested)).flatten();
-        if let Some(other) = again.filter(|again| !is_disturbed(again) && again.hash != report.hash) {
+        if let Some(other) =
+            again.filter(|again| !again.verdict.is_ended_by_host() && again.hash != report.hash)
+        {
             let seen = report.verdict.violation().or(other.verdict.violation());
             let traced = || {
                 wavetank_built_in::end_programs();

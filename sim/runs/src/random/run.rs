@@ -78,6 +78,22 @@ pub enum Verdict {
 }
 
 impl Verdict {
+    /// Returns the verdict of a run that this violation has ended. It fails only if the implementation is to blame.
+    pub fn of_violation(violation: Violation) -> Self {
+        if violation.is_of_host() {
+            Self::Inconclusive(Inconclusive::EndedByHost.because(violation.message))
+        } else if violation.check == names::OVER_BUDGET {
+            Self::Inconclusive(Inconclusive::WorkBudget.because(violation.message))
+        } else {
+            Self::Fail(violation)
+        }
+    }
+
+    /// Returns `true` if a problem of this computer has ended the run. Another attempt may give another run.
+    pub fn is_ended_by_host(&self) -> bool {
+        self.inconclusive() == Some(Inconclusive::EndedByHost)
+    }
+
     /// Returns the violation, if the run failed.
     pub fn violation(&self) -> Option<&Violation> {
         if let Self::Fail(violation) = self { Some(violation) } else { None }
@@ -598,9 +614,7 @@ fn report(
     faults: BTreeMap<String, FaultCounters>,
 ) -> Report {
     let verdict = match verdict {
-        Verdict::Fail(stop) if stop.check == names::OVER_BUDGET => {
-            Verdict::Inconclusive(Inconclusive::WorkBudget.because(stop.message))
-        }
+        Verdict::Fail(violation) => Verdict::of_violation(violation),
         verdict => verdict,
     };
     let mut checks = cluster.check_counters();

@@ -77,7 +77,8 @@ impl ExplorationJournal {
         check_same(&stored, &task, &mut build).map_err(|why| problem(folder, &why))?;
         // The build does not cover everything, such as the environment and the interpreter.
         let has_changed = |(seed, hash)| {
-            cutoff.apply(|| tested.run(seed, Keep::default())).is_some_and(|run| run.hash != hash)
+            let run = cutoff.apply(|| tested.run(seed, Keep::default()));
+            run.is_some_and(|run| run.hash != hash && !run.verdict.is_ended_by_host())
         };
         if stored.sample.is_some_and(has_changed) {
             let why = "the code has changed, so these seeds now produce different runs: pass a different \
@@ -97,9 +98,14 @@ impl ExplorationJournal {
         Ok((journal, stored))
     }
 
-    /// Adds the results of the next seeds. The next block will have them.
+    /// Adds the results of the next seeds, or of an earlier one that the host had ended. The next block will have them.
     pub(in crate::command) fn add(&mut self, summary: &Summary, code: Coverage, wall: Duration) {
-        self.next.summary.append(summary.clone());
+        self.next.ended_by_host.extend(summary.ended_by_host().map(|outcome| outcome.seed));
+        if 0 < summary.runs() && summary.first_seed < self.next_seed {
+            self.next.repeated.push(summary.clone());
+        } else {
+            self.next.summary.append(summary.clone());
+        }
         _ = self.next.code.merge(code);
         self.next.wall += wall;
     }
@@ -112,7 +118,7 @@ impl ExplorationJournal {
         let new_ahead = runs.ahead.values().filter(|outcome| self.ahead.insert(outcome.seed));
         self.next.ahead.extend(new_ahead.cloned());
         let is_full = SEEDS_PER_THREAD * rayon::current_num_threads() as u64 <= self.next.summary.runs();
-        if has_news || is_full { self.flush() } else { Ok(()) }
+        if has_news || is_full || !self.next.repeated.is_empty() { self.flush() } else { Ok(()) }
     }
 
     /// Writes the results that were added.

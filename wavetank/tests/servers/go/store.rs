@@ -199,7 +199,7 @@ fn a_kill_from_outside_is_blamed_on_the_host() {
     // The third start is that of the first run.
     killed.write("killed", "echo >> starts\n[ $(wc -l < starts) -ne 3 ] || kill -s KILL $$\nexec ./store\n");
     killed.implementation = "/bin/sh killed".to_owned();
-    assert_eq!(killed.explore(1).violates("Unsupported", &["killed from outside"]).about()["kind"], "host");
+    killed.explore(1).is_inconclusive("killed from outside");
 }
 
 #[test]

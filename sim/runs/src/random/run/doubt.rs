@@ -42,6 +42,8 @@ pub enum Inconclusive {
     NoElection,
     /// A time limit, a memory limit or a signal has ended the work early.
     Interrupted,
+    /// A problem of this computer has ended the run: for example, its subprocess was killed from outside.
+    EndedByHost,
     /// Known failures have ended every run of a search.
     NoRunPassed,
     /// None of the membership changes that a search has requested took effect.
