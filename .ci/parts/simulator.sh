@@ -74,6 +74,7 @@ part_smoke() {
     local chosen_tests=(
         a_run_can_be_walked_through the_page_of_an_exam
         snapshots_need_no_changes_of_members a_leader_that_commits_slowly golden_hashes::
+        nothing_passes_without_testing_something
     )
     step "a few ignored tests" tests_named "${chosen_tests[*]}" \
         cargo_shared test --test command --test programs -- --ignored

@@ -178,6 +178,12 @@ pub fn main() -> ExitCode {
     exit
 }
 
+/// Returns the names of all subcommands.
+pub fn subcommands() -> Vec<String> {
+    let command = <Arguments as clap::CommandFactory>::command();
+    command.get_subcommands().map(|subcommand| subcommand.get_name().to_owned()).collect()
+}
+
 /// The whole command, for an implementation of your own.
 /// [`Harness::command`](crate::harness::Harness::command) calls this.
 pub(crate) fn main_for(implementations: Implementations) -> ExitCode {

@@ -1,7 +1,7 @@
 //! What the `wavetank` executable and the project's own tests need from this crate. It changes without notice.
 
 #[cfg(feature = "cli")]
-pub use crate::command::main;
+pub use crate::command::{main, subcommands};
 pub use crate::{
     exit::Exit,
     files::{

@@ -1,6 +1,6 @@
 //! What the subcommands do with timings, rules, background clients and ignored settings.
 
-use super::*;
+use super::{sandbox::Sandbox, *};
 
 fn scenario(name: &str, cluster: &str, steps: &str) -> String {
     file(name, &format!(r#"Scenario(story: "s", cluster: ({cluster}), script: [{steps}])"#))
@@ -125,5 +125,61 @@ fn a_run_that_misses_its_precondition_is_inconclusive() {
     }
     for unmet in ["at_start(leader(n1))", "at_end(no_leader)", "arrives(message: vote_request, to: n1)"] {
         with(unmet).exited(3).says("this precondition was not met");
+    }
+}
+
+#[test]
+fn what_a_folder_leaves_out_is_named() {
+    let sandbox = Sandbox::new("left-out-scenarios");
+    let expects =
+        |leader| format!("Scenario(story: \"One.\", script: [elect(n1), expect(leader({leader}))])");
+    fs::create_dir_all(sandbox.0.join("all/deep/er")).unwrap();
+    fs::create_dir_all(sandbox.0.join("all/snapshots")).unwrap();
+    sandbox.write("all/good.ron", &expects("n1"));
+    sandbox.write("all/deep/er/bug.ron", &expects("n2"));
+    sandbox.write("all/bug.ron.txt", &expects("n2"));
+    let told = sandbox.wavetank(&["run", "all"]).exited(0);
+    assert!(
+        !told.says("not tested: all/deep").says("not tested: all/bug.ron.txt").stdout.contains("snapshots")
+    );
+    let summary = sandbox.wavetank(&["run", "all", "--json"]).exited(0).last_json();
+    assert_eq!(summary["left_out"], serde_json::json!(["all/bug.ron.txt", "all/deep"]));
+    sandbox.write("all/BUG.RON", &expects("n2"));
+    sandbox.wavetank(&["run", "all"]).exited(1);
+
+    sandbox.write("all/scope.ron", "Scenario(story: \"One.\", cluster: (voters: 1), may: (campaign: 1))");
+    sandbox.wavetank(&["model-check", "all"]).exited(0).says("not tested: all/deep").says("good.ron");
+    sandbox.write("all/damaged.ron", "cenario(");
+    sandbox.wavetank(&["model-check", "all"]).exited(2).complains("damaged.ron");
+}
+
+#[test]
+fn ruling_out_what_can_never_happen_is_an_error() {
+    let sandbox = Sandbox::new("impossible-conditions");
+    let write = r#"put(key: "x", value: "1"), settle"#;
+    let append = format!(r#"{write}, append(key: "x", value: "2"), settle"#);
+    let read = format!(r#"{append}, get(key: "x"), settle"#);
+    let swap = format!(r#"{write}, cas(key: "x", expected: "1", value: "2"), settle"#);
+    for (steps, condition, code) in [
+        (write, r#"answer(c1, "written")"#, 1),
+        (write, r#"answer(c1, "writen")"#, 2),
+        (r#"put(key: "x", value: "1")"#, r#"answer(c1, "written")"#, 0),
+        (r#"put(key: "x", value: "1")"#, r#"answer(c1, "ok")"#, 2),
+        (&append, r#"answer(c1, "written")"#, 2),
+        (&read, r#"answer(c1, "1")"#, 0),
+        (&read, r#"answer(c1, "122")"#, 0),
+        (&read, r#"answer(c1, "<none>")"#, 0),
+        (&read, r#"answer(c1, "none")"#, 2),
+        (&read, r#"answer(c1, "21")"#, 2),
+        (&swap, r#"answer(c1, "not swapped, was <none>")"#, 0),
+        (&swap, r#"answer(c1, "not swapped, was 3")"#, 2),
+        (write, "follows(n2, n2)", 2),
+        (write, "later_term(n2, n2)", 2),
+        (write, "log(n1, [2, 1])", 2),
+    ] {
+        let script = format!("elect(n1), settle, {steps}, expect(not({condition}))");
+        sandbox.write("test.ron", &format!("Scenario(story: \"One.\", script: [{script}])"));
+        let told = sandbox.wavetank(&["run", "test.ron"]).exited(code);
+        assert_eq!(told.stderr.contains("can never hold"), code == 2, "{told:?}");
     }
 }

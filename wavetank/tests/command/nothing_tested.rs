@@ -1,0 +1,381 @@
+//! Crosses every subcommand, and `Harness`, with every way of testing nothing. No cell may pass.
+
+use std::{
+    collections::BTreeSet,
+    env, fmt, fs,
+    os::unix::fs::symlink,
+    panic::{AssertUnwindSafe, catch_unwind},
+    process::Command,
+};
+
+use wavetank::{Harness, implementation::piped, internal};
+
+use super::{
+    examples::Edit,
+    sandbox::{READS, Sandbox, told},
+};
+
+/// A way of testing nothing.
+#[derive(Clone, Copy, Debug)]
+enum Column {
+    /// The program runs this statement at each input of a run, instead of answering.
+    Broken(&'static str),
+    Ignores(&'static Request),
+    /// One part of the input is a link to nothing. The others are fine.
+    UnreadablePart,
+    EmptyInput,
+}
+
+impl fmt::Display for Column {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Broken(statement) => write!(f, "a program that does `{statement}`"),
+            Self::Ignores(request) => write!(f, "a Raft that ignores each {}", request.name),
+            Self::UnreadablePart => f.write_str("an unreadable part of the input"),
+            Self::EmptyInput => f.write_str("an empty input"),
+        }
+    }
+}
+
+/// A kind of request, which a Raft accepts and then ignores.
+#[derive(Debug)]
+struct Request {
+    name: &'static str,
+    edit: Edit<'static>,
+    /// Steps that make the request after n1's election, and a question that relies on it.
+    steps: &'static str,
+    question: &'static str,
+}
+
+const START: &str = "        if \"start\" in event:\n";
+
+const REQUESTS: [Request; 6] = [
+    Request {
+        name: "compaction",
+        edit: (
+            START,
+            "        if \"start\" in event:\n            self.answer['supports'] = ['snapshots']\n",
+        ),
+        steps: r#"put(key: "x", value: "1"), settle, snapshot(n1), settle, compact(n1)"#,
+        question: "compacted-log-has-nothing-to-send",
+    },
+    Request {
+        name: "membership change",
+        edit: (START, "        if \"start\" in event:\n            self.answer['members_change'] = True\n"),
+        steps: "change(remove: [n3])",
+        question: "demoted-leader-leads-on",
+    },
+    Request {
+        name: "transfer",
+        edit: ("self.answer[\"refuse\"] = \"not implemented\"", "pass"),
+        steps: "transfer(to: n2)",
+        question: "transfer-to-a-lagging-server",
+    },
+    Request {
+        name: "read",
+        edit: (START, "        if \"start\" in event:\n            self.answer['supports'] = ['read']\n"),
+        steps: r#"get(key: "x")"#,
+        question: "follower-answers-a-read",
+    },
+    Request {
+        name: "proposal",
+        edit: ("self.propose(event[\"propose\"])", "pass"),
+        steps: r#"put(key: "x", value: "1")"#,
+        question: "no-write",
+    },
+    Request {
+        name: "campaign",
+        edit: ("in event:\n            self.campaign()", "in event:\n            pass"),
+        steps: "campaign(n2)",
+        question: "refusal-counted-as-a-vote",
+    },
+];
+
+const SHRINK: &str = "WAVETANK_SHRINK";
+
+const KILLED: &str = "import os; os.kill(os.getpid(), 9)";
+
+fn columns() -> Vec<Column> {
+    let broken = [KILLED, "print('garbage', flush=True); continue", "sys.exit(1)"].map(Column::Broken);
+    let ignoring = REQUESTS.iter().map(Column::Ignores);
+    broken.into_iter().chain(ignoring).chain([Column::UnreadablePart, Column::EmptyInput]).collect()
+}
+
+/// What a row does with a column.
+enum Cell {
+    /// All but the last command only prepare it. `RAFT` and `TWIN` stand for two copies of the program.
+    Commands(Vec<String>),
+    /// It panics unless it passes.
+    Test(fn(Harness, &Sandbox)),
+    DoesNotApply(&'static str),
+}
+
+fn command(line: &str) -> Cell {
+    Cell::Commands(line.split("; ").map(str::to_owned).collect())
+}
+
+/// The name of a row begins with its subcommand.
+type Row = (&'static str, fn(Column) -> Cell);
+
+const NO_VERDICT: Cell = Cell::DoesNotApply("it tests nothing, and prints no verdict");
+const NO_FILES: Cell = Cell::DoesNotApply("its only input is the implementation");
+const ONE_RUN: Cell = Cell::DoesNotApply("one seed makes no claim about a feature, and its checks have run");
+const SAME_BEHAVIOUR: Cell = Cell::DoesNotApply("two builds that ignore the same request do behave alike");
+
+/// Whether clients are still served, so that a run tests the rest of Raft.
+fn serves(request: &Request) -> bool {
+    !["read", "proposal"].contains(&request.name)
+}
+
+/// The cell of a subcommand that takes one run.
+fn of_one_run(subcommand: &str, column: Column) -> Cell {
+    match column {
+        Column::Ignores(request) if serves(request) => ONE_RUN,
+        Column::Broken(_) | Column::Ignores(_) => command(&format!("{subcommand} 0 --implementation RAFT")),
+        Column::UnreadablePart => command(&format!("{subcommand} scenarios/part.ron")),
+        Column::EmptyInput => command(&format!("{subcommand} empty.ron")),
+    }
+}
+
+/// The cell of a subcommand that takes a folder of scenarios.
+fn of_scenarios(subcommand: &str, column: Column) -> Cell {
+    match column {
+        Column::Broken(_) | Column::Ignores(_) => {
+            command(&format!("{subcommand} scenarios --implementation RAFT"))
+        }
+        Column::UnreadablePart => command(&format!("{subcommand} scenarios")),
+        Column::EmptyInput => command(&format!("{subcommand} empty")),
+    }
+}
+
+const EXPLORE: &str = "explore RAFT --seeds=3 --shrink=0";
+
+const ROWS: &[Row] = &[
+    ("exam", |column| match column {
+        Column::Broken(_) => command("exam RAFT --until=0"),
+        Column::Ignores(request) => command(&format!("exam RAFT --only={}", request.question)),
+        Column::UnreadablePart => command("exam --only=no-write --known=scenarios/part.ron"),
+        Column::EmptyInput => command("exam --only="),
+    }),
+    ("explore", |column| match column {
+        Column::Broken(_) | Column::Ignores(_) => command(&format!("{EXPLORE} --output=night")),
+        Column::UnreadablePart => command("explore --seeds=1 --known=scenarios/part.ron"),
+        Column::EmptyInput => command("explore --seeds=5..5"),
+    }),
+    ("merge", |column| match column {
+        // The row above has stored these results.
+        Column::Broken(_) | Column::Ignores(_) => command("merge night --shrink=0"),
+        Column::UnreadablePart => command("explore --seeds=2 --shard=1/2 --output=night; merge night shard"),
+        Column::EmptyInput => command("merge empty"),
+    }),
+    ("replay", |column| of_one_run("replay --shrink=0", column)),
+    ("replay, checking determinism", |column| of_one_run("replay --shrink=0 --check-determinism", column)),
+    ("shrink", |column| of_one_run("shrink --runs=1", column)),
+    ("explain", |column| of_one_run("explain --runs=1 --seeds=1", column)),
+    ("run", |column| of_scenarios("run", column)),
+    ("export", |column| match column {
+        Column::Ignores(_) => {
+            Cell::DoesNotApply("it writes down what the implementation does, whatever that is")
+        }
+        _ => of_scenarios("export", column),
+    }),
+    ("model-check", |column| of_scenarios("model-check", column)),
+    ("diff, of two builds", |column| match column {
+        Column::Ignores(request) if serves(request) => SAME_BEHAVIOUR,
+        Column::Broken(_) | Column::Ignores(_) => {
+            command("diff --implementation RAFT --with TWIN --no-exam --seeds=1")
+        }
+        Column::UnreadablePart => command("diff --with ./scenarios/part.ron"),
+        Column::EmptyInput => command("diff --with raft-core --no-exam --seeds=5..5"),
+    }),
+    ("diff, of one run on two builds", |column| match column {
+        Column::Ignores(_) => SAME_BEHAVIOUR,
+        Column::Broken(_) => command("diff scenarios/request.ron --implementation RAFT --with TWIN"),
+        Column::UnreadablePart | Column::EmptyInput => of_one_run("diff --with RAFT", column),
+    }),
+    ("diff, of two traces", |column| match column {
+        Column::Ignores(_) => SAME_BEHAVIOUR,
+        Column::Broken(_) => command("replay 0 --implementation RAFT --json --trace; diff printed printed"),
+        Column::UnreadablePart => command("diff 0 scenarios/part.ron"),
+        Column::EmptyInput => command("replay 0 --json; diff printed printed"),
+    }),
+    ("check", |column| match column {
+        Column::Ignores(request) if serves(request) => {
+            Cell::DoesNotApply("a history has only reads and writes")
+        }
+        Column::Ignores(_) | Column::Broken(_) => command(
+            "replay scenarios/request.ron --implementation RAFT --shrink=0 --history=h.jsonl; check h.jsonl",
+        ),
+        Column::UnreadablePart => command("replay 0 --history=h.jsonl; check h.jsonl scenarios/part.ron"),
+        Column::EmptyInput => command("check empty.ron"),
+    }),
+    ("new", |_| NO_VERDICT),
+    ("go", |_| NO_VERDICT),
+    ("completions", |_| NO_VERDICT),
+    ("Harness::run", |column| match column {
+        Column::Broken(_) | Column::Ignores(_) => Cell::Test(|harness, _| drop(harness.seeds(0..3).run())),
+        Column::UnreadablePart => Cell::Test(|harness, sandbox| {
+            harness.seeds(0..3).known_failures(sandbox.0.join("scenarios/part.ron")).run();
+        }),
+        Column::EmptyInput => Cell::Test(|harness, _| drop(harness.seeds(0..0).run())),
+    }),
+    ("Harness::exam", |column| match column {
+        Column::Broken(_) | Column::Ignores(_) => Cell::Test(|harness, _| harness.exam()),
+        Column::UnreadablePart => Cell::Test(|harness, sandbox| {
+            harness.known_failures(sandbox.0.join("scenarios/part.ron")).exam();
+        }),
+        Column::EmptyInput => NO_FILES,
+    }),
+    ("Harness::replay", |column| match column {
+        Column::Ignores(request) if serves(request) => ONE_RUN,
+        Column::Broken(_) | Column::Ignores(_) => Cell::Test(|harness, _| drop(harness.replay(0))),
+        Column::UnreadablePart | Column::EmptyInput => NO_FILES,
+    }),
+    ("Harness::play_folder", |column| match column {
+        Column::EmptyInput => {
+            Cell::Test(|harness, sandbox| drop(harness.play_folder(sandbox.0.join("empty"))))
+        }
+        _ => Cell::Test(|harness, sandbox| drop(harness.play_folder(sandbox.0.join("scenarios")))),
+    }),
+    ("Harness::exhaustive", |column| match column {
+        Column::Broken(_) | Column::Ignores(_) => {
+            Cell::Test(|harness, sandbox| drop(harness.exhaustive(sandbox.0.join("scenarios/scope.ron"))))
+        }
+        Column::UnreadablePart => {
+            Cell::Test(|harness, sandbox| drop(harness.exhaustive(sandbox.0.join("scenarios/part.ron"))))
+        }
+        Column::EmptyInput => {
+            Cell::Test(|harness, sandbox| drop(harness.exhaustive(sandbox.0.join("empty.ron"))))
+        }
+    }),
+    ("Harness::diff", |column| match column {
+        Column::Ignores(request) if serves(request) => SAME_BEHAVIOUR,
+        Column::Broken(_) | Column::Ignores(_) => {
+            Cell::Test(|harness, _| harness.clone().seeds(0..1).diff(&harness))
+        }
+        Column::UnreadablePart => NO_FILES,
+        Column::EmptyInput => Cell::Test(|harness, _| harness.clone().seeds(0..0).diff(&harness)),
+    }),
+];
+
+/// The files of a column.
+struct Setup {
+    sandbox: Sandbox,
+    column: Column,
+}
+
+impl Setup {
+    fn of(name: &str, column: Column) -> Self {
+        let sandbox = Sandbox::with_python(name);
+        // The trial at the start has no other inputs than these two.
+        let instead =
+            |statement| format!("{READS}    if 'start' not in event and 'stop' not in event: {statement}\n");
+        let (edit, steps) = match column {
+            Column::Broken(statement) => (Some((READS, instead(statement))), REQUESTS[4].steps),
+            Column::Ignores(Request { edit: (old, new), steps, .. }) => {
+                (Some((*old, (*new).to_owned())), *steps)
+            }
+            Column::UnreadablePart | Column::EmptyInput => (None, REQUESTS[4].steps),
+        };
+        for name in ["raft.py", "twin.py"] {
+            sandbox.raft(name, &Vec::from_iter(edit.iter().map(|(old, new)| (*old, new.as_str()))));
+        }
+        for folder in ["scenarios", "empty", "shard"] {
+            fs::create_dir(sandbox.0.join(folder)).unwrap();
+        }
+        sandbox.write("empty.ron", "");
+        // The expectation holds whether or not the request has had an effect.
+        let script = format!("elect(n1), settle, {steps}, settle, expect(not(no_leader))");
+        sandbox
+            .write("scenarios/request.ron", &format!("Scenario(story: \"A request.\", script: [{script}])"));
+        let scope = "Scenario(story: \"An election.\", cluster: (voters: 1), may: (campaign: 1))";
+        sandbox.write("scenarios/scope.ron", scope);
+        if let Column::UnreadablePart = column {
+            for link in ["scenarios/part.ron", "shard/explored.jsonl"] {
+                symlink("nothing", sandbox.0.join(link)).unwrap();
+            }
+        }
+        Self { sandbox, column }
+    }
+
+    fn program(&self, name: &str) -> String {
+        format!("python3 '{}'", self.sandbox.0.join(name).display())
+    }
+
+    /// Says what is wrong with a cell.
+    fn objection(&self, cell: Cell) -> Option<String> {
+        match cell {
+            Cell::DoesNotApply(reason) => reason.is_empty().then(|| "it needs a reason".to_owned()),
+            Cell::Commands(lines) => self.objection_to_commands(&lines),
+            Cell::Test(test) => {
+                let harness = match self.column {
+                    Column::Broken(_) | Column::Ignores(_) => {
+                        Harness::implementation(piped(&self.program("raft.py")))
+                    }
+                    Column::UnreadablePart | Column::EmptyInput => {
+                        Harness::implementation(wavetank_built_in::reference())
+                    }
+                };
+                let harness = harness.directory(self.sandbox.0.join("found")).quiet();
+                let ended = catch_unwind(AssertUnwindSafe(|| test(harness, &self.sandbox)));
+                ended.is_ok().then(|| "it passes".to_owned())
+            }
+        }
+    }
+
+    fn objection_to_commands(&self, lines: &[String]) -> Option<String> {
+        let [raft, twin] = ["raft.py", "twin.py"].map(|name| self.program(name));
+        let run = |line: &String| {
+            let words = line.split(' ').map(|word| match word {
+                "RAFT" => &*raft,
+                "TWIN" => &*twin,
+                word => word,
+            });
+            let told = self.sandbox.wavetank(&Vec::from_iter(words));
+            self.sandbox.write("printed", &told.stdout);
+            told
+        };
+        let told = Vec::from_iter(lines.iter().map(run)).pop().unwrap();
+        // A misspelt option would make any cell look right.
+        let is_usage_error = told.stderr.contains("unexpected argument") || told.stderr.contains("Usage:");
+        let is_right = match self.column {
+            Column::Broken(KILLED) => matches!(told.code, Some(2 | 3)),
+            _ => matches!(told.code, Some(1..=3)),
+        };
+        (is_usage_error || !is_right)
+            .then(|| format!("exit code {:?}: {}{}", told.code, told.stdout, told.stderr))
+    }
+}
+
+#[test]
+fn every_subcommand_has_a_row() {
+    let rows = BTreeSet::from_iter(ROWS.iter().filter_map(|(name, _)| name.split(',').next()));
+    for subcommand in internal::subcommands() {
+        assert!(rows.contains(&*subcommand), "add a row for `{subcommand}`");
+    }
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn nothing_passes_without_testing_something() {
+    // Only this variable keeps a harness from shrinking its failures, which would take minutes.
+    if env::var_os(SHRINK).is_none() {
+        let mut this_test = Command::new(env::current_exe().unwrap());
+        this_test.args(["--ignored", "--exact", "nothing_tested::nothing_passes_without_testing_something"]);
+        let told = told(this_test.env(SHRINK, "0"));
+        assert!(told.stdout.contains("1 passed"), "{}", told.stdout);
+        return;
+    }
+    let mut wrong = Vec::new();
+    for (number, column) in columns().into_iter().enumerate() {
+        let setup = Setup::of(&format!("nothing-tested-{number}"), column);
+        for (row, cell) in ROWS {
+            let t = std::time::Instant::now(); // TIMING
+            wrong.extend(setup.objection(cell(column)).map(|what| format!("{row} with {column}: {what}")));
+            if t.elapsed().as_millis() > 400 {
+                eprintln!("TIME {row} {column} {:?}", t.elapsed());
+            } // TIMING
+        }
+    }
+    assert!(wrong.is_empty(), "{} cells are wrong:\n\n{}", wrong.len(), wrong.join("\n\n"));
+}
