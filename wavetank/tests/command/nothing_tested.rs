@@ -54,14 +54,14 @@ const REQUESTS: [Request; 6] = [
         name: "compaction",
         edit: (
             START,
-            "        if \"start\" in event:\n            self.answer['supports'] = ['snapshots']\n",
+            "        if \"start\" in event:\n            self.answer.update(own_snapshots=True, supports=['take_snapshot'])\n",
         ),
-        steps: r#"put(key: "x", value: "1"), settle, snapshot(n1), settle, compact(n1)"#,
+        steps: r#"put(key: "x", value: "1"), settle, snapshot(n1)"#,
         question: "compacted-log-has-nothing-to-send",
     },
     Request {
         name: "membership change",
-        edit: (START, "        if \"start\" in event:\n            self.answer['members_change'] = True\n"),
+        edit: (START, "        if \"start\" in event:\n            self.answer.update(own_snapshots=True, members_change=True)\n"),
         steps: "change(remove: [n3])",
         question: "demoted-leader-leads-on",
     },
