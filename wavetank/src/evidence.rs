@@ -18,6 +18,7 @@ pub(crate) mod features;
 #[cfg(feature = "cli")]
 pub(crate) mod black_box;
 pub(crate) mod runs;
+mod single;
 
 use serde::Serialize;
 pub(crate) use wavetank_process::lack::{Lack, Weight};
@@ -65,6 +66,12 @@ pub(crate) enum Topic {
     Shard,
     Build,
     KnownFailure,
+    /// A file or a folder of the input.
+    File,
+    /// An input of a server, at which two builds are compared.
+    Input,
+    /// An operation in a recorded history.
+    Operation,
 }
 
 /// The kind of reason why nothing was seen. JSON has these names.
@@ -263,6 +270,9 @@ impl Topic {
             Self::Shard => "shard",
             Self::Build => "build",
             Self::KnownFailure => "known failure",
+            Self::File => "file",
+            Self::Input => "input",
+            Self::Operation => "operation",
         }
     }
 }

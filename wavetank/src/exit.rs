@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 use wavetank_sim::random::run::Verdict;
 
-use crate::evidence::JobVerdict;
+use crate::evidence::{Evidence, JobVerdict};
 
 /// An outcome. If there are several, the greatest counts, so a violation is never hidden.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -20,13 +20,9 @@ pub enum Exit {
 }
 
 impl Exit {
-    /// The outcome for a verdict.
+    /// The outcome of a job that is a single run.
     pub(crate) fn of(verdict: &Verdict) -> Self {
-        match verdict {
-            Verdict::Pass => Self::Passed,
-            Verdict::Fail(_) => Self::Violation,
-            Verdict::Inconclusive(_) => Self::Inconclusive,
-        }
+        Evidence::of_run("the run", verdict, 1).verdict(verdict.violation().is_some()).into()
     }
 }
 

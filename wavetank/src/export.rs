@@ -22,7 +22,10 @@ use wavetank_process::{
     raft_core::{EntryId, NodeId},
 };
 use wavetank_sim::{
-    checking::checks::Violation, cluster::Subject, random::run::Verdict, script::ScenarioCluster,
+    checking::checks::Violation,
+    cluster::Subject,
+    random::run::{Doubt, Inconclusive, Verdict},
+    script::ScenarioCluster,
 };
 
 use act::{Done, SentMessage, State};
@@ -46,6 +49,8 @@ pub(crate) struct Schedule {
     /// The commands of clients, by the entries that hold them.
     commands: BTreeMap<EntryId, String>,
     violation: Option<Violation>,
+    /// What the steps cannot show, because their run has ended too early.
+    pub(crate) doubt: Option<Doubt>,
 }
 
 /// A scenario in one form.
@@ -71,13 +76,20 @@ impl Schedule {
     /// # Errors
     /// When the script has a mistake.
     pub(crate) fn of<'p>(scenario: &Scenario, subject: impl Fn() -> Subject<'p>) -> Result<Self, Mistake> {
-        let violation = match play(scenario, subject()).verdict? {
-            Verdict::Fail(violation) => Some(violation),
-            Verdict::Pass | Verdict::Inconclusive(_) => None,
-        };
-        let listener::Heard { acts, messages, states, commands } = listener::hear(scenario, subject())?;
+        let verdict = play(scenario, subject()).verdict?;
+        let listener::Heard { acts, messages, states, commands, ending } =
+            listener::hear(scenario, subject())?;
+        let violation = verdict.violation().cloned();
+        let doubt = [Some(verdict), ending].into_iter().flatten().find_map(|verdict| match verdict {
+            Verdict::Inconclusive(doubt) if doubt.reason == Inconclusive::EndedByHost => Some(doubt),
+            _ => None,
+        });
         let acts = conversation::without_idle_heartbeats(acts, &messages);
-        Ok(Self { scenario: scenario.clone(), acts, messages, states, commands, violation })
+        Ok(Self { scenario: scenario.clone(), acts, messages, states, commands, violation, doubt })
+    }
+
+    pub(crate) fn steps(&self) -> u64 {
+        self.acts.len() as u64
     }
 
     /// The check that the scenario's file names, if this implementation does not violate it.

@@ -119,9 +119,9 @@ pub(super) fn check(arguments: &Arguments, output: &mut Output) -> Result<Exit, 
     if arguments.html.is_some() && 1 < arguments.paths.len() {
         return Err(Mistake::new("--html supports only one history at a time: pass a single file"));
     }
-    let mut exit = Exit::Passed;
+    let mut exits = Vec::new();
     for path in &arguments.paths {
-        exit = exit.max(match check_file(arguments, path, output) {
+        exits.push(match check_file(arguments, path, output) {
             Ok(exit) => exit,
             Err(mistake) => {
                 if arguments.json {
@@ -137,7 +137,7 @@ pub(super) fn check(arguments: &Arguments, output: &mut Output) -> Result<Exit, 
         });
         output.flush();
     }
-    Ok(exit)
+    Ok(exits.into_iter().max().unwrap_or(Exit::Inconclusive))
 }
 
 /// What the operations of a history are about.

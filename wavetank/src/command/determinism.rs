@@ -21,6 +21,8 @@ use super::mistake::Mistake;
 pub(super) struct Record {
     hash: String,
     events: u64,
+    #[serde(default)]
+    ended_by_host: bool,
     /// The trace, in lines of JSON. Log lines are left out: they may contain addresses or times.
     #[serde(skip)]
     trace: Vec<String>,
@@ -32,6 +34,7 @@ impl From<&Report> for Record {
         Self {
             hash: report.hash.to_string(),
             events: report.events,
+            ended_by_host: report.verdict.is_ended_by_host(),
             trace: report
                 .trace
                 .iter()
@@ -94,6 +97,14 @@ pub(super) fn end_with_input() {
     });
 }
 
+/// What the repetitions of a run have shown.
+pub(super) enum Repeated {
+    Same,
+    Different(Box<Violation>),
+    /// A problem of this computer has ended one of the runs, so they cannot be compared.
+    Disturbed,
+}
+
 /// Finds the first difference between two runs. If their traces show none, it may be in the data of a message.
 /// `with_data` then repeats both runs with a digest of each message.
 ///
@@ -103,14 +114,18 @@ pub(super) fn locate(
     [first, second]: [Record; 2],
     with_data: impl FnOnce() -> Result<[Record; 2], Mistake>,
     place: &str,
-) -> Result<Option<Violation>, Mistake> {
+) -> Result<Repeated, Mistake> {
+    if first.ended_by_host || second.ended_by_host {
+        return Ok(Repeated::Disturbed);
+    }
+    let mut found = difference(&first, &second, place);
     if first != second && first.trace == second.trace {
         let [first, second] = with_data()?;
-        if first.trace != second.trace {
-            return Ok(difference(&first, &second, place));
+        if first.trace != second.trace && !first.ended_by_host && !second.ended_by_host {
+            found = difference(&first, &second, place);
         }
     }
-    Ok(difference(&first, &second, place))
+    Ok(found.map(Box::new).map_or(Repeated::Same, Repeated::Different))
 }
 
 /// Finds the first difference between two records: its event, and a description in several lines.
@@ -163,6 +178,7 @@ mod tests {
         Record {
             hash: hash.to_owned(),
             events: texts.len() as u64,
+            ended_by_host: false,
             trace: (1..).zip(texts).map(line).collect(),
         }
     }

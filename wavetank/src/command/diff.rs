@@ -11,6 +11,7 @@ use std::{
 };
 
 use crate::{
+    evidence::{Evidence, JobVerdict, Lack, Reason, Topic},
     files::{
         io::MAX_RUN_BYTES,
         page::{self, Side},
@@ -41,7 +42,7 @@ use super::{
     output::Output,
     render::{self, Object},
     ron_file::RonFile,
-    style::{FAILED, HEADING, PASSED},
+    style::{FAILED, HEADING, OPEN, PASSED},
     target::Target,
 };
 
@@ -118,6 +119,11 @@ pub(super) fn diff(arguments: &Arguments, output: &mut Output) -> Result<Exit, M
     }
     let (parts, is_scripted) = comparable(runs.each_ref());
     let difference = Difference::between(&parts, runs.each_ref().map(|run| run.ending.as_ref()), is_scripted);
+    // A run that the host has ended differs from any other.
+    let difference = difference.filter(|_| !runs.iter().any(|run| run.ends_with(Ending::is_ended_by_host)));
+    let evidence = evidence(&runs, &parts);
+    let verdict = evidence.verdict(difference.is_some());
+    let objection = evidence.objection(difference.is_some());
     let warnings = runs.iter().flat_map(TracedRun::warnings).collect::<Vec<_>>();
     // If both are the same run on two implementations, these are their names.
     let names = runs.each_ref().map(|run| if first == second { &*run.implementation } else { &*run.text });
@@ -128,7 +134,8 @@ pub(super) fn diff(arguments: &Arguments, output: &mut Output) -> Result<Exit, M
     };
     let drawn = html.as_ref().zip(difference.as_ref()).map(|(path, difference)| draw(path, difference));
     if *json {
-        let line = Object::default().with("same", difference.is_none()).with("runs", names);
+        let line = Object::default().with("same", verdict == JobVerdict::Passed).with("runs", names);
+        let line = line.with_any("reason", objection);
         let line = line.with_list("settings", &settings).with_list("warnings", &warnings);
         output.json(&match &difference {
             None => line,
@@ -144,10 +151,36 @@ pub(super) fn diff(arguments: &Arguments, output: &mut Output) -> Result<Exit, M
                 "both runs use `{setting}`, because one implementation ignores this setting"
             ));
         }
-        print(names, is_scripted, difference.as_ref(), output);
+        match objection {
+            Some(objection) => output.styled_lines(OPEN, format_args!("inconclusive: {objection}")),
+            None => print(names, is_scripted, difference.as_ref(), output),
+        }
     }
-    let exit = if difference.is_none() { Exit::Passed } else { Exit::Violation };
-    Ok(output.written(exit, drawn))
+    Ok(output.written(verdict.into(), drawn))
+}
+
+/// What a comparison of two runs has compared.
+fn evidence(runs: &[TracedRun; 2], parts: &[Vec<Part<'_>>; 2]) -> Evidence {
+    let mut evidence = Evidence::default();
+    evidence.claim(Topic::Run);
+    for (run, parts) in runs.iter().zip(parts) {
+        let has_leader = run.lines.iter().any(|line| line["kind"] == "state" && line["role"] == "leader");
+        let has_reply = run.lines.iter().any(|line| line["message"] == MessageKind::Reply.name());
+        let why = match &run.ending {
+            Some(ending) if ending.is_ended_by_host() => {
+                "a problem of this computer has ended it. Run it again"
+            }
+            Some(ending) if ending.is_crash() && !has_leader && !has_reply => {
+                "it crashes before any election or reply, so there is nothing to compare. Fix the crash first"
+            }
+            _ => {
+                evidence.saw(Topic::Run, &run.text, parts.len() as u64);
+                continue;
+            }
+        };
+        evidence.lacks(Topic::Run, &run.text, Reason::Other, Lack::doubt(format!("{}: {why}", run.text)));
+    }
+    evidence
 }
 
 /// Two runs in parts that can be compared, and whether these parts are steps.
@@ -270,6 +303,10 @@ impl TracedRun {
         let ending = Some(Ending::of(&report.verdict));
         let played = Some((target.clone(), report.tally.warnings));
         Ok(Self { text: text.to_owned(), implementation, lines, annotations, ending, played })
+    }
+
+    fn ends_with(&self, is_such: fn(&Ending) -> bool) -> bool {
+        self.ending.as_ref().is_some_and(is_such)
     }
 
     fn warnings(&self) -> Vec<Warning> {

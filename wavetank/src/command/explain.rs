@@ -72,12 +72,19 @@ pub(super) fn explain(arguments: &Arguments, output: &mut Output) -> Result<Exit
     let title = target.title();
     let interrupt = Interrupt::watch()?;
     let cutoff = interrupt.cutoff(arguments.until);
+    let listed = match cutoff.apply(|| target.listed()).transpose()?.transpose() {
+        Ok(listed) => listed,
+        Err(verdict) => {
+            return Ok(render::no_failure("explain", &title, &verdict, &[], arguments.json, output));
+        }
+    };
     let mut cut_off = || Ok(render::cut_off("explain", &title, interrupt.reason(), arguments.json, output));
-    let Some(target) = cutoff.apply(|| target.listed()).transpose()? else { return cut_off() };
+    let Some(target) = listed else { return cut_off() };
     let Some(explained) = cutoff.enter(|| find_jumps(arguments, &target)) else {
         let Some(whole) = target.record(&cutoff)? else { return cut_off() };
         let warnings = cutoff.enter(|| target.warnings(&whole.tally.warnings));
-        return Ok(render::no_failure("explain", &title, &whole.verdict, &warnings, arguments.json, output));
+        let verdict = target.evidence(&whole.verdict).confirm(whole.verdict);
+        return Ok(render::no_failure("explain", &title, &verdict, &warnings, arguments.json, output));
     };
     if !arguments.json {
         // A saved run is a list of inputs, which have other numbers than events.

@@ -17,8 +17,9 @@ use super::{
     target::Target,
 };
 use crate::{
+    evidence::{Evidence, Lack, Reason, Topic},
     export::{self, Gap, Schedule, Written},
-    files::io::MAX_RUN_BYTES,
+    files::{io::MAX_RUN_BYTES, scenario::folder::LeftOut},
 };
 
 /// Export scenarios for a bug report or as tests for another project
@@ -76,7 +77,9 @@ impl Form {
 pub(super) fn export(arguments: &Arguments, output: &mut Output) -> Result<Exit, Mistake> {
     let (paths, implementation) =
         files_and_implementation(&arguments.paths, arguments.implementation.as_deref());
-    let paths = scenario_files(paths)?;
+    let mut evidence = Evidence::default();
+    evidence.claim(Topic::File);
+    let paths = scenario_files(paths, &mut evidence)?;
     if let (Form::EtcdRaft, [_, other, ..]) = (arguments.form, &paths[..]) {
         let other = other.display();
         return Err(Mistake::new(format!("{other} needs its own interaction file: pass only one scenario")));
@@ -109,6 +112,13 @@ pub(super) fn export(arguments: &Arguments, output: &mut Output) -> Result<Exit,
             );
             _ = write_styled(&mut anstream::stderr(), OPEN, "warning", doubt);
         }
+        match &schedule.doubt {
+            Some(doubt) => evidence.doubts(Topic::File, &path, doubt.clone()),
+            None => evidence.saw(Topic::File, &path, schedule.steps()),
+        }
+        if 1 < scenario.cases().len() {
+            evidence.leave_out(&LeftOut { path: file, reason: "its variants are not exported" });
+        }
         schedules.push(schedule);
     }
     let Written { text, gaps } = match arguments.form {
@@ -125,11 +135,16 @@ pub(super) fn export(arguments: &Arguments, output: &mut Output) -> Result<Exit,
     for Gap { path, explanation, .. } in &gaps {
         _ = write_styled(&mut anstream::stderr(), OPEN, "warning", format_args!(": {path}: {explanation}"));
     }
-    if gaps.iter().all(|gap| gap.is_harmless) {
-        return Ok(Exit::Passed);
+    if let Some(gap) = gaps.iter().find(|gap| !gap.is_harmless) {
+        let advice = "the test does not fully reproduce the scenario. Treat it as a draft, or omit --as to \
+                      get a list of steps for a bug report";
+        evidence.lacks(Topic::File, &gap.path, Reason::Other, Lack::doubt(advice));
     }
-    let advice = ": the test does not fully reproduce the scenario. Treat it as a draft, or omit --as to \
-                  get a list of steps for a bug report";
-    _ = write_styled(&mut anstream::stderr(), OPEN, "inconclusive", advice);
-    Ok(Exit::Inconclusive)
+    for alike in evidence.untested() {
+        _ = write_styled(&mut anstream::stderr(), OPEN, "left out", format_args!(": {}", alike.text("")));
+    }
+    if let Some(objection) = evidence.objection(false) {
+        _ = write_styled(&mut anstream::stderr(), OPEN, "inconclusive", format_args!(": {objection}"));
+    }
+    Ok(evidence.verdict(false).into())
 }

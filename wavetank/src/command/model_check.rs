@@ -4,6 +4,7 @@ mod kept;
 
 use std::{
     collections::BTreeMap,
+    io::Write as _,
     ops::ControlFlow,
     path::{Path, PathBuf},
     time::Duration,
@@ -11,6 +12,7 @@ use std::{
 
 use clap::Args;
 use kept::SearchJournal;
+use linearizability::printable::printable;
 use wavetank_sim::{
     exhaustive::{Ending, Searched},
     limits::{memory::MemoryLimit, stopwatch::Stopwatch},
@@ -29,13 +31,15 @@ use super::{
     output::Output,
     progress::Progress,
     render::{self, Object, count, number},
+    ron_file::RonFile,
     run::scenario_files,
     shrink::{self, ShrinkTime},
     style::{FAILED, OPEN, PASSED},
     target::Target,
 };
 use crate::{
-    files::{generated, saved::SavedRun},
+    evidence::Evidence,
+    files::{generated, io::MAX_RUN_BYTES, saved::SavedRun, scenario::folder::LeftOut},
     model_check::{self, Unsearched},
 };
 
@@ -85,20 +89,19 @@ pub(super) struct Arguments {
 pub(super) fn model_check(arguments: &Arguments, output: &mut Output) -> Result<Exit, Mistake> {
     let (paths, implementation) =
         files_and_implementation(&arguments.paths, arguments.implementation.as_deref());
-    let targets = scenario_files(paths)?.into_iter().map(|file| {
-        let path = file.display().to_string();
-        Target::find(&path, implementation).map_err(|mistake| match mistake {
-            // Files that do not look like scenarios are read as saved runs.
-            Mistake::Saved(_) => Mistake::NoScope { path },
-            other => other,
-        })
-    });
+    let mut evidence = Evidence::default();
+    let files = scenario_files(paths, &mut evidence)?;
+    let find = |file: &PathBuf| {
+        let text = files::read_text(file, MAX_RUN_BYTES)?;
+        Target::in_text(&file.display().to_string(), &text, implementation, RonFile::Scenario)
+    };
     // While files are read, a signal ends the command at once.
-    let targets = targets.collect::<Vec<_>>();
+    let targets = Vec::from_iter(files.iter().map(find));
     let interrupt = Interrupt::watch()?;
     let is_alone = targets.len() == 1;
-    let (mut exit, mut has_scope) = (Exit::Passed, false);
-    for target in targets {
+    let (mut has_failed, mut without_scope) = (false, Vec::new());
+    let mut errors = None;
+    for (file, target) in files.iter().zip(targets) {
         let searched = target.and_then(|target| {
             // Each search has a folder of its own.
             let folder = arguments.output.as_ref();
@@ -106,17 +109,48 @@ pub(super) fn model_check(arguments: &Arguments, output: &mut Output) -> Result<
                 folder.map(|folder| if is_alone { folder.clone() } else { folder.join(target.short_name()) });
             search(arguments, target, folder.as_deref(), &interrupt, output)
         });
-        exit = exit.max(match searched {
+        let mistakes = match searched {
+            Ok(ScopeResult { verdict, steps, unwritten }) => {
+                has_failed |= verdict.violation().is_some();
+                evidence.append(Evidence::of_run(&file.display().to_string(), &verdict, steps));
+                unwritten
+            }
             // Folders may also have scenarios that only one run follows.
-            Err(Mistake::NoScope { .. }) if !is_alone => continue,
-            Err(mistake) if !is_alone => output.mistake(&mistake),
-            searched => searched?,
-        });
-        has_scope = true;
+            Err(Mistake::NoScope { path }) if !is_alone => {
+                without_scope.push(path);
+                Vec::new()
+            }
+            Err(mistake) if !is_alone => vec![mistake],
+            Err(mistake) => return Err(mistake),
+        };
+        errors = errors.max(mistakes.iter().map(|mistake| output.mistake(mistake)).max());
         output.flush();
     }
-    let paths = paths.iter().map(|path| path.display().to_string());
-    if has_scope { Ok(exit) } else { Err(Mistake::NoScope { path: paths.collect::<Vec<_>>().join(", ") }) }
+    if without_scope.len() == files.len() {
+        let paths = Vec::from_iter(paths.iter().map(|path| path.display().to_string()));
+        return Err(Mistake::NoScope { path: paths.join(", ") });
+    }
+    for path in without_scope {
+        evidence.leave_out(&LeftOut { path: path.into(), reason: "it has no `may` section" });
+    }
+    for line in evidence.untested_lines() {
+        // Each line of JSON is the result of a scope.
+        if arguments.json {
+            _ = writeln!(anstream::stderr(), "{}", printable(&line))
+        } else {
+            output.line(line)
+        }
+    }
+    let exit = Exit::from(evidence.verdict(has_failed));
+    Ok(errors.map_or(exit, |errors| exit.max(errors)))
+}
+
+/// What the search of a scope has printed.
+struct ScopeResult {
+    verdict: Verdict,
+    steps: u64,
+    /// The errors of the files that could not be written.
+    unwritten: Vec<Mistake>,
 }
 
 /// A violation that is found at the end of the time limit is still shrunk for this long.
@@ -129,7 +163,7 @@ fn search(
     folder: Option<&Path>,
     interrupt: &Interrupt,
     output: &mut Output,
-) -> Result<Exit, Mistake> {
+) -> Result<ScopeResult, Mistake> {
     let (searched, wall, kept) = match visit(arguments, &target, folder, interrupt)? {
         Ok(found) => found,
         Err(verdict) => {
@@ -142,10 +176,11 @@ fn search(
                 let command = implementations::to_play("run", &target.name, &target.implementation());
                 output.line(format_args!("to see what happens: {command}"));
             }
-            return Ok(Exit::of(&verdict));
+            return Ok(ScopeResult { verdict: *verdict, steps: 0, unwritten: Vec::new() });
         }
     };
-    let (verdict, name, implementation) = (searched.verdict(), target.name.clone(), target.implementation());
+    let (name, implementation, steps) = (target.name.clone(), target.implementation(), searched.steps);
+    let verdict = Evidence::of_run(&name, &searched.verdict(), steps).confirm(searched.verdict());
     if !arguments.json {
         print(&format!("{name} on {implementation}"), &searched, &verdict, wall, output);
         if let Ending::Unfinished(_) = searched.ending {
@@ -212,7 +247,7 @@ fn search(
         output.line(format_args!("to reproduce: {}", implementations::to_play("run", path, &implementation)));
     }
     let files = [written.transpose().map(drop), original.map(drop), kept];
-    Ok(output.written(Exit::of(&verdict), files))
+    Ok(ScopeResult { verdict, steps, unwritten: files.into_iter().filter_map(Result::err).collect() })
 }
 
 /// What a search has found, how long it took, and whether it could be written to its folder.

@@ -3,6 +3,7 @@
 use std::{path::PathBuf, time::Duration};
 
 use crate::{
+    evidence::Topic,
     files::page::{self, Drawing},
     minimize::{Effort, ShrunkFailure},
     report, run_summary, service_report,
@@ -19,7 +20,7 @@ use wavetank_sim::{
 };
 
 use super::{
-    determinism::{self, Record},
+    determinism::{self, Record, Repeated},
     diagnosis::Diagnosis,
     dump::{self, DumpOptions},
     duration::parse_limit,
@@ -113,13 +114,25 @@ pub(super) fn replay(arguments: &Arguments, output: &mut Output) -> Result<Exit,
     })?;
     printer.finish(&report.trace, output);
     breakpoint.assert_reached(report.events)?;
-    let checked = arguments.check_determinism;
-    let difference = if checked { check_determinism(arguments, &target, &report)? } else { None };
+    let repeated =
+        arguments.check_determinism.then(|| check_determinism(arguments, &target, &report)).transpose()?;
+    let (difference, deterministic) = match repeated {
+        Some(Repeated::Different(violation)) => (Some(*violation), Some(false)),
+        Some(Repeated::Same) => (None, Some(true)),
+        Some(Repeated::Disturbed) | None => (None, None),
+    };
     let save = |path: &PathBuf| files::write(OutputKind::Run, path, &target.saved_text(&report));
     let saved = arguments.save.as_ref().map(save);
     let history = report.history.as_deref().unwrap_or_default();
     let written = arguments.history.as_ref().map(|path| files::write(OutputKind::History, path, history));
     let verdict = verdict_of(&target, &report, difference.as_ref());
+    let mut evidence = target.evidence(&verdict);
+    if arguments.check_determinism && deterministic.is_none() {
+        let why = "a problem of this computer has ended a repetition of the run. Run the command again";
+        evidence.doubts(Topic::Run, "the repetition", Inconclusive::EndedByHost.because(why));
+    }
+    let exit = evidence.verdict(verdict.violation().is_some()).into();
+    let verdict = evidence.confirm(verdict);
     // Before signals are watched, since its trials have no cutoff.
     let warnings = target.warnings(&report.tally.warnings);
     let diagnosed_seed = target.seed().filter(|_| difference.is_none());
@@ -159,7 +172,7 @@ pub(super) fn replay(arguments: &Arguments, output: &mut Output) -> Result<Exit,
         is_saved: matches!(saved, Some(Ok(()))),
         is_drawn: matches!(drawn, Some(Ok(()))),
         verdict,
-        deterministic: checked.then_some(difference.is_none()),
+        deterministic,
         target,
         report,
     };
@@ -168,16 +181,12 @@ pub(super) fn replay(arguments: &Arguments, output: &mut Output) -> Result<Exit,
     } else {
         replayed.print(output);
     }
-    Ok(output.written(Exit::of(&replayed.verdict), [saved, written, drawn].into_iter().flatten()))
+    Ok(output.written(exit, [saved, written, drawn].into_iter().flatten()))
 }
 
 /// Repeats the run here and, if this process is the command itself, once in another process.
-/// Returns the first difference from the first run.
-fn check_determinism(
-    arguments: &Arguments,
-    target: &Target,
-    report: &Report,
-) -> Result<Option<Violation>, Mistake> {
+/// Compares each with the first run.
+fn check_determinism(arguments: &Arguments, target: &Target, report: &Report) -> Result<Repeated, Mistake> {
     let play = || Ok::<_, Mistake>(Record::from(&target.play(Keep { trace: true, ..Keep::default() })?));
     let elsewhere = |has_digests| {
         determinism::replay_elsewhere(
@@ -188,12 +197,12 @@ fn check_determinism(
     };
     let first = Record::from(report);
     let again = play()?;
-    if first != again {
+    if first != again || report.verdict.is_ended_by_host() {
         let with_data = || with_digests(|| Ok([play()?, play()?]));
         return determinism::locate([first, again], with_data, "in the same process");
     }
     if !implementations::known().is_program {
-        return Ok(None);
+        return Ok(Repeated::Same);
     }
     let with_data = || Ok([with_digests(play)?, elsewhere(true)?]);
     determinism::locate([first, elsewhere(false)?], with_data, "in another process")
@@ -207,6 +216,7 @@ pub(super) fn verdict_of(target: &Target, report: &Report, difference: Option<&V
     }
     match (&report.verdict, target.missed_hash(report)) {
         (Verdict::Fail(_), _) | (_, None) => report.verdict.clone(),
+        (verdict, _) if verdict.is_ended_by_host() => verdict.clone(),
         (verdict, Some(expected)) => {
             Verdict::Inconclusive(Inconclusive::ReplayDiverged.because(format!(
                 "{}. The replay's own result was: {verdict}",

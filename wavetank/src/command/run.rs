@@ -9,9 +9,10 @@ use std::{
 };
 
 use crate::{
+    evidence::{Evidence, JobVerdict, Topic},
     files::{
         page::{self, Drawing, Row},
-        scenario::{self, Scenario},
+        scenario::{self, Scenario, folder},
     },
     known::{Gate, Source},
     play::{self, Outcome},
@@ -48,7 +49,7 @@ use case::Case;
 /// Run scenarios
 ///
 /// A scenario is a file that describes, step by step, what happens in a cluster and what to expect.
-/// No other faults are injected. If you pass a folder, every .ron file in it is run. Each variant of
+/// No other faults are injected. If you pass a folder, every .ron file in it is run, but no subfolder. Each variant of
 /// a scenario is run too. A step that is impossible or has no effect is reported as an error in the file.
 #[derive(Debug, Args)]
 #[command(after_help = concat!(
@@ -116,11 +117,11 @@ pub(super) fn run(arguments: &Arguments, output: &mut Output) -> Result<Exit, Mi
     implementations::known().find(implementation.map(str::to_owned).as_slice())?;
     let gate = arguments.known.open()?;
     let mut counts = Counts::default();
-    let mut exit = Exit::Passed;
+    let mut evidence = Evidence::default();
     let mut all = Vec::new();
     let mut played_by = BTreeSet::new();
     let mut warnings = BTreeMap::new();
-    let files = scenario_files(paths)?;
+    let files = scenario_files(paths, &mut evidence)?;
     files::assert_kept(&files, &[&arguments.html])?;
     for case in files.iter().flat_map(|path| Case::all_in(path, implementation)) {
         let mut printer = TracePrinter::new(arguments.trace, arguments.json);
@@ -130,20 +131,33 @@ pub(super) fn run(arguments: &Arguments, output: &mut Output) -> Result<Exit, Mi
             played
         });
         played_by.extend(played.target.as_ref().map(Target::implementation));
-        exit = exit.max(counts.add(&played));
-        memory::note(exit);
+        counts.add(&played);
+        if let (Some(target), Ok(verdict)) = (&played.target, &played.outcome.verdict) {
+            evidence.append(target.evidence(verdict));
+        }
+        if !played.has_passed() {
+            memory::note(counts.exit(&evidence));
+        }
         played.print(arguments, &printer, output);
         output.flush();
         all.extend(arguments.html.is_some().then_some(played));
     }
     let played_by = played_by.into_iter().collect::<Vec<_>>().join(", ");
     let known = gate.finish().map_err(Mistake::Known)?;
+    let exit = counts.exit(&evidence);
     if arguments.json {
-        output.json(&counts.to_json().with_known(&known));
+        let left_out = evidence.missing().filter(|missing| missing.topic == Topic::File);
+        let left_out = Vec::from_iter(left_out.map(|missing| missing.name));
+        output.json(&counts.to_json().with_list("left_out", &left_out).with_known(&known));
     } else {
         output.report(&known.lines());
         render::warnings(output, &warnings.into_values().collect::<Vec<_>>());
+        evidence.untested_lines().iter().for_each(|line| output.line(line));
         counts.print(&played_by, exit, arguments, output);
+        // Otherwise the line of a scenario says why.
+        if counts.passed == counts.scenarios && evidence.verdict(false) != JobVerdict::Passed {
+            output.styled(OPEN, "inconclusive", ": no scenario has a step");
+        }
     }
     let drawn = arguments.html.as_ref().map(|path| draw(path, &all, &played_by));
     Ok(output.written(exit, drawn))
@@ -220,21 +234,20 @@ impl Counts {
             .with("mistaken", self.mistaken)
     }
 
-    /// Counts a scenario, and returns its outcome.
-    fn add(&mut self, played: &PlayedFile) -> Exit {
+    fn add(&mut self, played: &PlayedFile) {
         self.scenarios += 1;
-        if played.is_known {
-            self.known += 1;
-            return Exit::Passed;
-        }
-        let verdict = &played.outcome.verdict;
-        *match verdict {
+        *match &played.outcome.verdict {
+            _ if played.is_known => &mut self.known,
             Ok(Verdict::Pass) => &mut self.passed,
             Ok(Verdict::Fail(_)) => &mut self.failed,
             Ok(Verdict::Inconclusive(_)) => &mut self.inconclusive,
             Err(_) => &mut self.mistaken,
         } += 1;
-        verdict.as_ref().map_or(Exit::BadInput, Exit::of)
+    }
+
+    fn exit(&self, evidence: &Evidence) -> Exit {
+        let exit = Exit::from(evidence.verdict(0 < self.failed));
+        if self.mistaken == 0 { exit } else { exit.max(Exit::BadInput) }
     }
 
     fn print(&self, played_by: &str, exit: Exit, arguments: &Arguments, output: &mut Output) {
@@ -252,12 +265,20 @@ impl Counts {
     }
 }
 
-/// The scenario files at these paths; for a folder, all scenarios in it, sorted by name.
-pub(super) fn scenario_files(paths: &[PathBuf]) -> Result<Vec<PathBuf>, Mistake> {
+/// The scenario files at these paths; for a folder, all scenarios in it, sorted by name. Records what
+/// the folders leave out.
+pub(super) fn scenario_files(paths: &[PathBuf], evidence: &mut Evidence) -> Result<Vec<PathBuf>, Mistake> {
     let mut files = Vec::new();
+    let named = Vec::from_iter(paths.iter().filter_map(|path| path.canonicalize().ok()));
     for path in paths {
         if path.is_dir() {
-            let found = scenario::files_in(path).map_err(|source| Mistake::unreadable(path, &source))?;
+            let unreadable = |source| Mistake::unreadable(path, &source);
+            let found = scenario::files_in(path).map_err(unreadable)?;
+            for left_out in folder::left_out_of(path).map_err(unreadable)? {
+                if !left_out.path.canonicalize().is_ok_and(|path| named.contains(&path)) {
+                    evidence.leave_out(&left_out);
+                }
+            }
             if found.is_empty() {
                 let problem = format!("no scenarios found in {}: it contains no .ron files", path.display());
                 let flag = implementations::flag(&path.to_string_lossy());

@@ -130,7 +130,12 @@ pub(super) fn shrink(arguments: &Arguments, output: &mut Output) -> Result<Exit,
         (runs, until) => Limit::until(Work::Runs(runs.unwrap_or(u64::MAX)), &cutoff).due_in(until),
     };
     let given = target.scenario().map(Scenario::whole_script);
-    let listed = cutoff.apply(|| target.listed()).transpose()?;
+    let listed = match cutoff.apply(|| target.listed()).transpose()?.transpose() {
+        Ok(listed) => listed,
+        Err(verdict) => {
+            return Ok(render::no_failure("shrink", &title, &verdict, &[], arguments.json, output));
+        }
+    };
     let whole = listed.as_ref().map_or(Ok(None), |target| target.record(&cutoff))?;
     let Some((target, whole)) = listed.zip(whole) else {
         return Ok(render::cut_off("shrink", &title, interrupt.reason(), arguments.json, output));
@@ -140,7 +145,7 @@ pub(super) fn shrink(arguments: &Arguments, output: &mut Output) -> Result<Exit,
         return Ok(render::no_failure(
             "shrink",
             &target.title(),
-            &whole.verdict,
+            &target.evidence(&whole.verdict).confirm(whole.verdict.clone()),
             &warnings,
             arguments.json,
             output,

@@ -3,6 +3,7 @@
 use std::{io::Write as _, path::Path, sync::Arc};
 
 use crate::{
+    evidence::Evidence,
     files::{
         io::MAX_RUN_BYTES,
         mistake::Place,
@@ -220,6 +221,17 @@ impl Target {
         variants.into_iter().find(|variant| !passes(variant)).unwrap_or(first)
     }
 
+    /// The record of what this run has tested, if it ends with this verdict.
+    pub(super) fn evidence(&self, verdict: &Verdict) -> Evidence {
+        let steps = match &self.source {
+            // Clients are served at the end of each run that passes.
+            Source::Seed(_) => 1,
+            Source::File(saved) => saved.done.len(),
+            Source::Scenario(scenario) => scenario.script.len() + scenario.then.len(),
+        };
+        Evidence::of_run(&self.name, verdict, steps as u64)
+    }
+
     /// Replaces the timer seed of a scenario. A saved run has its own choices.
     pub(super) fn seed_timers(&mut self, seed: u64) {
         if let Source::Scenario(scenario) = &mut self.source {
@@ -247,22 +259,27 @@ impl Target {
         cutoff.apply(|| self.play(Keep { recording: true, ..Keep::default() })).transpose()
     }
 
-    /// The same run, with a scenario as the list of the actions that it leads to.
+    /// The same run, with a scenario as the list of the actions that it leads to. If the host ends that run, returns
+    /// its verdict instead.
     ///
     /// # Errors
     /// When a scenario has no such list.
-    pub(super) fn listed(self) -> Result<Self, Mistake> {
+    pub(super) fn listed(self) -> Result<Result<Self, Verdict>, Mistake> {
         if !matches!(self.source, Source::Scenario(_)) {
-            return Ok(self);
+            return Ok(Ok(self));
         }
         self.assert_listable()?;
         let report = self.play(Keep { recording: true, ..Keep::default() })?;
+        if report.verdict.is_ended_by_host() {
+            // The recording would end early, and pass.
+            return Ok(Err(report.verdict));
+        }
         if matches!(&report.verdict, Verdict::Fail(violation) if violation.check == names::EXPECTATION) {
             return Err(self.unlisted(
                 "fails one of its own expectations, but only check violations can be shrunk or explained",
             ));
         }
-        Ok(self.with_recording(report.recording))
+        Ok(Ok(self.with_recording(report.recording)))
     }
 
     /// Whether the run can be saved as a list of actions.

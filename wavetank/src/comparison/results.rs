@@ -13,6 +13,18 @@ use super::{
     record::Record,
     run_name::RunName,
 };
+use crate::{
+    evidence::{Evidence, JobVerdict, Lack, Reason, Topic},
+    figures::count,
+};
+
+/// A comparison of less than this share of its runs, or of their inputs, is inconclusive.
+const LEAST_COMPARED_PERCENT: u64 = 10;
+
+const CUT_OFF: &str = "The comparison ended early, because it was interrupted or a build hung.";
+
+const LACKS_QUESTIONS: &str = "Some questions were not asked, or prove nothing: a build hangs, or the old one fails \
+                               the exam's first questions. Run the exam on each build to see why.";
 
 /// How much has been compared.
 #[derive(Clone, Copy, Debug, Default, Serialize)]
@@ -67,9 +79,9 @@ pub(crate) enum Conclusion {
 #[derive(Debug, Default)]
 pub(crate) struct Results {
     pub(crate) amount: Amount,
-    /// The runs that both builds have passed, and that were therefore compared to their end.
-    passed_cases: u64,
-    passed_seeds: u64,
+    /// The runs that have not ended early in both builds.
+    whole_cases: u64,
+    whole_seeds: u64,
     verdicts: BTreeMap<VerdictChange, ChangedRuns>,
     changes: BTreeMap<Change, Occurrences>,
     /// The lowest seed with a change.
@@ -100,10 +112,10 @@ impl Results {
             self.amount.ended_by_host += 1;
             return;
         }
-        if 0 < record.inputs && verdicts == [&Verdict::Pass; 2] {
+        if 0 < record.inputs && verdicts.iter().any(|verdict| verdict.violation().is_none()) {
             *match run {
-                RunName::Question { .. } => &mut self.passed_cases,
-                RunName::Seed(_) => &mut self.passed_seeds,
+                RunName::Question { .. } => &mut self.whole_cases,
+                RunName::Seed(_) => &mut self.whole_seeds,
             } += 1;
         }
         self.amount.compared_inputs += record.compared_inputs;
@@ -201,15 +213,65 @@ impl Results {
         runs
     }
 
+    /// What has been compared, and what has not.
+    pub(crate) fn evidence(&self) -> Evidence {
+        let Amount { cases, seeds, inputs, compared_inputs, ended_by_host, .. } = self.amount;
+        let mut evidence = Evidence::default();
+        evidence.claim(Topic::Input);
+        evidence.saw(Topic::Input, "compared", compared_inputs);
+        evidence.saw(Topic::Question, "compared", self.whole_cases);
+        evidence.saw(Topic::Run, "compared", self.whole_seeds);
+        let mut doubt =
+            |topic, name: &str, why: &str| evidence.lacks(topic, name, Reason::Other, Lack::doubt(why));
+        if let Some(Unrepeatable { build, .. }) = self.unrepeatable {
+            doubt(Topic::Build, build, "A build is not deterministic.");
+        }
+        if self.is_cut_off {
+            doubt(Topic::Run, "remaining", CUT_OFF);
+        }
+        if self.lacks_questions {
+            doubt(Topic::Question, "remaining", LACKS_QUESTIONS);
+        }
+        if 0 < ended_by_host {
+            let runs = count(ended_by_host, "run");
+            let why = format!(
+                "In {runs}, a build was killed from outside or met another problem of this computer. Check its free \
+                 memory and its limits, and compare again."
+            );
+            doubt(Topic::Run, "ended by the host", &why);
+            // That explains any lack below.
+            return evidence;
+        }
+        let is_little = |part: u64, all: u64| 100 * part < LEAST_COMPARED_PERCENT * all;
+        for (topic, name, whole, all) in [
+            (Topic::Question, "cases of the exam", self.whole_cases, cases),
+            (Topic::Run, "seeds", self.whole_seeds, seeds),
+        ] {
+            if is_little(whole, all) {
+                let why = format!(
+                    "Both builds fail in all or nearly all {name}. Fix that first, or compare other runs."
+                );
+                doubt(topic, name, &why);
+            }
+        }
+        if is_little(compared_inputs, inputs) && self.kinds() == 0 {
+            let why =
+                "The builds could be compared at hardly any input. Compare a smaller change, or single runs.";
+            doubt(Topic::Input, "remaining", why);
+        }
+        evidence
+    }
+
+    pub(crate) fn verdict(&self) -> JobVerdict {
+        // A build that differs from itself differs from any other.
+        self.evidence().verdict(0 < self.kinds() && self.unrepeatable.is_none())
+    }
+
     pub(crate) fn conclusion(&self) -> Conclusion {
-        if self.unrepeatable.is_some() {
-            Conclusion::Inconclusive
-        } else if 0 < self.kinds() {
-            Conclusion::Changed
-        } else if self.is_cut_off || self.lacks_questions || self.amount.compared_inputs == 0 {
-            Conclusion::Inconclusive
-        } else {
-            Conclusion::Same
+        match self.verdict() {
+            JobVerdict::Passed => Conclusion::Same,
+            JobVerdict::Failed => Conclusion::Changed,
+            JobVerdict::Inconclusive => Conclusion::Inconclusive,
         }
     }
 }

@@ -239,16 +239,7 @@ fn notes(results: &Results) -> Vec<String> {
                 .to_owned(),
         );
     }
-    if results.is_cut_off {
-        notes.push("The comparison ended early, because it was interrupted or a build hung.".to_owned());
-    }
-    if results.lacks_questions {
-        notes.push(
-            "Some questions were not asked, or prove nothing: a build hangs, or the old one fails the exam's first \
-             questions. Run the exam on each build to see why."
-                .to_owned(),
-        );
-    }
+    notes.extend(results.evidence().missing().map(|missing| missing.lack.to_string()));
     if results.declarations.is_some() {
         notes.push("The builds declare different properties. The old build's decide the faults of the compared runs.".to_owned());
     }

@@ -16,6 +16,7 @@ use wavetank_sim::{
         kv::Command,
         time::{Span, Time},
     },
+    random::run::Verdict,
     script::{Server, Step},
 };
 
@@ -32,6 +33,8 @@ pub(super) struct Heard {
     pub(super) messages: Vec<SentMessage>,
     pub(super) states: Vec<BTreeMap<NodeId, State>>,
     pub(super) commands: BTreeMap<EntryId, String>,
+    /// The verdict, if a step has ended the run.
+    pub(super) ending: Option<Verdict>,
 }
 
 /// Plays a scenario up to its end, its violation or its recovery phase.
@@ -67,7 +70,7 @@ pub(super) fn hear(scenario: &Scenario, subject: Subject<'_>) -> Result<Heard, M
         }
         listener.note_states(player.cluster());
     }
-    Ok(listener.heard)
+    Ok(Heard { ending: player.cluster().violation().cloned().map(Verdict::of_violation), ..listener.heard })
 }
 
 fn ends_a_server(step: &Step) -> bool {

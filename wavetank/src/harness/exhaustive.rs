@@ -11,6 +11,7 @@ use wavetank_sim::{
 
 use super::{Failure, Harness, Place, ShrinkNotes, WrittenFile, notes::Pace, passed};
 use crate::{
+    evidence::Evidence,
     files::scenario::{self, Scenario},
     minimize::{Account, Found, ShrunkFailure},
     model_check::{self, Unsearched},
@@ -63,7 +64,8 @@ impl Harness {
         };
         let searched = self.on_threads(|| model_check::search(&scenario, || self.tested.subject(), show));
         let searched = searched.map_err(unsearched)?;
-        match searched.verdict() {
+        let evidence = Evidence::of_run(scenario.path(), &searched.verdict(), searched.steps);
+        match evidence.confirm(searched.verdict()) {
             Verdict::Fail(_) => Err(self.found(&scenario, searched, place)),
             Verdict::Inconclusive(doubt) if !self.allows(&doubt) => Err(Failure::unjudged(path, doubt)),
             Verdict::Pass | Verdict::Inconclusive(_) => Ok(searched),

@@ -26,12 +26,10 @@ use super::{
     passed, skipped,
 };
 use crate::{
+    evidence::Evidence,
     files::{
         mistake::plainly,
-        scenario::{
-            self, Scenario,
-            folder::{self, LeftOut},
-        },
+        scenario::{self, Scenario, folder},
     },
     known::{self, Source},
     minimize::Account,
@@ -142,9 +140,9 @@ impl Harness {
     /// Returns the scenario files in a folder, and names whatever else in it looks like one.
     pub(super) fn scenarios_in(&self, folder: &Path) -> Result<Vec<PathBuf>, Failure> {
         let unread = |error| Failure::Folder { folder: folder.to_owned(), reason: plainly(&error) };
-        for LeftOut { path, reason } in folder::left_out_of(folder).map_err(unread)? {
-            self.announce(&printable(&format!("not tested: {}: {reason}", path.display())));
-        }
+        let mut evidence = Evidence::default();
+        folder::left_out_of(folder).map_err(unread)?.iter().for_each(|left_out| evidence.leave_out(left_out));
+        evidence.untested_lines().iter().for_each(|line| self.announce(&printable(line)));
         scenario::files_in(folder).map_err(unread)
     }
 

@@ -74,7 +74,7 @@ fn a_single_kill_of_either_build_makes_a_comparison_inconclusive() {
     let diff = ["diff", "--implementation", &old, "--with", &new, "--no-exam", "--seeds=2", "--without=all"];
     for fuse in ["old", "new"] {
         sandbox.write(fuse, "");
-        sandbox.wavetank(&diff).exited(3).says("a problem of this computer");
+        sandbox.wavetank(&diff).exited(3).says("killed from outside");
     }
 }
 

@@ -61,7 +61,10 @@ const REQUESTS: [Request; 6] = [
     },
     Request {
         name: "membership change",
-        edit: (START, "        if \"start\" in event:\n            self.answer.update(own_snapshots=True, members_change=True)\n"),
+        edit: (
+            START,
+            "        if \"start\" in event:\n            self.answer.update(own_snapshots=True, members_change=True)\n",
+        ),
         steps: "change(remove: [n3])",
         question: "demoted-leader-leads-on",
     },
@@ -124,7 +127,7 @@ const SAME_BEHAVIOUR: Cell = Cell::DoesNotApply("two builds that ignore the same
 
 /// Whether clients are still served, so that a run tests the rest of Raft.
 fn serves(request: &Request) -> bool {
-    !["read", "proposal"].contains(&request.name)
+    request.name != "proposal"
 }
 
 /// The cell of a subcommand that takes one run.
@@ -200,7 +203,7 @@ const ROWS: &[Row] = &[
         Column::EmptyInput => command("replay 0 --json; diff printed printed"),
     }),
     ("check", |column| match column {
-        Column::Ignores(request) if serves(request) => {
+        Column::Ignores(request) if serves(request) && request.name != "read" => {
             Cell::DoesNotApply("a history has only reads and writes")
         }
         Column::Ignores(_) | Column::Broken(_) => command(

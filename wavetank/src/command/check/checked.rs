@@ -22,6 +22,7 @@ use super::{
     otherwise::Otherwise,
     recorded::{Recorded, Summary},
 };
+use crate::evidence::{Evidence, JobVerdict, Lack, Reason, Topic};
 
 /// A history and its verdict.
 pub(super) struct CheckedHistory<'a> {
@@ -35,12 +36,27 @@ pub(super) struct CheckedHistory<'a> {
 }
 
 impl CheckedHistory<'_> {
-    fn exit(&self) -> Exit {
-        match self.report.verdict {
-            Verdict::Linearizable { .. } if self.doubt.is_none() => Exit::Passed,
-            Verdict::Violation(_) => Exit::Violation,
-            Verdict::Linearizable { .. } | Verdict::Unknown { .. } => Exit::Inconclusive,
+    fn evidence(&self) -> Evidence {
+        let mut evidence = Evidence::default();
+        evidence.claim(Topic::Operation);
+        evidence.saw(Topic::Operation, "answered", self.recorded.summary().completed);
+        let undecided = match &self.report.verdict {
+            Verdict::Unknown { reason, .. } => Some(reason.to_string()),
+            Verdict::Linearizable { .. } | Verdict::Violation(_) => None,
+        };
+        for why in undecided.into_iter().chain(self.doubt.map(|doubt| doubt.to_string())) {
+            evidence.lacks(
+                Topic::File,
+                self.task.path.display().to_string(),
+                Reason::Other,
+                Lack::doubt(why),
+            );
         }
+        evidence
+    }
+
+    fn verdict(&self) -> JobVerdict {
+        self.evidence().verdict(matches!(self.report.verdict, Verdict::Violation(_)))
     }
 
     /// Prints the verdict, and writes the page if requested.
@@ -52,7 +68,7 @@ impl CheckedHistory<'_> {
         } else {
             self.print(&remarks, output);
         }
-        output.written(self.exit(), drawn)
+        output.written(self.verdict().into(), drawn)
     }
 
     /// What the verdict rests on, in sentences.
@@ -91,7 +107,7 @@ impl CheckedHistory<'_> {
 
     fn print_json(&self, remarks: &[String], output: &mut Output) {
         let (verdict, first_violating_event) = match &self.report.verdict {
-            Verdict::Linearizable { .. } if self.doubt.is_none() => ("linearizable", None),
+            _ if self.verdict() == JobVerdict::Passed => ("linearizable", None),
             Verdict::Violation(violation) => ("violation", Some(violation.first_bad.0)),
             Verdict::Linearizable { .. } | Verdict::Unknown { .. } => ("unknown", None),
         };
@@ -138,14 +154,16 @@ impl CheckedHistory<'_> {
         let operations = count(recorded.summary().operations, "operation");
         let what = format!("{}, {}, {operations}", task.path.display(), task.format.name());
         match verdict {
-            Verdict::Linearizable { .. } => match self.doubt {
-                None => output.styled(PASSED, "linearizable", format_args!("  {what}")),
-                Some(doubt) => {
-                    output.styled(OPEN, "unknown", format_args!("  {what}"));
+            _ if self.verdict() == JobVerdict::Passed => {
+                output.styled(PASSED, "linearizable", format_args!("  {what}"))
+            }
+            Verdict::Linearizable { .. } => {
+                output.styled(OPEN, "unknown", format_args!("  {what}"));
+                if let Some(doubt) = self.doubt {
                     output.line(format_args!("  {doubt}"));
                     output.hint(doubt.advice());
                 }
-            },
+            }
             Verdict::Violation(violation) => {
                 let Violation { first_bad, story, core, precision, .. } = &**violation;
                 let at = if *precision == Precision::Exact { "at" } else { "at or before" };

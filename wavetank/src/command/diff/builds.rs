@@ -114,12 +114,7 @@ pub(super) fn diff(arguments: &super::Arguments, output: &mut Output) -> Result<
         output.report(&summary.lines(*verbose, "add --verbose"));
     }
     let write = |path: &PathBuf| files::write(OutputKind::Summary, path, &markdown::of(names, &summary));
-    let exit = match results.conclusion() {
-        Conclusion::Same => Exit::Passed,
-        Conclusion::Changed => Exit::Violation,
-        Conclusion::Inconclusive => Exit::Inconclusive,
-    };
-    Ok(output.written(exit, markdown.as_ref().map(write)))
+    Ok(output.written(results.verdict().into(), markdown.as_ref().map(write)))
 }
 
 fn find(super::Arguments { implementation, with, .. }: &super::Arguments) -> Result<Builds, Mistake> {

@@ -1,7 +1,7 @@
 //! Reduces a verdict to the parts that can be compared between runs.
 
 use serde_json::Value;
-use wavetank_sim::random::run::Verdict;
+use wavetank_sim::{checking::names, random::run::Verdict};
 
 /// How a run has ended.
 #[derive(Debug)]
@@ -16,6 +16,7 @@ enum Kind {
     Pass,
     Fail { check: String },
     Inconclusive,
+    EndedByHost,
 }
 
 impl Ending {
@@ -23,19 +24,20 @@ impl Ending {
         match verdict {
             Verdict::Pass => Self { kind: Kind::Pass, words: "passed".to_owned() },
             Verdict::Fail(violation) => Self::failure(&violation.check),
-            Verdict::Inconclusive(doubt) => Self::inconclusive(&doubt.message),
+            Verdict::Inconclusive(doubt) => Self::inconclusive(&doubt.message, verdict.is_ended_by_host()),
         }
     }
 
     /// The verdict among the lines of a trace in JSON, if it is there.
     pub(super) fn of_trace(lines: &[Value]) -> Option<Self> {
         let line = lines.iter().rfind(|line| line["verdict"].is_string())?;
+        let is_ended_by_host = line["ended_by_host"] == true;
         match line["verdict"].as_str()? {
             "pass" => Some(Self::of(&Verdict::Pass)),
             "fail" => line["violation"]["check"].as_str().map(Self::failure),
             // If a saved run has become another one, this verdict is about its file.
-            "inconclusive" if line["expected_hash"].is_null() => {
-                line["reason"].as_str().map(Self::inconclusive)
+            "inconclusive" if line["expected_hash"].is_null() || is_ended_by_host => {
+                Some(Self::inconclusive(line["reason"].as_str()?, is_ended_by_host))
             }
             _ => None,
         }
@@ -45,9 +47,10 @@ impl Ending {
         Self { kind: Kind::Fail { check: check.to_owned() }, words: format!("FAILED: {check} violated") }
     }
 
-    fn inconclusive(reason: &str) -> Self {
+    fn inconclusive(reason: &str, is_ended_by_host: bool) -> Self {
         let reason = reason.lines().next().unwrap_or_default();
-        Self { kind: Kind::Inconclusive, words: format!("inconclusive: {reason}") }
+        let kind = if is_ended_by_host { Kind::EndedByHost } else { Kind::Inconclusive };
+        Self { kind, words: format!("inconclusive: {reason}") }
     }
 
     pub(super) fn is_like(&self, other: &Self) -> bool {
@@ -56,6 +59,15 @@ impl Ending {
 
     pub(super) fn is_failure(&self) -> bool {
         matches!(self.kind, Kind::Fail { .. })
+    }
+
+    pub(super) fn is_ended_by_host(&self) -> bool {
+        self.kind == Kind::EndedByHost
+    }
+
+    /// Whether a process has crashed, or has used something that is not simulated.
+    pub(super) fn is_crash(&self) -> bool {
+        matches!(&self.kind, Kind::Fail { check } if [names::PANIC, names::UNSUPPORTED].contains(&&**check))
     }
 
     pub(super) fn words(&self) -> &str {

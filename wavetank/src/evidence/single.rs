@@ -1,0 +1,47 @@
+//! Records the jobs that are no searches, which consist of single runs.
+
+use wavetank_sim::random::run::{Inconclusive, Verdict};
+
+use super::{Evidence, JobVerdict, Lack, Reason, Topic};
+use crate::files::scenario::folder::LeftOut;
+
+impl Evidence {
+    /// The record of a job that is this one run.
+    pub(crate) fn of_run(name: &str, verdict: &Verdict, steps: u64) -> Self {
+        let mut evidence = Self::default();
+        evidence.claim(Topic::Run);
+        match verdict {
+            Verdict::Inconclusive(doubt) => evidence.doubts(Topic::Run, name, doubt.clone()),
+            Verdict::Pass if steps == 0 => {
+                evidence.lacks(
+                    Topic::Run,
+                    name,
+                    Reason::Other,
+                    Lack::listed(format!("{name}: it has no steps")),
+                );
+            }
+            Verdict::Pass | Verdict::Fail(_) => evidence.saw(Topic::Run, name, steps),
+        }
+        evidence
+    }
+
+    /// Returns the verdict of the job's only run, unless that is a pass without evidence.
+    pub(crate) fn confirm(&self, verdict: Verdict) -> Verdict {
+        if verdict != Verdict::Pass || self.verdict(false) == JobVerdict::Passed {
+            return verdict;
+        }
+        let reasons = Vec::from_iter(self.objection(false).into_iter().chain(self.untested_lines()));
+        Verdict::Inconclusive(Inconclusive::ImpossibleScenario.because(reasons.join("\n")))
+    }
+
+    /// Records something that looks like input, but is not run.
+    pub(crate) fn leave_out(&mut self, LeftOut { path, reason }: &LeftOut) {
+        let name = path.display().to_string();
+        self.lacks(Topic::File, &name, Reason::Other, Lack::listed(format!("{name}: {reason}")));
+    }
+
+    /// A line for each lack that is only listed.
+    pub(crate) fn untested_lines(&self) -> Vec<String> {
+        self.untested().iter().map(|alike| format!("not tested: {}", alike.text(""))).collect()
+    }
+}
