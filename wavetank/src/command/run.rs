@@ -9,7 +9,7 @@ use std::{
 };
 
 use crate::{
-    evidence::{Evidence, JobVerdict, Topic},
+    evidence::{Evidence, Topic, features},
     files::{
         page::{self, Drawing, Row},
         scenario::{self, Scenario, folder},
@@ -121,6 +121,7 @@ pub(super) fn run(arguments: &Arguments, output: &mut Output) -> Result<Exit, Mi
     let mut all = Vec::new();
     let mut played_by = BTreeSet::new();
     let mut warnings = BTreeMap::new();
+    let mut passed_on = BTreeMap::new();
     let files = scenario_files(paths, &mut evidence)?;
     files::assert_kept(&files, &[&arguments.html])?;
     for case in files.iter().flat_map(|path| Case::all_in(path, implementation)) {
@@ -137,6 +138,9 @@ pub(super) fn run(arguments: &Arguments, output: &mut Output) -> Result<Exit, Mi
         }
         if !played.has_passed() {
             memory::note(counts.exit(&evidence));
+        } else if let Some((target, scenario)) = played.target.as_ref().zip(played.scenario()) {
+            let first = || (target.tested.clone(), Vec::new());
+            passed_on.entry(target.implementation()).or_insert_with(first).1.push(scenario.clone());
         }
         played.print(arguments, &printer, output);
         output.flush();
@@ -144,19 +148,24 @@ pub(super) fn run(arguments: &Arguments, output: &mut Output) -> Result<Exit, Mi
     }
     let played_by = played_by.into_iter().collect::<Vec<_>>().join(", ");
     let known = gate.finish().map_err(Mistake::Known)?;
+    for (tested, scenarios) in passed_on.values() {
+        features::doubt_requests_in(scenarios, tested, &mut evidence);
+    }
     let exit = counts.exit(&evidence);
+    // Otherwise the line of a scenario says why.
+    let objection = evidence.objection(false).filter(|_| counts.passed + counts.known == counts.scenarios);
     if arguments.json {
         let left_out = evidence.missing().filter(|missing| missing.topic == Topic::File);
         let left_out = Vec::from_iter(left_out.map(|missing| missing.name));
-        output.json(&counts.to_json().with_list("left_out", &left_out).with_known(&known));
+        let line = counts.to_json().with_list("left_out", &left_out).with_any("objection", objection);
+        output.json(&line.with_known(&known));
     } else {
         output.report(&known.lines());
         render::warnings(output, &warnings.into_values().collect::<Vec<_>>());
         evidence.untested_lines().iter().for_each(|line| output.line(line));
         counts.print(&played_by, exit, arguments, output);
-        // Otherwise the line of a scenario says why.
-        if counts.passed == counts.scenarios && evidence.verdict(false) != JobVerdict::Passed {
-            output.styled(OPEN, "inconclusive", ": no scenario has a step");
+        if let Some(objection) = objection {
+            output.styled_lines(OPEN, format_args!("inconclusive: {objection}"));
         }
     }
     let drawn = arguments.html.as_ref().map(|path| draw(path, &all, &played_by));

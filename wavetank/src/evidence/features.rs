@@ -8,6 +8,8 @@
 //!
 //! [Trials](wavetank_sim::trial) decide this, so it does not depend on the number of seeds.
 
+use std::cell::LazyCell;
+
 use wavetank_process::{Control, RaftOption, branches, raft_core::ConfChange};
 use wavetank_sim::{
     limits::cutoff::Cutoff,
@@ -18,10 +20,11 @@ use wavetank_sim::{
         swarm::Amount,
         trial::{Feature, PreVotes},
     },
+    script::Step,
 };
 
 use super::{Evidence, Lack, Reason, Topic, Weight};
-use crate::tested::Tested;
+use crate::{files::scenario::Scenario, tested::Tested};
 
 /// Each option, the feature that it turns on, and its name in the record.
 const OPTIONS: [(RaftOption, Feature, &str); 3] = [
@@ -98,12 +101,32 @@ fn is_absent(feature: Feature, tested: &Tested) -> bool {
 
 /// Returns those of the features whose requests the implementation accepts and ignores.
 pub(crate) fn ignored(tested: &Tested, candidates: impl IntoIterator<Item = Feature>) -> Vec<Feature> {
-    let like = tested.options(0).cluster;
+    let like = LazyCell::new(|| tested.options(0).cluster);
     let is_offered = |feature: &Feature| {
         *feature != Feature::MembershipChanges || tested.program.declaration().members_change
     };
     let offered = candidates.into_iter().filter(is_offered);
     offered.filter(|feature| feature.is_ignored_by(tested.subject(), &like)).collect()
+}
+
+/// Whether a step of the scenario makes a request for this feature.
+pub(crate) fn is_requested_in(scenario: &Scenario, feature: Feature) -> bool {
+    scenario.script.iter().chain(&scenario.then).any(|scripted| match scripted.step {
+        Step::Snapshot(_) | Step::Compact(_) => feature == Feature::Snapshots,
+        Step::Change(_) | Step::Update { .. } | Step::Leave(_) => feature == Feature::MembershipChanges,
+        Step::Transfer { .. } => feature == Feature::LeadershipTransfers,
+        Step::Campaign(_) => feature == Feature::Campaigns,
+        _ => false,
+    })
+}
+
+/// Records a doubt for each feature that these passing scenarios request, and that the implementation ignores.
+pub(crate) fn doubt_requests_in(scenarios: &[Scenario], tested: &Tested, evidence: &mut Evidence) {
+    let is_requested =
+        |feature: &Feature| scenarios.iter().any(|scenario| is_requested_in(scenario, *feature));
+    for feature in ignored(tested, Feature::REQUESTED.into_iter().filter(is_requested)) {
+        doubt_ignored(feature, tested, evidence);
+    }
 }
 
 /// Records a doubt for an ignored feature, unless the user has turned it off.

@@ -31,7 +31,11 @@ impl Evidence {
             return verdict;
         }
         let reasons = Vec::from_iter(self.objection(false).into_iter().chain(self.untested_lines()));
-        Verdict::Inconclusive(Inconclusive::ImpossibleScenario.because(reasons.join("\n")))
+        let kind = self.missing().find_map(|missing| match missing.reason {
+            Reason::Allowable(kind) if missing.is_objection() => Some(kind),
+            _ => None,
+        });
+        Verdict::Inconclusive(kind.unwrap_or(Inconclusive::ImpossibleScenario).because(reasons.join("\n")))
     }
 
     /// Records something that looks like input, but is not run.

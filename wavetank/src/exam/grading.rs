@@ -276,7 +276,8 @@ impl Answer {
 
     /// Takes back a pass that rests on a request which the implementation ignores.
     fn discount(&mut self, ignored: &[Feature]) {
-        let used = ignored.iter().find(|feature| uses(&self.question, **feature));
+        let used =
+            ignored.iter().find(|feature| features::is_requested_in(&self.question.scenario, **feature));
         if let (Grade::Passed, Some(feature)) = (&self.grade, used) {
             self.grade = Grade::Open(Open::NotReached, format!("its requests for {feature} have no effect"));
         }
@@ -431,7 +432,9 @@ impl UnderTest<'_> {
         let cases = || answers.iter().flat_map(Answer::cases);
         let has_worked =
             cases().any(|case| case.grade == Grade::Passed) && !answers.iter().any(Answer::ends_exam);
-        let is_used = |feature: &Feature| has_worked && cases().any(|case| uses(&case.question, *feature));
+        let is_used = |feature: &Feature| {
+            has_worked && cases().any(|case| features::is_requested_in(&case.question.scenario, *feature))
+        };
         features::ignored(self.tested, Feature::REQUESTED.into_iter().filter(is_used))
     }
 
@@ -607,17 +610,6 @@ impl UnderTest<'_> {
         }
         messages::of(self.tested, &ClusterOptions::default())
     }
-}
-
-/// Whether a step of the question makes a request for this feature.
-fn uses(question: &Question, feature: Feature) -> bool {
-    question.steps().any(|step| match step {
-        Step::Snapshot(_) | Step::Compact(_) => feature == Feature::Snapshots,
-        Step::Change(_) | Step::Update { .. } | Step::Leave(_) => feature == Feature::MembershipChanges,
-        Step::Transfer { .. } => feature == Feature::LeadershipTransfers,
-        Step::Campaign(_) => feature == Feature::Campaigns,
-        _ => false,
-    })
 }
 
 /// Why a question is left out: the implementation has declared that it cannot do this, or the test's

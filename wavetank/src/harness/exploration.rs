@@ -226,7 +226,7 @@ impl Harness {
     }
 
     /// The weight that a lack has in this test, if that differs from its weight in the command.
-    fn weight_of(&self, missing: Missing<'_>, summary: Option<&Summary>) -> Option<Weight> {
+    pub(super) fn weight_of(&self, missing: Missing<'_>, summary: Option<&Summary>) -> Option<Weight> {
         let is_allowed = match missing.reason {
             Reason::Allowable(reason) => self.inconclusive.contains(&reason) || self.may_be_idle(missing),
             Reason::Undecided => missing.name == OPEN_RUNS && self.first_unjudged(summary?).is_none(),

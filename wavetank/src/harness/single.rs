@@ -26,7 +26,7 @@ use super::{
     passed, skipped,
 };
 use crate::{
-    evidence::Evidence,
+    evidence::{Evidence, features},
     files::{
         mistake::plainly,
         scenario::{self, Scenario, folder},
@@ -121,7 +121,7 @@ impl Harness {
     ///
     /// # Panics
     /// Panics if the directory contains no scenarios, or if [`play`](Self::play) panics for any of
-    /// them.
+    /// them. Also panics if they make a kind of request that the implementation always accepts and ignores.
     #[track_caller]
     pub fn play_folder(&self, folder: impl AsRef<Path>) -> Vec<Run> {
         let folder = folder.as_ref();
@@ -130,11 +130,24 @@ impl Harness {
             let reason = "the directory contains no .ron files".to_owned();
             return passed(Err(Failure::Folder { folder: folder.to_owned(), reason }));
         }
-        let mut runs = Vec::new();
+        let mut evidence = Evidence::default();
+        let (mut runs, mut cases) = (Vec::new(), Vec::new());
         for path in paths {
-            runs.push(self.play(path));
+            runs.push(self.play(&path));
+            let (first, variants) =
+                passed(scenario::load_script(&path).map_err(Failure::of_script)).into_cases();
+            for case in [first].into_iter().chain(variants) {
+                let steps = case.script.len() + case.then.len();
+                evidence.append(Evidence::of_run(case.path(), &Verdict::Pass, steps as u64));
+                cases.push(case);
+            }
         }
-        runs
+        features::doubt_requests_in(&cases, &self.tested, &mut evidence);
+        evidence.reweigh(|missing| self.weight_of(missing, None));
+        match evidence.confirm(Verdict::Pass) {
+            Verdict::Inconclusive(doubt) => passed(Err(Failure::unjudged(folder, doubt))),
+            Verdict::Pass | Verdict::Fail(_) => runs,
+        }
     }
 
     /// Returns the scenario files in a folder, and names whatever else in it looks like one.

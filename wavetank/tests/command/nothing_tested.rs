@@ -125,6 +125,13 @@ const NO_FILES: Cell = Cell::DoesNotApply("its only input is the implementation"
 const ONE_RUN: Cell = Cell::DoesNotApply("one seed makes no claim about a feature, and its checks have run");
 const SAME_BEHAVIOUR: Cell = Cell::DoesNotApply("two builds that ignore the same request do behave alike");
 
+const MAY_WAIT: Cell =
+    Cell::DoesNotApply("a scenario may leave a client waiting, unless it expects an answer");
+
+fn is_of_client(request: &Request) -> bool {
+    ["read", "proposal"].contains(&request.name)
+}
+
 /// Whether clients are still served, so that a run tests the rest of Raft.
 fn serves(request: &Request) -> bool {
     request.name != "proposal"
@@ -175,7 +182,10 @@ const ROWS: &[Row] = &[
     ("replay, checking determinism", |column| of_one_run("replay --shrink=0 --check-determinism", column)),
     ("shrink", |column| of_one_run("shrink --runs=1", column)),
     ("explain", |column| of_one_run("explain --runs=1 --seeds=1", column)),
-    ("run", |column| of_scenarios("run", column)),
+    ("run", |column| match column {
+        Column::Ignores(request) if is_of_client(request) => MAY_WAIT,
+        _ => of_scenarios("run", column),
+    }),
     ("export", |column| match column {
         Column::Ignores(_) => {
             Cell::DoesNotApply("it writes down what the implementation does, whatever that is")
@@ -203,7 +213,7 @@ const ROWS: &[Row] = &[
         Column::EmptyInput => command("replay 0 --json; diff printed printed"),
     }),
     ("check", |column| match column {
-        Column::Ignores(request) if serves(request) && request.name != "read" => {
+        Column::Ignores(request) if !is_of_client(request) => {
             Cell::DoesNotApply("a history has only reads and writes")
         }
         Column::Ignores(_) | Column::Broken(_) => command(
@@ -235,6 +245,7 @@ const ROWS: &[Row] = &[
         Column::UnreadablePart | Column::EmptyInput => NO_FILES,
     }),
     ("Harness::play_folder", |column| match column {
+        Column::Ignores(request) if is_of_client(request) => MAY_WAIT,
         Column::EmptyInput => {
             Cell::Test(|harness, sandbox| drop(harness.play_folder(sandbox.0.join("empty"))))
         }
