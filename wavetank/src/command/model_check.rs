@@ -39,7 +39,12 @@ use super::{
 };
 use crate::{
     evidence::Evidence,
-    files::{generated, io::MAX_RUN_BYTES, saved::SavedRun, scenario::folder::LeftOut},
+    files::{
+        generated,
+        io::MAX_RUN_BYTES,
+        saved::SavedRun,
+        scenario::folder::{self, LeftOut},
+    },
     model_check::{self, Unsearched},
 };
 
@@ -93,7 +98,12 @@ pub(super) fn model_check(arguments: &Arguments, output: &mut Output) -> Result<
     let files = scenario_files(paths, &mut evidence)?;
     let find = |file: &PathBuf| {
         let text = files::read_text(file, MAX_RUN_BYTES)?;
-        Target::in_text(&file.display().to_string(), &text, implementation, RonFile::Scenario)
+        let path = file.display().to_string();
+        // A damaged scope must not count as a file without one.
+        if RonFile::of(&text).is_none() && !folder::is_scenario(file) {
+            return Err(Mistake::NoScope { path });
+        }
+        Target::in_text(&path, &text, implementation, RonFile::Scenario)
     };
     // While files are read, a signal ends the command at once.
     let targets = Vec::from_iter(files.iter().map(find));

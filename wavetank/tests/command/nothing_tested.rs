@@ -369,27 +369,41 @@ fn every_subcommand_has_a_row() {
     }
 }
 
-#[test]
-#[ignore = "needs python3"]
-fn nothing_passes_without_testing_something() {
+/// Whether a cell takes seconds, because a search has to run with a Raft that works.
+fn is_slow(row: &str, column: Column) -> bool {
+    let searches =
+        ["explore", "merge", "Harness::run", "Harness::exam", "Harness::diff", "diff, of two builds"];
+    matches!(column, Column::Ignores(_)) && searches.contains(&row)
+}
+
+/// Checks the slow cells, or the others. `test` is the name of the caller.
+fn check_cells(test: &str, are_slow: bool) {
     // Only this variable keeps a harness from shrinking its failures, which would take minutes.
     if env::var_os(SHRINK).is_none() {
         let mut this_test = Command::new(env::current_exe().unwrap());
-        this_test.args(["--ignored", "--exact", "nothing_tested::nothing_passes_without_testing_something"]);
+        this_test.args(["--ignored", "--exact", &format!("nothing_tested::{test}")]);
         let told = told(this_test.env(SHRINK, "0"));
         assert!(told.stdout.contains("1 passed"), "{}", told.stdout);
         return;
     }
     let mut wrong = Vec::new();
     for (number, column) in columns().into_iter().enumerate() {
-        let setup = Setup::of(&format!("nothing-tested-{number}"), column);
-        for (row, cell) in ROWS {
-            let t = std::time::Instant::now(); // TIMING
+        let setup = Setup::of(&format!("{test}-{number}"), column);
+        for (row, cell) in ROWS.iter().filter(|(row, _)| is_slow(row, column) == are_slow) {
             wrong.extend(setup.objection(cell(column)).map(|what| format!("{row} with {column}: {what}")));
-            if t.elapsed().as_millis() > 400 {
-                eprintln!("TIME {row} {column} {:?}", t.elapsed());
-            } // TIMING
         }
     }
     assert!(wrong.is_empty(), "{} cells are wrong:\n\n{}", wrong.len(), wrong.join("\n\n"));
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn nothing_passes_without_testing_something() {
+    check_cells("nothing_passes_without_testing_something", false);
+}
+
+#[test]
+#[ignore = "needs python3, and takes a minute"]
+fn no_search_passes_with_ignored_requests() {
+    check_cells("no_search_passes_with_ignored_requests", true);
 }
