@@ -126,7 +126,9 @@ pub(super) fn diff(arguments: &Arguments, output: &mut Output) -> Result<Exit, M
     let objection = evidence.objection(difference.is_some());
     let warnings = runs.iter().flat_map(TracedRun::warnings).collect::<Vec<_>>();
     // If both are the same run on two implementations, these are their names.
-    let names = runs.each_ref().map(|run| if first == second { &*run.implementation } else { &*run.text });
+    let names = runs.each_ref().map(|run| {
+        if first == second && !run.implementation.is_empty() { &*run.implementation } else { &*run.text }
+    });
     let draw = |path: &PathBuf, difference: &Difference<'_>| {
         let sides = [0, 1].map(|side| difference.side(side, names[side], &runs[side]));
         let title = format!("{} and {} differ", names[0], names[1]);
@@ -165,13 +167,12 @@ fn evidence(runs: &[TracedRun; 2], parts: &[Vec<Part<'_>>; 2]) -> Evidence {
     evidence.claim(Topic::Run);
     for (run, parts) in runs.iter().zip(parts) {
         let has_leader = run.lines.iter().any(|line| line["kind"] == "state" && line["role"] == "leader");
-        let has_reply = run.lines.iter().any(|line| line["message"] == MessageKind::Reply.name());
         let why = match &run.ending {
             Some(ending) if ending.is_ended_by_host() => {
                 "a problem of this computer has ended it. Run it again"
             }
-            Some(ending) if ending.is_crash() && !has_leader && !has_reply => {
-                "it crashes before any election or reply, so there is nothing to compare. Fix the crash first"
+            Some(ending) if ending.is_crash() && !has_leader && !run.has_served => {
+                "it crashes before any election or successful operation, so there is nothing to compare. Fix the crash first"
             }
             _ => {
                 evidence.saw(Topic::Run, &run.text, parts.len() as u64);
@@ -256,6 +257,8 @@ struct TracedRun {
     annotations: Option<Vec<Annotation>>,
     /// `None` for a trace without its verdict.
     ending: Option<Ending>,
+    /// Whether a client's operation has succeeded.
+    has_served: bool,
     /// If the run was played here: its source, and the rules that it has broken without failing.
     played: Option<(Target, Warnings)>,
 }
@@ -268,12 +271,14 @@ impl TracedRun {
         if content.starts_with('{') {
             let lines = read_trace(path, &content)?;
             let ending = Ending::of_trace(&lines);
+            let has_served = lines.iter().any(|line| Some(0) < line["operations"]["completed"].as_u64());
             return Ok(Self {
                 text: text.to_owned(),
                 implementation: String::new(),
                 lines,
                 annotations: None,
                 ending,
+                has_served,
                 played: None,
             });
         }
@@ -301,8 +306,9 @@ impl TracedRun {
             .collect();
         let annotations = Event::annotations(&report.trace).map(<[_]>::to_vec);
         let ending = Some(Ending::of(&report.verdict));
+        let has_served = report.tally.has_served;
         let played = Some((target.clone(), report.tally.warnings));
-        Ok(Self { text: text.to_owned(), implementation, lines, annotations, ending, played })
+        Ok(Self { text: text.to_owned(), implementation, lines, annotations, ending, has_served, played })
     }
 
     fn ends_with(&self, is_such: fn(&Ending) -> bool) -> bool {

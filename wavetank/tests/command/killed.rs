@@ -87,3 +87,16 @@ fn a_killed_question_is_no_question_that_was_not_reached() {
     let exam = ["exam", &raft, "--only=no-write", "--only=lone-voter-never-commits"];
     sandbox.wavetank(&exam).exited(3).says("killed from outside");
 }
+
+#[test]
+#[ignore = "needs python3"]
+fn a_killed_run_is_no_sign_of_nondeterminism_and_nothing_to_shrink() {
+    let sandbox = Sandbox::with_python("killed-scenario");
+    let raft = raft_with_fuse(&sandbox, "raft.py", "fuse");
+    let script = r#"elect(n1), settle, put(key: "x", value: "1"), settle, expect(answer(c1, "written"))"#;
+    sandbox.write("write.ron", &format!("Scenario(story: \"A write.\", script: [{script}])"));
+    for words in [&["replay", "--check-determinism"][..], &["shrink"], &["explain"], &["export"]] {
+        sandbox.write("fuse", "");
+        sandbox.wavetank(&[words, &["write.ron", "--implementation", &raft]].concat()).exited(3);
+    }
+}

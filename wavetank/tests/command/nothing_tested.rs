@@ -190,6 +190,9 @@ const ROWS: &[Row] = &[
         Column::Ignores(_) => {
             Cell::DoesNotApply("it writes down what the implementation does, whatever that is")
         }
+        Column::Broken(how) if how != KILLED => {
+            Cell::DoesNotApply("it writes down the crash, for a bug report")
+        }
         _ => of_scenarios("export", column),
     }),
     ("model-check", |column| of_scenarios("model-check", column)),

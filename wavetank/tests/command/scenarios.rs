@@ -149,6 +149,9 @@ fn what_a_folder_leaves_out_is_named() {
 
     sandbox.write("all/scope.ron", "Scenario(story: \"One.\", cluster: (voters: 1), may: (campaign: 1))");
     sandbox.wavetank(&["model-check", "all"]).exited(0).says("not tested: all/deep").says("good.ron");
+    for subcommand in ["run", "replay"] {
+        sandbox.wavetank(&[subcommand, "all/scope.ron"]).exited(3).says("it has no steps");
+    }
     sandbox.write("all/damaged.ron", "cenario(");
     sandbox.wavetank(&["model-check", "all"]).exited(2).complains("damaged.ron");
 }
