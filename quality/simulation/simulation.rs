@@ -59,5 +59,5 @@ fn the_exam() {
 #[test]
 fn traces_of_scenarios() {
     let _turn = Turn::take();
-    wavetank::assert_golden_traces!(harness(), "../../scenarios", compact);
+    wavetank::assert_golden_traces!(harness().quiet(), "../../scenarios", compact);
 }

@@ -37,7 +37,7 @@ fn core() -> [Arc<dyn Implementation>; 1] {
 /// The scenarios, once they are known to pass. Otherwise a changed expectation would fail for another reason.
 fn passing_scenarios() -> Vec<Scenario> {
     let [core] = core();
-    Harness::implementation(core).play_folder(scenario_folder());
+    Harness::implementation(core).quiet().play_folder(scenario_folder());
     scenarios()
 }
 

@@ -206,8 +206,9 @@ fn scenarios_and_saved_runs_are_runs_for_every_subcommand() {
 #[test]
 fn running_a_scope_names_the_command_that_searches_it() {
     let scope = "../scenarios/scopes/elections.ron";
+    // It has no script, so nothing is tested.
     wavetank(&["run", scope])
-        .exited(0)
+        .exited(3)
         .says(&format!("to check every run, use `wavetank model-check {scope}`"));
 }
 

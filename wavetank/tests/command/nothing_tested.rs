@@ -386,7 +386,7 @@ fn check_cells(test: &str, are_slow: bool) {
         let mut this_test = Command::new(env::current_exe().unwrap());
         this_test.args(["--ignored", "--exact", &format!("nothing_tested::{test}")]);
         let told = told(this_test.env(SHRINK, "0"));
-        assert!(told.stdout.contains("1 passed"), "{}", told.stdout);
+        assert!(told.code == Some(0) && told.stdout.contains("running 1 test"), "{}", told.stdout);
         return;
     }
     let mut wrong = Vec::new();
