@@ -146,9 +146,9 @@ pub(super) fn model_check(arguments: &Arguments, output: &mut Output) -> Result<
     for line in evidence.untested_lines() {
         // Each line of JSON is the result of a scope.
         if arguments.json {
-            _ = writeln!(anstream::stderr(), "{}", printable(&line))
+            _ = writeln!(anstream::stderr(), "{}", printable(&line));
         } else {
-            output.line(line)
+            output.line(line);
         }
     }
     let exit = Exit::from(evidence.verdict(has_failed));

@@ -155,7 +155,7 @@ impl CheckedHistory<'_> {
         let what = format!("{}, {}, {operations}", task.path.display(), task.format.name());
         match verdict {
             _ if self.verdict() == JobVerdict::Passed => {
-                output.styled(PASSED, "linearizable", format_args!("  {what}"))
+                output.styled(PASSED, "linearizable", format_args!("  {what}"));
             }
             Verdict::Linearizable { .. } => {
                 output.styled(OPEN, "unknown", format_args!("  {what}"));
