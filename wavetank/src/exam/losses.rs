@@ -168,13 +168,14 @@ impl Comparison<'_> {
         other_seeds.all(|seed| self.is_tested_with(answer, seed) == Some(is_tested))
     }
 
-    /// Asks a question again with other timers. `None` if a run hangs or is cut off.
+    /// Asks a question again with other timers. `None` if a run hangs, is cut off, or is ended by the host.
     fn is_tested_with(&self, answer: &Answer, timer_seed: u64) -> Option<bool> {
         for case in answer.cases() {
             let mut question = case.question.clone();
             question.scenario.cluster_mut().timer_seed = timer_seed;
             let ask = || Cutoff::current().apply(|| self.under_test.answer_once(&question));
             let (Some(mut again), false) = hangs::noticed(ask) else { return None };
+            again.reason(Open::NotAsked).is_none().then_some(())?;
             again.discount(self.ignored);
             if tests_its_rule(&again) {
                 return Some(true);

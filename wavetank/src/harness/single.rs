@@ -3,8 +3,14 @@
 //! These runs use all the settings of the [`Harness`]. A single run cannot exercise every check, so
 //! unexercised checks and faults do not fail the test.
 
-use std::{cell::RefCell, collections::BTreeSet, ops::Range, path::Path};
+use std::{
+    cell::RefCell,
+    collections::BTreeSet,
+    ops::Range,
+    path::{Path, PathBuf},
+};
 
+use linearizability::printable::printable;
 use wavetank_sim::{
     checking::{checks::Violation, invariants::Warnings},
     cluster::Keep,
@@ -20,7 +26,11 @@ use super::{
     passed, skipped,
 };
 use crate::{
-    files::scenario::{self, Scenario},
+    evidence::{Evidence, features},
+    files::{
+        mistake::plainly,
+        scenario::{self, Scenario, folder},
+    },
     known::Source,
     minimize::Account,
     play::Skipping,
@@ -106,27 +116,47 @@ impl Harness {
         Ok(())
     }
 
-    /// Runs every scenario file in a directory, sorted by file name. To also compare the traces
+    /// Runs every scenario file in a directory, sorted by file name, and names the subfolders that it leaves out. To also compare the traces
     /// with snapshots, use [`assert_golden_traces!`](crate::assert_golden_traces).
     ///
     /// # Panics
     /// Panics if the directory contains no scenarios, or if [`play`](Self::play) panics for any of
-    /// them.
+    /// them. Also panics if they make a kind of request that the implementation always accepts and ignores.
     #[track_caller]
     pub fn play_folder(&self, folder: impl AsRef<Path>) -> Vec<Run> {
         let folder = folder.as_ref();
-        let unread = |reason| Failure::Folder { folder: folder.to_owned(), reason };
-        let paths =
-            scenario::files_in(folder).map_err(|error| unread(crate::files::mistake::plainly(&error)));
-        let paths = passed(paths);
+        let paths = passed(self.scenarios_in(folder));
         if paths.is_empty() {
-            return passed(Err(unread("the directory contains no .ron files".to_owned())));
+            let reason = "the directory contains no .ron files".to_owned();
+            return passed(Err(Failure::Folder { folder: folder.to_owned(), reason }));
         }
-        let mut runs = Vec::new();
+        let mut evidence = Evidence::default();
+        let (mut runs, mut cases) = (Vec::new(), Vec::new());
         for path in paths {
-            runs.push(self.play(path));
+            runs.push(self.play(&path));
+            let (first, variants) =
+                passed(scenario::load_script(&path).map_err(Failure::of_script)).into_cases();
+            for case in [first].into_iter().chain(variants) {
+                let steps = case.script.len() + case.then.len();
+                evidence.append(Evidence::of_run(case.path(), &Verdict::Pass, steps as u64));
+                cases.push(case);
+            }
         }
-        runs
+        features::doubt_requests_in(&cases, &self.tested, &mut evidence);
+        evidence.reweigh(|missing| self.weight_of(missing, None));
+        match evidence.confirm(Verdict::Pass) {
+            Verdict::Inconclusive(doubt) => passed(Err(Failure::unjudged(folder, doubt))),
+            Verdict::Pass | Verdict::Fail(_) => runs,
+        }
+    }
+
+    /// Returns the scenario files in a folder, and names whatever else in it looks like one.
+    pub(super) fn scenarios_in(&self, folder: &Path) -> Result<Vec<PathBuf>, Failure> {
+        let unread = |error| Failure::Folder { folder: folder.to_owned(), reason: plainly(&error) };
+        let mut evidence = Evidence::default();
+        folder::left_out_of(folder).map_err(unread)?.iter().for_each(|left_out| evidence.leave_out(left_out));
+        evidence.untested_lines().iter().for_each(|line| self.announce(&printable(line)));
+        scenario::files_in(folder).map_err(unread)
     }
 
     /// Runs a single seed with all checks enabled, and returns the completed run. The same seed may
