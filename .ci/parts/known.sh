@@ -41,6 +41,7 @@ while read -r kind name file; do
     known_kind[$name]=$kind
     known_file[$name]=$file
 done < <(known_table)
+unset kind name file
 
 # Prints the names of this kind.
 known_of_kind() {

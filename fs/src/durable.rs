@@ -22,7 +22,11 @@ pub fn folder_of(path: &Path) -> PathBuf {
 pub fn rename(finished: &Path, to: &Path) -> io::Result<()> {
     sync(finished)?;
     fs::rename(finished, to)?;
-    sync(&folder_of(to))
+    match sync(&folder_of(to)) {
+        // A folder that may be written but not read cannot be opened. Its file is all that is left to sync.
+        Err(error) if error.kind() == ErrorKind::PermissionDenied => sync(to),
+        synced => synced,
+    }
 }
 
 /// Syncs a file or a folder.

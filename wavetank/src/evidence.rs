@@ -233,9 +233,11 @@ impl Evidence {
             JobVerdict::Failed => Weight::Failure,
             JobVerdict::Inconclusive | JobVerdict::Passed => Weight::Doubt,
         };
-        // A file of known failures may explain why a failure is new.
+        // A file of known failures may explain a failure or another lack, so it always comes first.
         let matters = |it: &Missing<'_>| least <= it.lack.weight || it.topic == Topic::KnownFailure;
-        self.missing().filter(Missing::is_objection).filter(matters).collect()
+        let mut objections = Vec::from_iter(self.missing().filter(Missing::is_objection).filter(matters));
+        objections.sort_by_key(|missing| missing.topic != Topic::KnownFailure);
+        objections
     }
 
     /// Says why the job does not pass, with a line for each reason. `None` if a run or a question shows that.

@@ -1,6 +1,9 @@
 //! An implementation under test, with everything else that decides its runs.
 
-use std::{slice, sync::Arc};
+use std::{
+    slice,
+    sync::{Arc, OnceLock},
+};
 
 use wavetank_sim::{
     checking::checks::MakeCheck,
@@ -29,6 +32,8 @@ pub(crate) struct Tested {
     pub(crate) is_application: bool,
     /// The rules of the known failures after which a run goes on.
     pub(crate) passed_rules: Vec<String>,
+    /// Whether it [ignores](Self::ignores) each of the requested features, once that has been tried.
+    pub(crate) ignored: Arc<[OnceLock<bool>; Feature::REQUESTED.len()]>,
 }
 
 impl Tested {
@@ -41,12 +46,13 @@ impl Tested {
             has_strict_disks: false,
             is_application: false,
             passed_rules: Vec::new(),
+            ignored: Arc::default(),
         }
     }
 
     /// Another implementation with the same settings.
     pub(crate) fn with(&self, program: Arc<dyn Implementation>) -> Self {
-        Self { program, ..self.clone() }
+        Self { program, ignored: Arc::default(), ..self.clone() }
     }
 
     /// The same implementation, whose random runs do not have these faults.
@@ -94,6 +100,19 @@ impl Tested {
     pub(crate) fn lacks(&self, feature: Feature) -> bool {
         let is_declared = feature == Feature::MembershipChanges && !self.program.declaration().members_change;
         is_declared || self.has(feature) == Some(false)
+    }
+
+    /// Whether the implementation accepts the requests for a feature again and again, without any effect.
+    pub(crate) fn ignores(&self, feature: Feature) -> bool {
+        let Some(place) = Feature::REQUESTED.iter().position(|it| *it == feature) else { return false };
+        let is_offered = feature != Feature::MembershipChanges || self.program.declaration().members_change;
+        let known = &self.ignored[place];
+        // A lock around the trial could deadlock, since a waiting thread of the pool may take up other work.
+        let is_ignored = known
+            .get()
+            .copied()
+            .unwrap_or_else(|| is_offered && feature.is_ignored_by(self.subject(), &self.options(0).cluster));
+        *known.get_or_init(|| is_ignored)
     }
 
     /// Whether a trial shows a feature. `None` if its cluster does not work well enough to tell.

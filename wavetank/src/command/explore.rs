@@ -102,7 +102,7 @@ impl Arguments {
         })?;
         let (number, of) = self.shard.unwrap_or((1, 1));
         let before = |shards: u64| (u128::from(count) * u128::from(shards) / u128::from(of)) as u64;
-        if before(number) == before(number - 1) {
+        if count < of {
             return Err(Mistake::new(format!("cannot split {count} seeds into {of} shards")));
         }
         Ok(first + before(number - 1)..=first + (before(number) - 1))

@@ -190,7 +190,8 @@ fn search(
         }
     };
     let (name, implementation, steps) = (target.name.clone(), target.implementation(), searched.steps);
-    let verdict = Evidence::of_run(&name, &searched.verdict(), steps).confirm(searched.verdict());
+    let verdict =
+        Evidence::of_run(&name, &searched.verdict(), steps).confirm(target.confirmed(searched.verdict()));
     if !arguments.json {
         print(&format!("{name} on {implementation}"), &searched, &verdict, wall, output);
         if let Ending::Unfinished(_) = searched.ending {

@@ -1,9 +1,9 @@
 //! `wavetank replay`: replays a run and reports on it in detail.
 
-use std::{path::PathBuf, slice, time::Duration};
+use std::{path::PathBuf, time::Duration};
 
 use crate::{
-    evidence::{Topic, features},
+    evidence::Topic,
     files::{
         generated,
         page::{self, Drawing},
@@ -130,11 +130,8 @@ pub(super) fn replay(arguments: &Arguments, output: &mut Output) -> Result<Exit,
     let saved = arguments.save.as_ref().map(save);
     let history = report.history.as_deref().unwrap_or_default();
     let written = arguments.history.as_ref().map(|path| files::write(OutputKind::History, path, history));
-    let verdict = verdict_of(&target, &report, difference.as_ref());
+    let verdict = target.confirmed(verdict_of(&target, &report, difference.as_ref()));
     let mut evidence = target.evidence(&verdict);
-    if let Some(scenario) = target.scenario().filter(|_| verdict == Verdict::Pass) {
-        features::doubt_requests_in(slice::from_ref(scenario), &target.tested, &mut evidence);
-    }
     if arguments.check_determinism && deterministic.is_none() {
         let why = "a problem of this computer has ended a repetition of the run. Run the command again";
         evidence.doubts(Topic::Run, "the repetition", Inconclusive::EndedByHost.because(why));

@@ -9,7 +9,7 @@ use std::{
 };
 
 use crate::{
-    evidence::{Evidence, Topic, features},
+    evidence::{Evidence, Topic},
     files::{
         page::{self, Drawing, Row},
         scenario::{self, Scenario, folder},
@@ -121,16 +121,23 @@ pub(super) fn run(arguments: &Arguments, output: &mut Output) -> Result<Exit, Mi
     let mut all = Vec::new();
     let mut played_by = BTreeSet::new();
     let mut warnings = BTreeMap::new();
-    let mut passed_on = BTreeMap::new();
+    let mut trials = BTreeMap::new();
     let files = scenario_files(paths, &mut evidence)?;
     files::assert_kept(&files, &[&arguments.html])?;
     for case in files.iter().flat_map(|path| Case::all_in(path, implementation)) {
         let mut printer = TracePrinter::new(arguments.trace, arguments.json);
-        let played = play_seeds(arguments, &gate, |seed| {
+        let mut played = play_seeds(arguments, &gate, |seed| {
             let played = PlayedFile::of(&case, arguments.timer_seed, seed, &mut printer, output);
             played.add_warnings(&mut warnings);
             played
         });
+        if let (Some(target), Ok(verdict)) = (&mut played.target, &mut played.outcome.verdict) {
+            // Each implementation is tried once.
+            let ignored =
+                trials.entry(target.implementation()).or_insert_with(|| target.tested.ignored.clone());
+            target.tested.ignored.clone_from(ignored);
+            *verdict = target.confirmed(verdict.clone());
+        }
         played_by.extend(played.target.as_ref().map(Target::implementation));
         counts.add(&played);
         if let (Some(target), Ok(verdict)) = (&played.target, &played.outcome.verdict) {
@@ -138,9 +145,6 @@ pub(super) fn run(arguments: &Arguments, output: &mut Output) -> Result<Exit, Mi
         }
         if !played.has_passed() {
             memory::note(counts.exit(&evidence));
-        } else if let Some((target, scenario)) = played.target.as_ref().zip(played.scenario()) {
-            let first = || (target.tested.clone(), Vec::new());
-            passed_on.entry(target.implementation()).or_insert_with(first).1.push(scenario.clone());
         }
         played.print(arguments, &printer, output);
         output.flush();
@@ -148,9 +152,6 @@ pub(super) fn run(arguments: &Arguments, output: &mut Output) -> Result<Exit, Mi
     }
     let played_by = played_by.into_iter().collect::<Vec<_>>().join(", ");
     let known = gate.finish().map_err(Mistake::Known)?;
-    for (tested, scenarios) in passed_on.values() {
-        features::doubt_requests_in(scenarios, tested, &mut evidence);
-    }
     let exit = counts.exit(&evidence);
     // Otherwise the line of a scenario says why.
     let objection = evidence.objection(false).filter(|_| counts.passed + counts.known == counts.scenarios);

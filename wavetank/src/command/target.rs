@@ -232,6 +232,14 @@ impl Target {
         Evidence::of_run(&self.name, verdict, steps as u64)
     }
 
+    /// Returns a verdict of this run, unless it is a pass that rests on an ignored request.
+    pub(super) fn confirmed(&self, verdict: Verdict) -> Verdict {
+        match self.scenario() {
+            Some(scenario) => Evidence::of_requests(scenario, &self.tested, &verdict).confirm(verdict),
+            None => verdict,
+        }
+    }
+
     /// Replaces the timer seed of a scenario. A saved run has its own choices.
     pub(super) fn seed_timers(&mut self, seed: u64) {
         if let Source::Scenario(scenario) = &mut self.source {

@@ -95,6 +95,10 @@ fn examine(audit: &mut Audit<'_>) {
     if !audit.branches.points.contains_key(seen::PUT_SUCCEEDED) {
         return audit.unchecked("all", "unknown, since these results have no counters");
     }
+    // A summary shows only its first lacks, and the user expects these rules to be checked.
+    if let Some(text) = audit.misfit_hooks() {
+        audit.unchecked("facts", &text);
+    }
     audit.noticed();
     audit.recovery();
     audit.fault_tolerance();
@@ -400,13 +404,16 @@ impl Audit<'_> {
         }
     }
 
+    /// Says so if Raft's rules were not checked, because the hooks do not fit the service's library.
+    fn misfit_hooks(&self) -> Option<String> {
+        self.service.unchecked_rules().filter(|_| !self.has(seen::FACT_REPORTED))
+    }
+
     fn facts(&mut self) {
         let is_silent = "the file for Raft's facts was opened, but no line arrived. Flush it after each fact";
         self.require(self.has(seen::FACTS_OPENED), seen::FACT_REPORTED, is_silent);
-        if let Some(text) = self.service.unchecked_rules().filter(|_| !self.has(seen::FACT_REPORTED)) {
-            self.unchecked("facts", &text);
-            // A summary shows only its first lacks, and the user expects these rules to be checked.
-            return self.evidence.entries.rotate_right(1);
+        if self.misfit_hooks().is_some() {
+            return;
         }
         if let times @ 1.. = self.count(seen::GROUPS_UNNAMED) {
             let lack =

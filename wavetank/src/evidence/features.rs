@@ -8,8 +8,6 @@
 //!
 //! [Trials](wavetank_sim::trial) decide this, so it does not depend on the number of seeds.
 
-use std::cell::LazyCell;
-
 use wavetank_process::{Control, RaftOption, branches, raft_core::ConfChange};
 use wavetank_sim::{
     limits::cutoff::Cutoff,
@@ -17,7 +15,7 @@ use wavetank_sim::{
         explore::Summary,
         fault_injector::FaultKind,
         run::Inconclusive,
-        swarm::Amount,
+        swarm::{Amount, FaultModel},
         trial::{Feature, PreVotes},
     },
     script::Step,
@@ -99,58 +97,51 @@ fn is_absent(feature: Feature, tested: &Tested) -> bool {
     tested.has(feature) == Some(false) && !(feature == Feature::PreVotes && has_unnamed_pre_votes())
 }
 
-/// Returns those of the features whose requests the implementation accepts and ignores.
-pub(crate) fn ignored(tested: &Tested, candidates: impl IntoIterator<Item = Feature>) -> Vec<Feature> {
-    let like = LazyCell::new(|| tested.options(0).cluster);
-    let is_offered = |feature: &Feature| {
-        *feature != Feature::MembershipChanges || tested.program.declaration().members_change
-    };
-    let offered = candidates.into_iter().filter(is_offered);
-    offered.filter(|feature| feature.is_ignored_by(tested.subject(), &like)).collect()
-}
-
-/// Whether a step of the scenario makes a request for this feature.
+/// Whether a step of the scenario, or one that its scope allows, makes a request for this feature.
 pub(crate) fn is_requested_in(scenario: &Scenario, feature: Feature) -> bool {
-    scenario.script.iter().chain(&scenario.then).any(|scripted| match scripted.step {
+    let steps = scenario.script.iter().chain(&scenario.then).map(|scripted| &scripted.step);
+    if feature == Feature::ReadsWithoutLog && scenario.allows_reads() {
+        return true;
+    }
+    // A scope without any election says so itself, so its `campaign` does not count here.
+    steps.chain(scenario.allowed_steps()).any(|step| match step {
         Step::Snapshot(_) | Step::Compact(_) => feature == Feature::Snapshots,
         Step::Change(_) | Step::Update { .. } | Step::Leave(_) => feature == Feature::MembershipChanges,
         Step::Transfer { .. } => feature == Feature::LeadershipTransfers,
         Step::Campaign(_) => feature == Feature::Campaigns,
+        Step::Get(_) => feature == Feature::ReadsWithoutLog,
         _ => false,
     })
 }
 
-/// Records a doubt for each feature that these passing scenarios request, and that the implementation ignores.
-pub(crate) fn doubt_requests_in(scenarios: &[Scenario], tested: &Tested, evidence: &mut Evidence) {
-    let is_requested =
-        |feature: &Feature| scenarios.iter().any(|scenario| is_requested_in(scenario, *feature));
-    for feature in ignored(tested, Feature::REQUESTED.into_iter().filter(is_requested)) {
-        doubt_ignored(feature, tested, evidence);
+/// Whether the user has turned off the random requests for a feature.
+pub(crate) fn is_turned_off(feature: Feature, model: &FaultModel) -> bool {
+    match feature {
+        Feature::Snapshots => {
+            [&model.snapshot_every_entries, &model.snapshot_every_bytes] == [&Amount::NONE; 2]
+        }
+        Feature::MembershipChanges => model.changes == Amount::NONE,
+        Feature::LeadershipTransfers => model.transfers == Amount::NONE,
+        Feature::Campaigns => model.crossed_campaigns == Amount::NONE,
+        _ => false,
     }
 }
 
-/// Records a doubt for an ignored feature, unless the user has turned it off.
+/// Records a doubt for a feature whose requests the implementation ignores.
 pub(crate) fn doubt_ignored(feature: Feature, tested: &Tested, evidence: &mut Evidence) {
-    let model = &tested.model;
-    let (is_off, missing_effect) = match feature {
-        Feature::Snapshots => (
-            [&model.snapshot_every_entries, &model.snapshot_every_bytes] == [&Amount::NONE; 2],
-            "its leader keeps all entries of its log",
-        ),
-        Feature::MembershipChanges => (model.changes == Amount::NONE, "its leader appends none to its log"),
-        Feature::LeadershipTransfers => {
-            (model.absent_faults().contains(&FaultKind::Transfer.name()), "no successor starts an election")
-        }
-        _ => (false, "no server starts an election"),
+    let missing_effect = match feature {
+        Feature::Snapshots => "its leader keeps all entries of its log",
+        Feature::MembershipChanges => "its leader appends none to its log",
+        Feature::LeadershipTransfers => "no successor starts an election",
+        Feature::Campaigns => "no server starts an election",
+        _ => "its leader answers none",
     };
-    if !is_off {
-        let why = format!(
-            "{feature} were not tested: {} accepts the requests, but {missing_effect}, even without faults. Carry \
-             them out, or refuse them",
-            tested.name()
-        );
-        evidence.doubts(Topic::Feature, feature.to_string(), Inconclusive::IgnoredRequests.because(why));
-    }
+    let why = format!(
+        "{feature} were not tested: {} accepts the requests, but {missing_effect}, even without faults. Carry them \
+         out, or refuse them",
+        tested.name()
+    );
+    evidence.doubts(Topic::Feature, feature.to_string(), Inconclusive::IgnoredRequests.because(why));
 }
 
 /// A trial misses a Raft that takes each change at first, and refuses or drops it later.

@@ -1,9 +1,15 @@
 //! Records the jobs that are no searches, which consist of single runs.
 
-use wavetank_sim::random::run::{Inconclusive, Verdict};
+use wavetank_sim::random::{
+    run::{Inconclusive, Verdict},
+    trial::Feature,
+};
 
-use super::{Evidence, JobVerdict, Lack, Reason, Topic};
-use crate::files::scenario::folder::LeftOut;
+use super::{Evidence, JobVerdict, Lack, Reason, Topic, features};
+use crate::{
+    files::scenario::{Scenario, folder::LeftOut},
+    tested::Tested,
+};
 
 impl Evidence {
     /// The record of a job that is this one run.
@@ -21,6 +27,21 @@ impl Evidence {
                 );
             }
             Verdict::Pass | Verdict::Fail(_) => evidence.saw(Topic::Run, name, steps),
+        }
+        evidence
+    }
+
+    /// The record of a scenario or a scope, which does not pass if it makes a request that the implementation
+    /// always ignores. Whether it has any steps is left to the whole job.
+    pub(crate) fn of_requests(scenario: &Scenario, tested: &Tested, verdict: &Verdict) -> Self {
+        let mut evidence = Self::of_run(scenario.path(), verdict, 1);
+        for feature in Feature::REQUESTED {
+            if *verdict == Verdict::Pass
+                && features::is_requested_in(scenario, feature)
+                && tested.ignores(feature)
+            {
+                features::doubt_ignored(feature, tested, &mut evidence);
+            }
         }
         evidence
     }

@@ -436,7 +436,11 @@ impl UnderTest<'_> {
         let is_used = |feature: &Feature| {
             has_worked && cases().any(|case| features::is_requested_in(&case.question.scenario, *feature))
         };
-        features::ignored(self.tested, Feature::REQUESTED.into_iter().filter(is_used))
+        Feature::REQUESTED
+            .into_iter()
+            .filter(is_used)
+            .filter(|feature| self.tested.ignores(*feature))
+            .collect()
     }
 
     /// Reports the result of a question to the gate. A known failure of one case does not hide the others.

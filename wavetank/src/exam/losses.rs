@@ -98,15 +98,21 @@ impl UnderTest<'_> {
 
 impl Comparison<'_> {
     fn report_unreached(&self, answer: &Answer) {
-        let is_unreached = |case: &Answer| {
+        if !answer.is_listed {
+            return;
+        }
+        // An entry must not lose its question because of unlucky timers.
+        let is_unreached = |case: &&Answer| {
             let is_open = matches!(case.grade, Grade::Open(Open::NotReached | Open::NotSupported, _));
-            is_open && !self.is_turned_off(&case.question)
+            is_open && !self.is_turned_off(&case.question) && self.is_always(&[case], false, SEEDS_FOR_LOSS)
         };
-        let (gate, name) = (self.under_test.gate, answer.question.name());
-        for case in answer.cases().filter(|case| is_unreached(case)) {
+        let gate = self.under_test.gate;
+        let name = answer.question.name();
+        let unreached = Vec::from_iter(answer.cases().filter(is_unreached));
+        for case in &unreached {
             gate.note_unreached(name, Some(case.question.case_name()));
         }
-        if answer.cases().all(is_unreached) {
+        if unreached.len() == answer.cases().count() {
             gate.note_unreached(name, None);
         }
     }
@@ -148,29 +154,30 @@ impl Comparison<'_> {
         if answer.cases().any(|case| case.has_hung) {
             return None;
         }
+        let cases = Vec::from_iter(answer.cases());
         let is_listed = self.list.questions.contains_key(answer.question.name());
         if answer.cases().any(tests_its_rule) {
-            let is_gained = self.records && !is_listed && self.is_always(answer, true, SEEDS_FOR_GAIN);
+            let is_gained = self.records && !is_listed && self.is_always(&cases, true, SEEDS_FOR_GAIN);
             return is_gained.then_some(Shift::Gained);
         }
         // A new failure has its own report, which says more.
         let has_failed =
             |case: &Answer| matches!(case.grade, Grade::Failed(_) | Grade::Open(Open::Endless, _));
         let is_explained = answer.cases().any(|case| has_failed(case) || self.is_turned_off(&case.question));
-        let is_lost = is_listed && !is_explained && self.is_always(answer, false, SEEDS_FOR_LOSS);
+        let is_lost = is_listed && !is_explained && self.is_always(&cases, false, SEEDS_FOR_LOSS);
         is_lost.then_some(Shift::Lost)
     }
 
-    /// Whether each of the first timer seeds gives a question this result, as the exam's own seed has.
-    fn is_always(&self, answer: &Answer, is_tested: bool, seeds: u64) -> bool {
-        let own_seed = answer.question.scenario.cluster().timer_seed;
+    /// Whether each of the first timer seeds gives these cases of a question this result, as the exam's own seed has.
+    fn is_always(&self, cases: &[&Answer], is_tested: bool, seeds: u64) -> bool {
+        let own_seed = cases[0].question.scenario.cluster().timer_seed;
         let mut other_seeds = (0..seeds).filter(|seed| *seed != own_seed);
-        other_seeds.all(|seed| self.is_tested_with(answer, seed) == Some(is_tested))
+        other_seeds.all(|seed| self.is_tested_with(cases, seed) == Some(is_tested))
     }
 
     /// Asks a question again with other timers. `None` if a run hangs, is cut off, or is ended by the host.
-    fn is_tested_with(&self, answer: &Answer, timer_seed: u64) -> Option<bool> {
-        for case in answer.cases() {
+    fn is_tested_with(&self, cases: &[&Answer], timer_seed: u64) -> Option<bool> {
+        for case in cases {
             let mut question = case.question.clone();
             question.scenario.cluster_mut().timer_seed = timer_seed;
             let ask = || Cutoff::current().apply(|| self.under_test.answer_once(&question));

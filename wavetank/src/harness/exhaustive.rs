@@ -65,7 +65,7 @@ impl Harness {
         let searched = self.on_threads(|| model_check::search(&scenario, || self.tested.subject(), show));
         let searched = searched.map_err(unsearched)?;
         let evidence = Evidence::of_run(scenario.path(), &searched.verdict(), searched.steps);
-        match evidence.confirm(searched.verdict()) {
+        match self.confirmed(&scenario, evidence.confirm(searched.verdict())) {
             Verdict::Fail(_) => Err(self.found(&scenario, searched, place)),
             Verdict::Inconclusive(doubt) if !self.allows(&doubt) => Err(Failure::unjudged(path, doubt)),
             Verdict::Pass | Verdict::Inconclusive(_) => Ok(searched),

@@ -192,26 +192,31 @@ impl Harness {
             return Err(Failure::NothingJudged { runs: summary.runs() });
         }
         self.announce_lines(&known.lines());
-        let (idle, objections): (Vec<_>, Vec<_>) =
-            evidence.objections(false).into_iter().partition(|missing| self.objects_to(*missing));
-        if objections.is_empty() {
+        if evidence.objections(false).into_iter().all(|missing| self.objects_to(missing)) {
             warnings.iter().for_each(|warning| self.announce_lines(&warning.lines()));
             self.announce_untested(&evidence, &summary);
         }
-        if outcome == JobVerdict::Passed {
-            self.print_pass(&evidence, &summary, wall);
-            return Ok(summary);
+        if outcome != JobVerdict::Passed {
+            return Err(self.failure_of(&evidence, &summary));
         }
-        if objections.is_empty() && !idle.is_empty() {
+        self.print_pass(&evidence, &summary, wall);
+        Ok(summary)
+    }
+
+    /// The failure of a search that does not pass, although none of its runs has failed.
+    fn failure_of(&self, evidence: &Evidence, summary: &Summary) -> Failure {
+        let (idle, others): (Vec<_>, Vec<_>) =
+            evidence.objections(false).into_iter().partition(|missing| self.objects_to(*missing));
+        if others.is_empty() && !idle.is_empty() {
             let names =
                 |topic| idle.iter().filter(|it| it.topic == topic).map(|it| it.name.to_owned()).collect();
-            return Err(Failure::Idle {
+            return Failure::Idle {
                 checks: names(Topic::Check),
                 faults: names(Topic::Fault),
                 runs: summary.runs(),
-            });
+            };
         }
-        let reason = match &objections[..] {
+        let reason = match &others[..] {
             [] => evidence.objection(false).unwrap_or_else(|| "the search was interrupted".to_owned()),
             some => Vec::from_iter(some.iter().map(|missing| missing.lack.to_string())).join("\n"),
         };
@@ -219,10 +224,10 @@ impl Harness {
             Reason::Allowable(reason) => Some(Doubt { reason, message: missing.lack.to_string() }),
             _ => None,
         };
-        Err(match outcome {
+        match evidence.verdict(false) {
             JobVerdict::Failed => Failure::Objection { reason },
-            _ => Failure::NothingTested { reason, doubts: objections.iter().filter_map(allowable).collect() },
-        })
+            _ => Failure::NothingTested { reason, doubts: others.iter().filter_map(allowable).collect() },
+        }
     }
 
     /// The weight that a lack has in this test, if that differs from its weight in the command.

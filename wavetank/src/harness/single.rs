@@ -26,7 +26,7 @@ use super::{
     passed, skipped,
 };
 use crate::{
-    evidence::{Evidence, features},
+    evidence::Evidence,
     files::{
         mistake::plainly,
         scenario::{self, Scenario, folder},
@@ -116,12 +116,12 @@ impl Harness {
         Ok(())
     }
 
-    /// Runs every scenario file in a directory, sorted by file name, and names the subfolders that it leaves out. To also compare the traces
-    /// with snapshots, use [`assert_golden_traces!`](crate::assert_golden_traces).
+    /// Runs every scenario file in a directory, sorted by file name, and names the subfolders that it leaves out.
+    /// To also compare the traces with snapshots, use [`assert_golden_traces!`](crate::assert_golden_traces).
     ///
     /// # Panics
     /// Panics if the directory contains no scenarios, or if [`play`](Self::play) panics for any of
-    /// them. Also panics if they make a kind of request that the implementation always accepts and ignores.
+    /// them.
     #[track_caller]
     pub fn play_folder(&self, folder: impl AsRef<Path>) -> Vec<Run> {
         let folder = folder.as_ref();
@@ -131,19 +131,14 @@ impl Harness {
             return passed(Err(Failure::Folder { folder: folder.to_owned(), reason }));
         }
         let mut evidence = Evidence::default();
-        let (mut runs, mut cases) = (Vec::new(), Vec::new());
+        let mut runs = Vec::new();
         for path in paths {
             runs.push(self.play(&path));
-            let (first, variants) =
-                passed(scenario::load_script(&path).map_err(Failure::of_script)).into_cases();
-            for case in [first].into_iter().chain(variants) {
-                let steps = case.script.len() + case.then.len();
-                evidence.append(Evidence::of_run(case.path(), &Verdict::Pass, steps as u64));
-                cases.push(case);
-            }
+            // Each has had its verdict. But a folder of scopes alone has no step to play.
+            let scenario = passed(scenario::load_script(&path).map_err(Failure::of_script));
+            let steps = scenario.script.len() + scenario.then.len();
+            evidence.append(Evidence::of_run(scenario.path(), &Verdict::Pass, steps as u64));
         }
-        features::doubt_requests_in(&cases, &self.tested, &mut evidence);
-        evidence.reweigh(|missing| self.weight_of(missing, None));
         match evidence.confirm(Verdict::Pass) {
             Verdict::Inconclusive(doubt) => passed(Err(Failure::unjudged(folder, doubt))),
             Verdict::Pass | Verdict::Fail(_) => runs,
@@ -284,7 +279,12 @@ impl Harness {
         if is_shown {
             super::print_trace(&report.trace);
         }
-        match report.verdict {
+        let verdict = match skipping {
+            Skipping::Never => self.confirmed(&scenario, report.verdict),
+            // A generated script relies on none of its steps.
+            Skipping::Impossible => report.verdict,
+        };
+        match verdict {
             Verdict::Fail(violation)
                 if skipping == Skipping::Impossible && self.is_known(&violation, place)? =>
             {
@@ -308,6 +308,13 @@ impl Harness {
                 Ok(Run::of_scenario(&scenario, report.trace))
             }
         }
+    }
+
+    /// Returns the verdict of a scenario, unless it is a pass that rests on an ignored request.
+    pub(super) fn confirmed(&self, scenario: &Scenario, verdict: Verdict) -> Verdict {
+        let mut evidence = Evidence::of_requests(scenario, &self.tested, &verdict);
+        evidence.reweigh(|missing| self.weight_of(missing, None));
+        evidence.confirm(verdict)
     }
 
     /// The failure of a scenario. One without a file gets a file, and a generated one is shrunk first.

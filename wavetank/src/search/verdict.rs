@@ -41,14 +41,20 @@ impl Search<'_> {
     }
 
     fn doubt_ignored_requests(&self, found: &Findings, tried: &mut Evidence) {
-        let is_unseen = |feature: &Feature| {
-            found.evidence.seen(Topic::Feature).all(|(name, _)| name != feature.to_string())
+        let is_open = |feature: &Feature| {
+            let is_seen = found.evidence.seen(Topic::Feature).any(|(name, _)| name == feature.to_string());
+            // A run fails if its reads get no answer.
+            !is_seen && *feature != Feature::ReadsWithoutLog
         };
+        let is_wanted = |feature: &Feature| !features::is_turned_off(*feature, &self.tested.model);
         let ignored = match (self.questions, &self.seeds) {
             // Stored runs keep the doubts that their own exploration has stored.
             ([], None) => return,
-            ([], Some(_)) => features::ignored(self.tested, Feature::REQUESTED.into_iter().filter(is_unseen)),
-            _ => found.asked.ignored.clone(),
+            ([], Some(_)) => {
+                let open = Feature::REQUESTED.into_iter().filter(is_open).filter(is_wanted);
+                Vec::from_iter(open.filter(|feature| self.tested.ignores(*feature)))
+            }
+            _ => Vec::from_iter(found.asked.ignored.iter().copied().filter(is_wanted)),
         };
         for feature in &ignored {
             features::doubt_ignored(*feature, self.tested, tried);

@@ -377,9 +377,9 @@ fn a_variable_changes_how_many_seeds_are_run() {
     let test = "a_sound_program_passes_and_every_seed_is_counted";
     let (passed, told) = this_test_again(test, "WAVETANK_SEEDS", "12");
     assert!(passed, "{told}");
-    assert_says(&told, &["faulty: 12 seeds passed"]);
+    assert_says(&told, &["passed: 12 seeds of faulty"]);
     let (_, told) = this_test_again(test, "WAVETANK_SEEDS", "13");
-    assert_says(&told, &["faulty: 13 seeds passed"]);
+    assert_says(&told, &["passed: 13 seeds of faulty"]);
     let (passed, told) = this_test_again(test, "WAVETANK_SEEDS", "many");
     assert!(!passed, "{told}");
     assert_says(&told, &["WAVETANK_SEEDS is \"many\"; expected an integer, such as WAVETANK_SEEDS=16"]);

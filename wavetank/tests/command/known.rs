@@ -268,7 +268,7 @@ fn faults_stay_off_when_an_exploration_is_resumed_or_merged() {
         .wavetank(&["merge", "night"])
         .exited(3)
         .says("loss, power_loss: turned off")
-        .says("only 1 of 2 shards");
+        .says("shard 2/2 of an exploration is missing");
     sandbox.wavetank(&["replay", "0", "--without", "power_loss", "--check-determinism"]).exited(0);
     sandbox.wavetank(&["explore", "--without", "power"]).exited(2).complains("power_loss");
 }

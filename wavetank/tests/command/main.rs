@@ -248,7 +248,13 @@ fn explore_prints_a_summary() {
     let told = wavetank(&explore).exited(0);
     told.says("passed: 4 seeds of raft-core: 4 passed, 0 failed, 0 inconclusive");
     let lines = told.stdout.lines().filter(|line| !line.trim_start().is_empty() && !line.contains("warning"));
-    assert!(lines.count() <= 8, "nobody reads this in five seconds: {told:?}");
+    assert!(told.stdout.starts_with("simulated 4 clusters of raft-core"), "{told:?}");
+    told.says(" elections, ")
+        .says(" snapshots installed")
+        .says(" operations acknowledged")
+        .says(" partitions");
+    // Five of them say what was simulated.
+    assert!(lines.count() <= 12, "nobody reads this in five seconds: {told:?}");
     let told = wavetank(&[&explore[..], &["--verbose"]].concat()).exited(0);
     told.says("ElectionSafety").says("power_loss").says("median run").says("effective: how often");
 }

@@ -1,4 +1,6 @@
 //! Crosses every subcommand, and `Harness`, with every way of testing nothing. No cell may pass.
+//!
+//! One column has a healthy Raft. Its cells must pass, or the others could fail for any reason.
 
 use std::{
     collections::BTreeSet,
@@ -8,7 +10,8 @@ use std::{
     process::Command,
 };
 
-use wavetank::{Harness, implementation::piped, internal};
+use wavetank::{FaultModel, Harness, implementation::piped, internal};
+use wavetank_sim::{invariants, trial::Feature};
 
 use super::{
     examples::Edit,
@@ -96,10 +99,14 @@ const REQUESTS: [Request; 6] = [
 
 const SHRINK: &str = "WAVETANK_SHRINK";
 
+/// With this statement, the program goes on to handle its input.
+const HEALTHY: &str = "pass";
+
 const KILLED: &str = "import os; os.kill(os.getpid(), 9)";
 
 fn columns() -> Vec<Column> {
-    let broken = [KILLED, "print('garbage', flush=True); continue", "sys.exit(1)"].map(Column::Broken);
+    let broken =
+        [KILLED, "print('garbage', flush=True); continue", "sys.exit(1)", HEALTHY].map(Column::Broken);
     let ignoring = REQUESTS.iter().map(Column::Ignores);
     broken.into_iter().chain(ignoring).chain([Column::UnreadablePart, Column::EmptyInput]).collect()
 }
@@ -122,6 +129,9 @@ type Row = (&'static str, fn(Column) -> Cell);
 
 const NO_VERDICT: Cell = Cell::DoesNotApply("it tests nothing, and prints no verdict");
 const NO_FILES: Cell = Cell::DoesNotApply("its only input is the implementation");
+const NO_SUBPROCESS: Cell =
+    Cell::DoesNotApply("it refuses every subprocess. seeds/evidence.rs has a Raft in Rust");
+const NO_FAILURE: Cell = Cell::DoesNotApply("it needs a failing run");
 const ONE_RUN: Cell = Cell::DoesNotApply("one seed makes no claim about a feature, and its checks have run");
 const SAME_BEHAVIOUR: Cell = Cell::DoesNotApply("two builds that ignore the same request do behave alike");
 
@@ -180,8 +190,14 @@ const ROWS: &[Row] = &[
     }),
     ("replay", |column| of_one_run("replay --shrink=0", column)),
     ("replay, checking determinism", |column| of_one_run("replay --shrink=0 --check-determinism", column)),
-    ("shrink", |column| of_one_run("shrink --runs=1", column)),
-    ("explain", |column| of_one_run("explain --runs=1 --seeds=1", column)),
+    ("shrink", |column| match column {
+        Column::Broken(HEALTHY) => NO_FAILURE,
+        _ => of_one_run("shrink --runs=1", column),
+    }),
+    ("explain", |column| match column {
+        Column::Broken(HEALTHY) => NO_FAILURE,
+        _ => of_one_run("explain --runs=1 --seeds=1", column),
+    }),
     ("run", |column| match column {
         Column::Ignores(request) if is_of_client(request) => MAY_WAIT,
         _ => of_scenarios("run", column),
@@ -195,7 +211,10 @@ const ROWS: &[Row] = &[
         }
         _ => of_scenarios("export", column),
     }),
-    ("model-check", |column| of_scenarios("model-check", column)),
+    ("model-check", |column| match column {
+        Column::Broken(_) | Column::Ignores(_) => NO_SUBPROCESS,
+        _ => of_scenarios("model-check", column),
+    }),
     ("diff, of two builds", |column| match column {
         Column::Ignores(request) if serves(request) => SAME_BEHAVIOUR,
         Column::Broken(_) | Column::Ignores(_) => {
@@ -229,7 +248,12 @@ const ROWS: &[Row] = &[
     ("go", |_| NO_VERDICT),
     ("completions", |_| NO_VERDICT),
     ("Harness::run", |column| match column {
-        Column::Broken(_) | Column::Ignores(_) => Cell::Test(|harness, _| drop(harness.seeds(0..3).run())),
+        Column::Broken(_) | Column::Ignores(_) => Cell::Test(|harness, _| {
+            // Three seeds leave some checks and faults idle. Those of a feature would also excuse its requests.
+            let names = invariants::checks().chain(FaultModel::reported_names());
+            let others = names.filter(|name| Feature::needed_by(name).is_none());
+            others.fold(harness, Harness::allow_idle).seeds(0..3).run();
+        }),
         Column::UnreadablePart => Cell::Test(|harness, sandbox| {
             harness.seeds(0..3).known_failures(sandbox.0.join("scenarios/part.ron")).run();
         }),
@@ -247,6 +271,15 @@ const ROWS: &[Row] = &[
         Column::Broken(_) | Column::Ignores(_) => Cell::Test(|harness, _| drop(harness.replay(0))),
         Column::UnreadablePart | Column::EmptyInput => NO_FILES,
     }),
+    ("Harness::play", |column| match column {
+        Column::Broken(_) | Column::Ignores(_) => {
+            Cell::Test(|harness, sandbox| drop(harness.play(sandbox.0.join("scenarios/request.ron"))))
+        }
+        Column::UnreadablePart => {
+            Cell::Test(|harness, sandbox| drop(harness.play(sandbox.0.join("scenarios/part.ron"))))
+        }
+        Column::EmptyInput => Cell::Test(|harness, sandbox| drop(harness.play(sandbox.0.join("empty.ron")))),
+    }),
     ("Harness::play_folder", |column| match column {
         Column::Ignores(request) if is_of_client(request) => MAY_WAIT,
         Column::EmptyInput => {
@@ -255,9 +288,7 @@ const ROWS: &[Row] = &[
         _ => Cell::Test(|harness, sandbox| drop(harness.play_folder(sandbox.0.join("scenarios")))),
     }),
     ("Harness::exhaustive", |column| match column {
-        Column::Broken(_) | Column::Ignores(_) => {
-            Cell::Test(|harness, sandbox| drop(harness.exhaustive(sandbox.0.join("scenarios/scope.ron"))))
-        }
+        Column::Broken(_) | Column::Ignores(_) => NO_SUBPROCESS,
         Column::UnreadablePart => {
             Cell::Test(|harness, sandbox| drop(harness.exhaustive(sandbox.0.join("scenarios/part.ron"))))
         }
@@ -335,7 +366,9 @@ impl Setup {
                 };
                 let harness = harness.directory(self.sandbox.0.join("found")).quiet();
                 let ended = catch_unwind(AssertUnwindSafe(|| test(harness, &self.sandbox)));
-                ended.is_ok().then(|| "it passes".to_owned())
+                let must_pass = matches!(self.column, Column::Broken(HEALTHY));
+                (ended.is_ok() != must_pass)
+                    .then(|| if must_pass { "it fails" } else { "it passes" }.to_owned())
             }
         }
     }
@@ -356,6 +389,7 @@ impl Setup {
         // A misspelt option would make any cell look right.
         let is_usage_error = told.stderr.contains("unexpected argument") || told.stderr.contains("Usage:");
         let is_right = match self.column {
+            Column::Broken(HEALTHY) => told.code == Some(0),
             Column::Broken(KILLED) => matches!(told.code, Some(2 | 3)),
             _ => matches!(told.code, Some(1..=3)),
         };
@@ -376,7 +410,7 @@ fn every_subcommand_has_a_row() {
 fn is_slow(row: &str, column: Column) -> bool {
     let searches =
         ["explore", "merge", "Harness::run", "Harness::exam", "Harness::diff", "diff, of two builds"];
-    matches!(column, Column::Ignores(_)) && searches.contains(&row)
+    matches!(column, Column::Ignores(_) | Column::Broken(HEALTHY)) && searches.contains(&row)
 }
 
 /// Checks the slow cells, or the others. `test` is the name of the caller.

@@ -156,7 +156,7 @@ fn results_hold_only_for_the_rules_that_they_were_judged_by() {
     for _ in 0..2 {
         sandbox.wavetank(&lenient).exited(0);
     }
-    sandbox.wavetank(&["merge", "lenient"]).exited(0).says("answer-confirmed");
+    sandbox.wavetank(&["merge", "lenient"]).exited(3).says("answer-confirmed");
     sandbox.wavetank(&["explore", "--seeds=2", "--shard=2/2", "--output=strict"]).exited(0);
     for arguments in [&lenient[..4], &["merge", "lenient", "strict"], &["merge", "strict", ALLOW]] {
         sandbox.wavetank(arguments).exited(2).complains("these results are for other rules");
@@ -293,4 +293,17 @@ fn a_saved_run_whose_program_is_gone_is_an_error() {
         .complains("select a different implementation");
     let played = wavetank(&["run", &folder]).exited(2);
     played.says("2 scenarios on raft-core: 1 passed, 0 failed, 0 inconclusive, 1 with errors");
+}
+
+#[test]
+fn a_shard_of_another_exploration_does_not_complete_one() {
+    let sandbox = Sandbox::new("foreign-shard");
+    for (seeds, shard, folder) in
+        [("0..2", "1/2", "first"), ("0..2", "2/2", "second"), ("7..9", "2/2", "foreign")]
+    {
+        sandbox.wavetank(&["explore", "--seeds", seeds, "--shard", shard, "--output", folder]).exited(0);
+    }
+    sandbox.wavetank(&["merge", "first", "second"]).exited(0);
+    sandbox.wavetank(&["merge", "first", "foreign"]).exited(3).says("shard 2/2 of an exploration is missing");
+    sandbox.wavetank(&["merge", "first", "second", "foreign"]).exited(3).says("shard 1/2 of an exploration");
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use planted::whole::{self, Bug, Design, Variant};
 use wavetank::{
-    Failure, FaultModel, Harness,
+    Amount, Failure, FaultModel, Harness,
     harness::Inconclusive,
     process::{Boot, RaftOption},
     scenario,
@@ -14,9 +14,10 @@ use wavetank_sim::{
     trial::Feature,
 };
 
-/// One run without faults, in which nothing has to be exercised.
+/// One run with few faults, in which nothing has to be exercised.
 fn short(harness: Harness) -> Harness {
-    let harness = harness.faults(FaultModel::without_faults()).seeds(0..1).quiet();
+    let campaigns = FaultModel { crossed_campaigns: Amount::exactly(1), ..FaultModel::without_faults() };
+    let harness = harness.faults(campaigns).seeds(0..1).quiet();
     let checks = wavetank_sim::invariants::checks();
     checks.filter(|check| *check != "SnapshotDurability").fold(harness, Harness::allow_idle)
 }
@@ -68,7 +69,7 @@ fn a_trial_finds_exactly_the_request_that_is_ignored() {
 fn a_question_does_not_pass_if_one_of_its_requests_had_no_effect() {
     let ask = |bug, step: &str| {
         let text = format!(
-            r#"Scenario(story: "A request.", script: [elect(server: n1), settle, put(key: "x", value: "1"), settle,
+            r#"Scenario(story: "A request.", breaks: Liveness, script: [elect(server: n1), settle, put(key: "x", value: "1"), settle,
                 run_for("1s"), {step}, settle], then: [expect(leader(n1))])"#
         );
         let programs = [whole::program(Variant { design: Design::Labelled, bug })];
@@ -113,4 +114,24 @@ fn an_option_without_an_effect_fails_only_if_it_is_declared() {
         };
         assert!(reason.contains(words), "{reason}");
     }
+}
+
+#[test]
+fn a_script_or_a_scope_with_an_ignored_request_is_inconclusive() {
+    let script = "elect(server: n1), settle, transfer(to: n2), settle";
+    let correct =
+        Harness::implementation(whole::program(Variant { design: Design::Labelled, bug: None })).quiet();
+    correct.play(script);
+    // The fault model is only about random runs.
+    let ignoring = with(Bug::IgnoresTransfers).faults(FaultModel::without_faults());
+    let failure = ignoring.try_play(script).map(drop).unwrap_err().to_string();
+    assert!(failure.contains("leadership transfers were not tested"), "{failure}");
+
+    let scope = tempfile::Builder::new().suffix(".ron").tempfile().unwrap();
+    let text = r#"Scenario(story: "A snapshot.", cluster: (voters: 1), script: [elect(server: n1), settle],
+        may: (steps: [snapshot(n1)]))"#;
+    std::fs::write(&scope, text).unwrap();
+    let failure =
+        with(Bug::IgnoresCompactions).try_exhaustive(scope.path()).map(drop).unwrap_err().to_string();
+    assert!(failure.contains("snapshots were not tested"), "{failure}");
 }

@@ -374,15 +374,26 @@ impl Trial {
         self.cluster.apply(Action::Cut { from: self.leader, to: follower }).ok()?;
         // Otherwise it might campaign in the meantime.
         self.cluster.apply(Action::Pause(follower)).ok()?;
-        for _ in 0..MISSED_WRITES {
-            self.is_answered(0, patience).then_some(())?;
-        }
+        self.append_entries()?;
         let before = last(&self.cluster, follower)?;
         let whole = last(&self.cluster, self.leader)?;
         self.cluster.apply(Action::Mend { from: self.leader, to: follower }).ok()?;
         self.cluster.apply(Action::Resume(follower)).ok()?;
         self.pass(patience, |cluster| Some(before) < last(cluster, follower)).then_some(())?;
         Some(last(&self.cluster, follower)? < whole)
+    }
+
+    /// Lets clients make the leader's log longer by several entries. A user's workload may also send reads.
+    fn append_entries(&mut self) -> Option<()> {
+        let last = |trial: &Self| Some(trial.cluster.shown(trial.leader)?.last.index.0);
+        let wanted = last(self)? + MISSED_WRITES;
+        for _ in 0..SAMPLED_REQUESTS {
+            self.is_answered(0, self.election_timeout() * PATIENCE).then_some(())?;
+            if wanted <= last(self)? {
+                return Some(());
+            }
+        }
+        None
     }
 
     /// Lets no more messages of other servers reach this one.

@@ -124,22 +124,28 @@ impl Merged {
         let mut texts = Vec::from_iter(self.empty.iter().map(|folder| {
             format!("{} has no results yet. Wait for its exploration, or run it again", folder.display())
         }));
-        let shards = self.shards();
-        // Folders of several sharded explorations can be merged, and each of those has to be whole.
-        for of in BTreeSet::from_iter(shards.iter().map(|(_, of)| *of)) {
-            let copies = |number| self.tasks.iter().filter(|task| task.shard == Some((number, of))).count();
-            let present = shards.iter().filter(|shard| shard.1 == of);
-            let explorations = present.map(|(number, _)| copies(*number)).max().unwrap_or(0);
-            let Some(first) = (1..=of).find(|number| copies(*number) < explorations) else { continue };
-            let folders =
-                self.tasks.iter().filter(|task| task.shard.is_some_and(|shard| shard.1 == of)).count();
+        if let Some((number, of)) = self.missing_shard() {
             texts.push(format!(
-                "the folders have only {folders} of {} shards: the first missing one is {first}/{of}. Run it with \
-                 --shard {first}/{of}, and merge all folders",
-                of.saturating_mul(explorations as u64)
+                "shard {number}/{of} of an exploration is missing. Run it with the same seeds and --shard \
+                 {number}/{of}, and merge all folders"
             ));
         }
         texts
+    }
+
+    /// The first shard that is missing. Folders of several explorations can be merged, and each has to be whole.
+    fn missing_shard(&self) -> Option<(u64, u64)> {
+        // The next shard of the exploration so far, and its first seed.
+        let mut awaited = None;
+        for Task { shard, seeds: (first, last), .. } in &self.tasks {
+            let (number, of) = shard.unwrap_or((1, 1));
+            match awaited {
+                Some((shard, seed)) if (shard, seed) != ((number, of), *first) => return Some(shard),
+                None if 1 < number => return Some((1, of)),
+                _ => awaited = (number < of).then(|| ((number + 1, of), last.saturating_add(1))),
+            }
+        }
+        awaited.map(|(shard, _)| shard)
     }
 
     /// Says why the code of the runs is not known, if so.

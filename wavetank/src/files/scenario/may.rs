@@ -74,6 +74,16 @@ impl May {
 }
 
 impl Scenario {
+    /// The steps that a scope allows, in addition to the events that it only counts.
+    pub(crate) fn allowed_steps(&self) -> impl Iterator<Item = &Step> {
+        self.may.iter().flat_map(|(may, _)| &may.steps)
+    }
+
+    /// Whether this is a scope with reads.
+    pub(crate) fn allows_reads(&self) -> bool {
+        self.may.as_ref().is_some_and(|(may, _)| 0 < may.get)
+    }
+
     /// Returns the scope that describes what can happen after the script, or `None` if the file has
     /// no `may` section.
     pub fn scope(&self) -> Option<Scope> {

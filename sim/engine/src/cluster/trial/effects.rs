@@ -8,13 +8,21 @@ use wavetank_process::{
     raft_core::{ConfChange, LogIndex, MemberChange, NodeId},
 };
 
-use super::{ATTEMPTS, Feature, MISSED_WRITES, PATIENCE, SETTLED_TIMEOUTS, Trial, term};
-use crate::cluster::{Cluster, ClusterOptions, Subject, action::Action};
+use super::{ATTEMPTS, Feature, PATIENCE, SETTLED_TIMEOUTS, Trial, term};
+use crate::{
+    cluster::{Cluster, ClusterOptions, Subject, action::Action},
+    environment::client::has_reads,
+};
 
 impl Feature {
-    /// The features that an operator's request uses.
-    pub const REQUESTED: [Self; 4] =
-        [Self::Snapshots, Self::MembershipChanges, Self::LeadershipTransfers, Self::Campaigns];
+    /// The features that the request of an operator or a client uses.
+    pub const REQUESTED: [Self; 5] = [
+        Self::Snapshots,
+        Self::MembershipChanges,
+        Self::LeadershipTransfers,
+        Self::Campaigns,
+        Self::ReadsWithoutLog,
+    ];
 
     /// Whether an implementation accepts the requests for this feature again and again, without any effect.
     pub fn is_ignored_by(self, subject: Subject<'_>, like: &ClusterOptions) -> bool {
@@ -27,6 +35,7 @@ impl Feature {
             Self::MembershipChanges => trial.ignores_changes(),
             Self::LeadershipTransfers => trial.ignores_transfers(),
             Self::Campaigns => trial.ignores_campaigns(),
+            Self::ReadsWithoutLog => trial.ignores_reads(),
             _ => None,
         };
         is_ignored == Some(true) && trial.cluster.violation().is_none()
@@ -66,9 +75,7 @@ impl Trial {
 
     /// Lets the leader apply some writes and take a snapshot, and gives it time to compact its log.
     fn write_and_compact(&mut self) -> Option<()> {
-        for _ in 0..MISSED_WRITES {
-            self.is_answered(0, self.election_timeout() * PATIENCE).then_some(())?;
-        }
+        self.append_entries()?;
         self.accepts(self.leader, Control::Snapshot).then_some(())?;
         self.pass(self.election_timeout(), |_| false);
         // Some implementations compact only on request. The others refuse, since nothing is left.
@@ -103,6 +110,14 @@ impl Trial {
             }
         }
         Some(true)
+    }
+
+    /// Whether the leader answers no read, although it still answers writes.
+    fn ignores_reads(&mut self) -> Option<bool> {
+        (has_reads(self.cluster.recorder()) && self.elect()).then_some(())?;
+        let patience = self.election_timeout() * SETTLED_TIMEOUTS;
+        let has_answered = (0..ATTEMPTS).any(|_| self.is_answered(100, patience));
+        Some(!has_answered && self.is_answered(0, patience))
     }
 
     /// Some designs do not campaign just after a start, and others not while they have a leader. So this tries both.
