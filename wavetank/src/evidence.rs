@@ -70,7 +70,7 @@ pub(crate) enum Topic {
     File,
     /// An input of a server, at which two builds are compared.
     Input,
-    /// An operation in a recorded history.
+    /// An operation of a client.
     Operation,
 }
 

@@ -185,7 +185,10 @@ impl Search<'_> {
         let is_hopeless = limits.hangs.are_too_many()
             || answers.iter().any(|answer| answer.is_unrepeatable || answer.ends_exam());
         if !is_hopeless && self.questions.len() == catalogue::names().len() {
-            limits.end().enter(|| features::list_ignored_options(self.tested, &mut found.evidence));
+            limits.end().enter(|| {
+                features::list_refused(self.tested, &mut found.evidence);
+                features::list_absent(self.tested, &mut found.evidence);
+            });
         }
         found.asked = Asked { answers, warnings, is_hopeless, ignored };
     }
@@ -245,7 +248,7 @@ impl Search<'_> {
         let has_worked = 0 < summary.passed + summary.known || summary.failed.iter().any(is_no_crash);
         if has_worked && self.questions.is_empty() {
             found.evidence.append(trials.apply(|| self.messages(summary)).unwrap_or_default());
-            trials.enter(|| features::list_ignored_options(self.tested, &mut found.evidence));
+            trials.enter(|| features::list_absent(self.tested, &mut found.evidence));
         }
         let for_runs = if has_worked { trials.clone() } else { Cutoff::after(Duration::ZERO) };
         let of_runs = for_runs.enter(|| evidence::runs::of(summary, self.tested, &found.evidence));

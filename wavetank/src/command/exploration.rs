@@ -48,6 +48,8 @@ impl Questions {
 /// The findings of a search that has had random runs, and how they are shown.
 pub(super) struct Exploration<'a> {
     pub(super) implementation: &'a str,
+    /// The implementation that has made the runs. `merge` may replay their failures on another.
+    pub(super) explored: &'a str,
     /// `None` if `merge` adds up results whose implementation cannot be started.
     pub(super) tested: Option<&'a Tested>,
     pub(super) found: &'a Findings,
@@ -81,6 +83,7 @@ impl<'a> Exploration<'a> {
         let summary = &runs.summary;
         Self {
             implementation,
+            explored: implementation,
             tested,
             found,
             runs,

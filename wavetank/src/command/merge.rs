@@ -120,6 +120,7 @@ pub(super) fn merge(arguments: &Arguments, output: &mut Output) -> Result<Exit, 
     let shards = merged.shards();
     let stamp = Stamp::of(merged.builds.iter().map(|(build, _)| build));
     let exploration = Exploration {
+        explored: &merged.tasks[0].implementation,
         wanted: merged.wanted(),
         seeds_per_run: shards.first().map_or(1, |(_, of)| of.div_ceil(shards.len() as u64)),
         is_verbose: arguments.verbose,

@@ -3,7 +3,7 @@
 use std::{path::PathBuf, time::Duration};
 
 use crate::{
-    evidence::Topic,
+    evidence::{Topic, features},
     files::{
         generated,
         page::{self, Drawing},
@@ -132,6 +132,9 @@ pub(super) fn replay(arguments: &Arguments, output: &mut Output) -> Result<Exit,
     let written = arguments.history.as_ref().map(|path| files::write(OutputKind::History, path, history));
     let verdict = target.confirmed(verdict_of(&target, &report, difference.as_ref()));
     let mut evidence = target.evidence(&verdict);
+    if target.seed().is_some() && verdict == Verdict::Pass {
+        features::claim_operations(report.operations.completed, &target.tested, &mut evidence);
+    }
     if arguments.check_determinism && deterministic.is_none() {
         let why = "a problem of this computer has ended a repetition of the run. Run the command again";
         evidence.doubts(Topic::Run, "the repetition", Inconclusive::EndedByHost.because(why));

@@ -224,7 +224,7 @@ impl Target {
     /// The record of what this run has tested, if it ends with this verdict.
     pub(super) fn evidence(&self, verdict: &Verdict) -> Evidence {
         let steps = match &self.source {
-            // Clients are served at the end of each run that passes.
+            // A seed has no script, and is one step.
             Source::Seed(_) => 1,
             Source::File(saved) => saved.done.len(),
             Source::Scenario(scenario) => scenario.script.len() + scenario.then.len(),

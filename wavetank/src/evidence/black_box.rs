@@ -97,7 +97,7 @@ fn examine(audit: &mut Audit<'_>) {
     }
     // A summary shows only its first lacks, and the user expects these rules to be checked.
     if let Some(text) = audit.misfit_hooks() {
-        audit.unchecked("facts", &text);
+        audit.evidence.lacks(Topic::Property, "facts", Reason::Refused, Lack::listed(text));
     }
     audit.noticed();
     audit.recovery();
@@ -187,6 +187,12 @@ impl Audit<'_> {
 
     fn unchecked(&mut self, property: &str, text: &str) {
         self.evidence.lacks(Topic::Property, property, Reason::NotReached, Lack::listed(text));
+    }
+
+    /// Lists a property that this field of the declaration gives up.
+    fn waived(&mut self, property: &str, field: &str) {
+        let lack = Lack::listed(self.service.spell(&format!("{property} ({field})")));
+        self.evidence.lacks(Topic::Property, property, Reason::Refused, lack);
     }
 
     /// Warns about the part of the description that has this name.
@@ -472,15 +478,17 @@ impl Audit<'_> {
         let reads = (self.has(seen::VALUE_READ), "`Get` never returned a value");
         let writes = (self.has(seen::PUT_SUCCEEDED), "`Put` never succeeded");
         let claim = if early_writes { "reads are linearizable" } else { "the history is linearizable" };
-        self.property(claim, "linearizability", &[(!stale_reads, "`StaleReads`"), writes, reads]);
-        if stale_reads {
+        if !stale_reads {
+            self.property(claim, "linearizability", &[writes, reads]);
+        } else {
+            self.waived("linearizability", "`StaleReads`");
             self.property("reads return written values, and agree in the end", "reads", &[writes, reads]);
         }
-        self.property(
-            "no acknowledged write is lost",
-            "lost writes",
-            &[(!early_writes, "`EarlyWrites`"), writes, reads],
-        );
+        if early_writes {
+            self.waived("lost writes", "`EarlyWrites`");
+        } else {
+            self.property("no acknowledged write is lost", "lost writes", &[writes, reads]);
+        }
 
         self.require_success(true, seen::PUT_SUCCEEDED, "`Put`");
         self.require(true, seen::VALUE_READ, "`Get` never returned a value, so reads were not tested");

@@ -10,6 +10,7 @@
 
 use wavetank_process::{Control, RaftOption, branches, raft_core::ConfChange};
 use wavetank_sim::{
+    cluster::implementation::Capability,
     limits::cutoff::Cutoff,
     random::{
         explore::Summary,
@@ -40,15 +41,39 @@ pub(super) fn unsupported(feature: Feature) -> Lack {
     Lack::listed(format!("{feature}, for which the implementation has no support"))
 }
 
-/// Lists the options that the implementation ignores and has not declared. Once the current cutoff is due, no more
-/// are tried.
-pub(crate) fn list_ignored_options(tested: &Tested, evidence: &mut Evidence) {
+/// Lists what the implementation declares that it lacks, and the options that it ignores. Once the current cutoff is
+/// due, no more are tried.
+pub(crate) fn list_absent(tested: &Tested, evidence: &mut Evidence) {
     let declared = tested.program.declaration();
+    let mut list =
+        |name, text: &str| evidence.lacks(Topic::Feature, name, Reason::Refused, Lack::listed(text));
+    if declared.setup.lacks_persistence {
+        list("restarts", "crashes and restarts, since the implementation declares that it persists nothing");
+    }
+    // Only these tolerate the loss of a server.
+    let sizes = &declared.setup.cluster_sizes;
+    if sizes.last().is_some_and(|largest| *largest < 3) {
+        list("cluster_sizes", "clusters of three or more voters, which its `cluster_sizes` leave out");
+    }
     let undeclared = OPTIONS.iter().filter(|(option, ..)| !declared.options.contains(option));
     // A `Raft` that refuses reads gets them as commands, and nothing else would show that.
     let reads = declared.is_plain_raft.then_some((Feature::ReadsWithoutLog, "read_index"));
     for (feature, name) in undeclared.map(|(_, feature, name)| (*feature, *name)).chain(reads) {
         if Cutoff::current().apply(|| is_absent(feature, tested)) == Some(true) {
+            evidence.lacks(Topic::Feature, name, Reason::Refused, unsupported(feature));
+        }
+    }
+}
+
+/// Lists the requests that the implementation refuses. Runs show these by their idle faults and checks, but questions
+/// do not.
+pub(crate) fn list_refused(tested: &Tested, evidence: &mut Evidence) {
+    for (feature, name) in [
+        (Feature::Snapshots, "snapshots"),
+        (Feature::MembershipChanges, "changes"),
+        (Feature::LeadershipTransfers, "transfers"),
+    ] {
+        if Cutoff::current().apply(|| tested.lacks(feature)) == Some(true) {
             evidence.lacks(Topic::Feature, name, Reason::Refused, unsupported(feature));
         }
     }
@@ -109,6 +134,7 @@ pub(crate) fn is_requested_in(scenario: &Scenario, feature: Feature) -> bool {
         Step::Change(_) | Step::Update { .. } | Step::Leave(_) => feature == Feature::MembershipChanges,
         Step::Transfer { .. } => feature == Feature::LeadershipTransfers,
         Step::Campaign(_) => feature == Feature::Campaigns,
+        Step::Put(_) | Step::Cas(_) | Step::Append(_) => feature == Feature::Writes,
         Step::Get(_) => feature == Feature::ReadsWithoutLog,
         _ => false,
     })
@@ -129,6 +155,14 @@ pub(crate) fn is_turned_off(feature: Feature, model: &FaultModel) -> bool {
 
 /// Records a doubt for a feature whose requests the implementation ignores.
 pub(crate) fn doubt_ignored(feature: Feature, tested: &Tested, evidence: &mut Evidence) {
+    let remedy = match feature {
+        Feature::Writes => "Make its leader commit and apply them",
+        // The pipe has no way to refuse a compaction.
+        Feature::Snapshots if tested.program.declaration().is_program => {
+            "Discard the entries that a snapshot covers"
+        }
+        _ => "Carry them out, or refuse them",
+    };
     let missing_effect = match feature {
         Feature::Snapshots => "its leader keeps all entries of its log",
         Feature::MembershipChanges => "its leader appends none to its log",
@@ -137,11 +171,33 @@ pub(crate) fn doubt_ignored(feature: Feature, tested: &Tested, evidence: &mut Ev
         _ => "its leader answers none",
     };
     let why = format!(
-        "{feature} were not tested: {} accepts the requests, but {missing_effect}, even without faults. Carry them \
-         out, or refuse them",
+        "{feature} were not tested: {} takes the requests, but {missing_effect}, even without faults. {remedy}",
         tested.name()
     );
     evidence.doubts(Topic::Feature, feature.to_string(), Inconclusive::IgnoredRequests.because(why));
+}
+
+/// Records whether clients were served. Short terms can leave a correct Raft no time for that, so a trial decides if
+/// the runs have had no such operation. A service has its own record of this.
+pub(crate) fn claim_operations(acknowledged: u64, tested: &Tested, evidence: &mut Evidence) {
+    if !tested.program.offers(Capability::VisibleState) {
+        return;
+    }
+    evidence.claim(Topic::Operation);
+    evidence.saw(Topic::Operation, "acknowledged", acknowledged);
+    if 0 < acknowledged {
+        return;
+    }
+    let lack = if tested.has(Feature::Writes) == Some(true) {
+        evidence.saw(Topic::Operation, "in a trial", 1);
+        Lack::listed("the results of operations: none was acknowledged (try more seeds)")
+    } else {
+        let name = tested.name();
+        Lack::doubt(format!(
+            "{name} has acknowledged no operation, even without faults. Run the exam to see why"
+        ))
+    };
+    evidence.lacks(Topic::Operation, "acknowledged", Reason::NotReached, lack);
 }
 
 /// A trial misses a Raft that takes each change at first, and refuses or drops it later.

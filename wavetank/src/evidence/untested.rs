@@ -26,10 +26,11 @@ impl Missing<'_> {
 }
 
 impl Evidence {
-    /// All that is listed as not tested. The faults that no run has planned come last, since they matter least.
+    /// All that is listed as not tested. What the implementation lacks or waives matters most, and comes first.
+    /// The faults that no run has planned come last.
     pub(crate) fn untested(&self) -> Vec<Alike<'_>> {
         let mut lines = grouped(self.missing().filter(|missing| missing.lack.weight == Weight::Listed));
-        lines.sort_by_key(|alike| alike.first.is_unplanned());
+        lines.sort_by_key(|alike| (alike.first.is_unplanned(), alike.first.reason != Reason::Refused));
         lines
     }
 }

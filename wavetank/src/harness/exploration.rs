@@ -255,7 +255,8 @@ impl Harness {
     /// Prints what was simulated, what was not tested, and the verdict.
     fn print_pass(&self, evidence: &Evidence, summary: &Summary, wall: Duration) {
         let name = self.tested.name();
-        let mut lines = Vec::from_iter(overview::simulated(summary, name).into_iter().map(Line::plain));
+        let mut lines =
+            Vec::from_iter(overview::simulated(summary, evidence, name).into_iter().map(Line::plain));
         let advice = match self.prints_overview {
             true => overview::more_seeds(summary.runs()),
             false => "try more seeds".to_owned(),

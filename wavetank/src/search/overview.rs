@@ -8,6 +8,7 @@ use wavetank_sim::{
 };
 
 use crate::{
+    evidence::{Evidence, Reason, Topic},
     figures::{count, duration, number, rate},
     report::{self, Line, Tone},
 };
@@ -23,7 +24,7 @@ const MAIN_FAULTS: [(FaultKind, &str, &str); 3] = [
 ];
 
 /// Says what the runs have simulated, in a heading and its indented lines. Only effects count.
-pub(crate) fn simulated(summary: &Summary, implementation: &str) -> Vec<String> {
+pub(crate) fn simulated(summary: &Summary, evidence: &Evidence, implementation: &str) -> Vec<String> {
     let total = summary.figures().total();
     let raft = [
         (total.elections, "election", ""),
@@ -40,7 +41,10 @@ pub(crate) fn simulated(summary: &Summary, implementation: &str) -> Vec<String> 
     lines.extend((!raft.is_empty()).then(|| format!("  Raft:    {}", raft.join(", "))));
     lines.push(format!("  clients: {} acknowledged", count(total.acknowledged, "operation")));
     lines.push(format!("  faults:  {}", main_faults(summary)));
-    let is_linearizable = summary.checks.get(names::LINEARIZABILITY).is_some_and(|it| 0 < it.non_trivial);
+    // A service may have given up a part of that check.
+    let is_waived = evidence.missing().any(|it| it.topic == Topic::Property && it.reason == Reason::Refused);
+    let is_linearizable =
+        !is_waived && evidence.seen(Topic::Check).any(|(name, _)| name == names::LINEARIZABILITY);
     let including = if is_linearizable { ", including linearizability" } else { "" };
     lines.push(format!("  checks:  {} exercised{including}", exercised_checks(summary)));
     lines

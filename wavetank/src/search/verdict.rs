@@ -5,7 +5,7 @@ use wavetank_sim::random::{explore::Summary, run::Inconclusive, trial::Feature};
 use super::{Findings, Search, seeds::Enough};
 use crate::{
     evidence::{Evidence, JobVerdict, Lack, Reason, Topic, Weight, features},
-    exam::{Overall, catalogue},
+    exam::{Answer, Overall, catalogue},
     known::Objection,
 };
 
@@ -28,6 +28,19 @@ impl Search<'_> {
             let mut tried =
                 if is_whole { features::broken_declarations(self.tested) } else { Evidence::default() };
             self.doubt_ignored_requests(found, &mut tried);
+            match found.runs.as_ref() {
+                // Stored runs keep the verdict of their own exploration.
+                Some(_) if self.seeds.is_none() => (),
+                Some(runs) => {
+                    features::claim_operations(
+                        runs.summary.figures().total().acknowledged,
+                        self.tested,
+                        &mut tried,
+                    );
+                }
+                None if is_whole => doubt_basics(&found.asked.answers, &mut tried),
+                None => (),
+            }
             tried
         });
         match tried {
@@ -43,8 +56,8 @@ impl Search<'_> {
     fn doubt_ignored_requests(&self, found: &Findings, tried: &mut Evidence) {
         let is_open = |feature: &Feature| {
             let is_seen = found.evidence.seen(Topic::Feature).any(|(name, _)| name == feature.to_string());
-            // A run fails if its reads get no answer.
-            !is_seen && *feature != Feature::ReadsWithoutLog
+            // A run fails if its clients get no answer.
+            !is_seen && !matches!(feature, Feature::ReadsWithoutLog | Feature::Writes)
         };
         let is_wanted = |feature: &Feature| !features::is_turned_off(*feature, &self.tested.model);
         let ignored = match (self.questions, &self.seeds) {
@@ -71,6 +84,17 @@ impl Search<'_> {
         if summary.failed.is_empty() && !self.interrupt.is_due() {
             doubt_share(summary.events, wanted, evidence);
         }
+    }
+}
+
+/// An exam without runs needs an election and a write. It has no questions for some sizes of clusters.
+fn doubt_basics(answers: &[Answer], evidence: &mut Evidence) {
+    let mut basics = answers.iter().filter(|answer| answer.question.is_basic());
+    if let Some((_, why)) = basics.find_map(Answer::open_result) {
+        let why = format!(
+            "the questions about a first election and a first write were not both asked: {why}. Use random runs"
+        );
+        evidence.doubts(Topic::Question, "basics", Inconclusive::ImpossibleScenario.because(why));
     }
 }
 

@@ -127,3 +127,37 @@ fn a_leader_that_never_splits_its_entries_is_told_what_that_hides() {
     assert!(gaps(&sandbox.raft("raft.py", &[])).contains("partial_batch"));
     assert!(!gaps("raft-core").contains("partial_batch"));
 }
+
+#[test]
+#[ignore = "needs python3"]
+fn a_run_without_any_operation_passes_only_if_the_raft_can_serve_one() {
+    let sandbox = Sandbox::with_python("never-serves");
+    let program = sandbox.raft("raft.py", &[(COMMITS, "                pass\n")]);
+    // A run of short terms has no recovery phase, so no check notices that nothing commits.
+    let replay = |seed: &u64| {
+        sandbox.wavetank(&["replay", &seed.to_string(), "--implementation", &program, "--shrink=0"])
+    };
+    let (seed, told) =
+        (0..40).map(|seed| (seed, replay(&seed))).find(|(_, told)| told.code != Some(1)).unwrap();
+    told.exited(3).says("has acknowledged no operation");
+    let seeds = format!("--seeds={seed}..{}", seed + 1);
+    sandbox.wavetank(&["explore", &program, &seeds]).exited(3).says("has acknowledged no operation");
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn an_exam_without_its_first_questions_is_inconclusive() {
+    let sandbox = Sandbox::with_python("two-voters");
+    let program = sandbox.raft("raft.py", &[(DECLARES, "self.answer.update(cluster_sizes=[2])")]);
+    let told = sandbox.wavetank(&["exam", &program, "--until=0"]);
+    told.exited(3)
+        .says("a first election")
+        .says("clusters of three or more voters")
+        .says("membership changes");
+}
+
+#[test]
+fn a_time_limit_names_the_seeds_that_it_leaves_out() {
+    let told = Sandbox::new("seeds-left").wavetank(&["explore", "--seeds=1000000", "--until=2s"]);
+    told.says("of 1,000,000 seeds").says("not run before the time limit");
+}

@@ -131,7 +131,11 @@ fn a_script_or_a_scope_with_an_ignored_request_is_inconclusive() {
     let text = r#"Scenario(story: "A snapshot.", cluster: (voters: 1), script: [elect(server: n1), settle],
         may: (steps: [snapshot(n1)]))"#;
     std::fs::write(&scope, text).unwrap();
-    let failure =
-        with(Bug::IgnoresCompactions).try_exhaustive(scope.path()).map(drop).unwrap_err().to_string();
+    let reference = wavetank_built_in::reference();
+    let declaration = reference.declaration().clone();
+    let keep_all = |boot: &mut Boot| boot.options.snapshots.keep_entries_behind_snapshot = 1_000;
+    let keeping =
+        Harness::implementation(planted::implementation::with_boot(reference, declaration, keep_all));
+    let failure = keeping.try_exhaustive(scope.path()).map(drop).unwrap_err().to_string();
     assert!(failure.contains("snapshots were not tested"), "{failure}");
 }

@@ -10,6 +10,8 @@ use crate::checking::names;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Feature {
+    /// The leader acknowledges writes. Only a Raft that is not finished lacks this.
+    Writes,
     /// The leader accepts at least one kind of membership change (dissertation, §4).
     MembershipChanges,
     /// The leader accepts leadership transfer requests (§3.10).
@@ -54,6 +56,7 @@ impl Feature {
 impl fmt::Display for Feature {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
+            Self::Writes => "writes",
             Self::MembershipChanges => "membership changes",
             Self::LeadershipTransfers => "leadership transfers",
             Self::Campaigns => "campaigns on request",

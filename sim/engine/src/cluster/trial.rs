@@ -57,6 +57,8 @@ impl Feature {
         };
         let mut trial = Trial::begin(subject, like, raft)?;
         let is_there = match self {
+            // The trial has begun with one.
+            Self::Writes => true,
             Self::MembershipChanges => trial.accepts_any(trial.changes())?,
             Self::LeadershipTransfers => trial.accepts_any(vec![Control::Transfer(trial.follower()?)])?,
             Self::Campaigns => trial.accepts(trial.follower()?, Control::Campaign),

@@ -53,7 +53,9 @@ pub(super) fn summarize(
     let plain = in_a_row(found.found.outcome_of_runs(), &format!("random runs: {}", counts(found)));
     let is_too_frequent = matches!(found.found.known.objection, Some(Objection::TooFrequent(_)));
     let has_passed = found.found.outcome() == JobVerdict::Passed;
-    let simulated = overview::simulated(summary, found.implementation).into_iter().filter(|_| has_passed);
+    let simulated = overview::simulated(summary, &found.found.evidence, found.implementation)
+        .into_iter()
+        .filter(|_| has_passed);
     RandomRuns {
         simulated: simulated.map(Line::plain).collect(),
         failed: match summary.failed.len() as u64 {

@@ -93,7 +93,7 @@ pub(in crate::command) fn findings(found: &Exploration<'_>, failures: &[Reported
         simulated: if summary.runs() == 0 {
             Vec::new()
         } else {
-            overview::simulated(summary, implementation)
+            overview::simulated(summary, evidence, found.explored)
         },
         figures: figures(found),
         notices: Vec::from_iter(inconclusive(found)),
@@ -212,7 +212,10 @@ fn verdict(found: &Exploration<'_>) -> Line {
         _ if found.runs.is_interrupted => (Tone::Open, "interrupted"),
         _ => (Tone::Open, "inconclusive"),
     };
-    let seeds = match found.wanted.filter(|_| found.runs.is_interrupted) {
+    let seeds = match found
+        .wanted
+        .filter(|wanted| found.runs.is_interrupted || summary.runs() < *wanted && summary.failed.is_empty())
+    {
         Some(wanted) => format!("{} of {}", number(summary.runs()), count(wanted, "seed")),
         None => count(summary.runs(), "seed"),
     };
@@ -223,5 +226,5 @@ fn verdict(found: &Exploration<'_>) -> Line {
     if found.found.breaks_declaration() {
         outcomes += ", but a declared feature is missing";
     }
-    Line::new(tone, word, format!(": {seeds} of {implementation}: {outcomes}"))
+    Line::new(tone, word, format!(": {seeds} of {}: {outcomes}", found.explored))
 }

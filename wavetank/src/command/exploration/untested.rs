@@ -144,6 +144,13 @@ pub(in crate::command) fn about_runs(found: &Exploration<'_>) -> Vec<String> {
     } else if !without.is_empty() {
         warnings.push(format!("{}: turned off, and therefore not tested", without.join(", ")));
     }
+    let left = found.wanted.map_or(0, |wanted| wanted.saturating_sub(found.summary.runs()));
+    if 0 < left && !found.runs.is_interrupted && found.summary.failed.is_empty() {
+        warnings.push(format!(
+            "{}: not run before the time limit, and therefore not tested",
+            render::count(left, "seed")
+        ));
+    }
     let unfinished = found.runs.unfinished.iter();
     warnings.extend(unfinished.map(|(seed, time)| cut_off(*seed, *time, found.implementation)));
     warnings

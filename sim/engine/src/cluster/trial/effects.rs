@@ -16,12 +16,13 @@ use crate::{
 
 impl Feature {
     /// The features that the request of an operator or a client uses.
-    pub const REQUESTED: [Self; 5] = [
+    pub const REQUESTED: [Self; 6] = [
         Self::Snapshots,
         Self::MembershipChanges,
         Self::LeadershipTransfers,
         Self::Campaigns,
         Self::ReadsWithoutLog,
+        Self::Writes,
     ];
 
     /// Whether an implementation accepts the requests for this feature again and again, without any effect.
@@ -36,6 +37,7 @@ impl Feature {
             Self::LeadershipTransfers => trial.ignores_transfers(),
             Self::Campaigns => trial.ignores_campaigns(),
             Self::ReadsWithoutLog => trial.ignores_reads(),
+            Self::Writes => Some(!trial.elect() && trial.cluster.leader().is_some()),
             _ => None,
         };
         is_ignored == Some(true) && trial.cluster.violation().is_none()
