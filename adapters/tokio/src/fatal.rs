@@ -9,7 +9,7 @@ use std::{
 
 use wavetank_process::{Abort, CrashInfo};
 
-use crate::caller::caller;
+use crate::{caller::caller, system};
 
 /// What ends a run.
 #[derive(Debug)]
@@ -60,6 +60,8 @@ thread_local! {
     static OPENING: Cell<Option<Starts>> = const { Cell::new(None) };
     /// Whether the simulator's thread runs code of the application.
     static IS_WATCHING: Cell<bool> = const { Cell::new(false) };
+    /// Whether that code has started this thread, directly or through other threads.
+    static IS_BACKGROUND: Cell<bool> = const { Cell::new(false) };
     /// The first thing that was refused to that code.
     static REFUSED: Cell<Option<Fatal>> = const { Cell::new(None) };
 }
@@ -80,6 +82,8 @@ pub(crate) fn try_watching<R>(code: impl FnOnce() -> R) -> (thread::Result<R>, O
 pub(crate) fn watching<R>(code: impl FnOnce() -> R) -> R {
     let (ended, refused) = try_watching(code);
     if let Some(fatal) = refused {
+        // The result may be a storage, whose destructor must be watched too.
+        _ = try_watching(|| drop(ended));
         fatal.report();
     }
     ended.unwrap_or_else(|payload| panic::resume_unwind(payload))
@@ -87,15 +91,8 @@ pub(crate) fn watching<R>(code: impl FnOnce() -> R) -> R {
 
 /// Calls `Application::open` on the simulator's thread. It may start threads once, for example for
 /// the logger of the whole process. If it has done so, it is called again, to check that it does
-/// not start threads every time.
-///
-/// # Panics
-/// Like [`watching`].
+/// not start threads every time. The caller must be [`watching`].
 pub(crate) fn while_opening<R>(open: impl Fn() -> R) -> R {
-    watching(|| open_once_or_twice(open))
-}
-
-fn open_once_or_twice<R>(open: impl Fn() -> R) -> R {
     OPENING.set(Some(Starts::Allowed));
     let mut opened = panic::catch_unwind(AssertUnwindSafe(&open));
     if OPENING.replace(Some(Starts::Refused)) == Some(Starts::Happened) {
@@ -114,6 +111,16 @@ pub(crate) fn is_opening() -> bool {
 
 pub(crate) fn is_watching() -> bool {
     IS_WATCHING.get()
+}
+
+/// Watched code has started this thread.
+pub(crate) fn begin_in_background() {
+    IS_BACKGROUND.set(true);
+}
+
+/// Whether watched code has started this thread. It belongs to no server and no run, like that of a logger.
+pub(crate) fn is_background() -> bool {
+    IS_BACKGROUND.get() && !system::is_simulated()
 }
 
 /// Ends the run once the [watched code](try_watching) has returned.

@@ -67,7 +67,8 @@ thread_local! {
     static DORMANT: RefCell<Option<Runtime>> = const { RefCell::new(None) };
 }
 
-/// Opens the storage on the simulator's thread, for the checks.
+/// Opens the storage on the simulator's thread, for the checks. The caller must be [watching](fatal::watching),
+/// since this also drops the application's tasks.
 fn open_for_checks<A: Application>(boot: &Boot, now: u64) -> io::Result<A::Storage> {
     let runtime = DORMANT.take().map_or_else(|| Builder::new_current_thread().enable_time().build(), Ok)?;
     let opened = {
@@ -82,10 +83,8 @@ fn open_for_checks<A: Application>(boot: &Boot, now: u64) -> io::Result<A::Stora
         runtime.shutdown_background();
     }
     let opened = opened?;
-    fatal::watching(|| {
-        let Some(reading) = A::read_back(&opened) else { return Ok(opened) };
-        read_back::run(reading, flavor::<A>()).inspect(|_| A::after_read_back())
-    })
+    let Some(reading) = A::read_back(&opened) else { return Ok(opened) };
+    read_back::run(reading, flavor::<A>()).inspect(|_| A::after_read_back())
 }
 
 fn flavor<A: Application>() -> Flavor {
@@ -207,7 +206,7 @@ impl<A: Application> Process for Tokio<A> {
         self.now = context.now();
         if input == Input::Start {
             fatal::require_flags();
-            match open_for_checks::<A>(&self.boot, self.now.0) {
+            match fatal::watching(|| open_for_checks::<A>(&self.boot, self.now.0)) {
                 Ok(storage) => self.phase = Phase::Opened(storage),
                 Err(error) => context.emit(Output::Halt { reason: HaltReason::Other(error.to_string()) }),
             }

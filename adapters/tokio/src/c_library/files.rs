@@ -16,7 +16,7 @@ use super::{
     buffer_at,
     descriptors::{self, Open, done, find, resolve, returned},
     elements, fail, maps,
-    real_files::RealPath,
+    real_files::{RealPath, create_for_test},
     refuse, waits, warn,
 };
 
@@ -46,15 +46,18 @@ pub(super) fn open(path: PathBuf, flags: c_int) -> io::Result<c_int> {
     Ok(descriptors::add(Arc::new(open)))
 }
 
-/// Opens a path, which begins at `folder` if it is relative. `None` for a real file, outside a server.
+/// Opens a path, which begins at `folder` if it is relative. `None` if the C library is to do it.
 unsafe fn open_at(folder: c_int, path: *const c_char, flags: c_int, mode: mode_t) -> Option<c_int> {
     // SAFETY: the caller passes a path.
     let Some(simulated) = (unsafe { resolve(folder, path) }) else {
-        // SAFETY: as above.
-        let real = unsafe { RealPath::file(folder, path) }?;
         let call =
             || real!(openat64(folder: c_int, path: *const c_char, flags: c_int, mode: mode_t) -> c_int);
-        return Some(real.open(flags, call));
+        // SAFETY: as above.
+        return match unsafe { RealPath::file(folder, path) } {
+            Some(real) => Some(real.open(flags, call)),
+            // SAFETY: as above.
+            None => (flags & libc::O_CREAT != 0).then(|| unsafe { create_for_test(folder, path, call) }),
+        };
     };
     Some(returned(simulated.and_then(|path| open(path, flags))))
 }
@@ -79,6 +82,7 @@ fn find_to_sync(descriptor: c_int) -> Option<Arc<Open>> {
         let path =
             || std::fs::read_link(format!("/proc/self/fd/{descriptor}")).unwrap_or_else(|_| "it".into());
         descriptors::warn_of_real_file("syncs a real file", path);
+        RealPath::of_descriptor(descriptor)?.note_sync();
     }
     open
 }

@@ -16,7 +16,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 use super::{
     descriptors::{self, Listing, done, find, resolve, returned},
     fail, files,
-    real_files::{RealPath, refuse_rename},
+    real_files::{RealPath, create_for_test, refuse_rename},
 };
 use crate::system::{self, lock};
 
@@ -130,9 +130,13 @@ replace! {
         if let Some(simulated) = unsafe { resolve(AT_FDCWD, path) } {
             return Some(done(simulated.and_then(fs::create_dir)));
         }
+        let call = || real!(mkdir(path: *const c_char, mode: libc::mode_t) -> c_int);
         // SAFETY: as above.
-        let real = unsafe { RealPath::entry(AT_FDCWD, path) }?;
-        Some(real.create(|| real!(mkdir(path: *const c_char, mode: libc::mode_t) -> c_int)))
+        Some(match unsafe { RealPath::entry(AT_FDCWD, path) } {
+            Some(real) => real.create(call),
+            // SAFETY: as above.
+            None => unsafe { create_for_test(AT_FDCWD, path, call) },
+        })
     }
 
     fn rmdir(path: *const c_char) -> c_int {

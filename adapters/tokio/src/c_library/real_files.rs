@@ -23,11 +23,12 @@ use std::{
     sync::Mutex,
 };
 
+use self::origin::Purpose;
 use super::{descriptors, fail};
 use crate::{
     fatal::{self, Fatal},
     system::{self, lock},
-    threads,
+    threads, warning,
 };
 
 /// The real files that any server in this process has written.
@@ -46,13 +47,16 @@ impl RealPath {
     pub(super) unsafe fn at(folder: c_int, path: *const c_char, flags: c_int) -> Option<Self> {
         // SAFETY: the caller passes a path, or null.
         let is_simulated = || unsafe { descriptors::resolve(folder, path) }.is_some();
-        if !(system::is_simulated() || fatal::is_watching()) || is_simulated() {
-            return None;
-        }
+        let is_guarded = system::is_simulated() || fatal::is_watching() || fatal::is_background();
         // SAFETY: as above.
+        (is_guarded && !is_simulated()).then(|| unsafe { Self::new(folder, path, flags) })
+    }
+
+    unsafe fn new(folder: c_int, path: *const c_char, flags: c_int) -> Self {
+        // SAFETY: the caller passes a path, or null.
         let path = unsafe { descriptors::path_at(path) }.map(PathBuf::from).unwrap_or_default();
         let follows_link = flags & libc::AT_SYMLINK_NOFOLLOW == 0 || path.as_os_str().is_empty();
-        Some(Self { folder, path, follows_link })
+        Self { folder, path, follows_link }
     }
 
     /// A file, or the target of a link.
@@ -100,22 +104,29 @@ impl RealPath {
     pub(super) fn refuse(&self, deed: &str) -> Option<c_int> {
         // An anonymous file, such as that of `memfd_create`, has no links.
         let file = self.metadata().filter(|file| 0 < file.nlink())?;
-        (!origin::is_own(self, &file)).then(|| self.deny(deed))
+        let is_own = origin::is_of_this_process(&file) || origin::is_old_log(self, &file);
+        (!is_own).then(|| self.deny(deed))
     }
 
     fn deny(&self, deed: &str) -> c_int {
         let advice = format!(
-            "wavetank has prevented that, because no simulated server has created {}. Keep the server's data \
-             under `wavetank_tokio::DISK`. If this is an old log, delete it, or open it with `append(true)`",
+            "wavetank has prevented that, because this process has not created {}. Keep the server's data \
+             under `wavetank_tokio::DISK`. If this is an old log, delete it before each test, or open it with \
+             `append(true)`. Old logs are only recognized on file systems with extended attributes",
             self.shown().display()
         );
-        end_run(&format!("tries to {deed} a real file"), &advice);
+        if fatal::is_background() {
+            // Such a thread has no run that could end.
+            warning::of_deed("tries to change a real file", || advice);
+        } else {
+            end_run(&format!("tries to {deed} a real file"), &advice);
+        }
         fail(libc::EPERM)
     }
 
     /// Makes a call that gives this name to a new file, and returns a negative number if it fails.
     pub(super) fn create(&self, call: impl FnOnce() -> c_int) -> c_int {
-        origin::create(self, call)
+        origin::create(self, Purpose::MaybeLog, call)
     }
 
     /// Opens the file with `call`, unless these flags would change a user's file.
@@ -127,15 +138,19 @@ impl RealPath {
             if writes {
                 self.note_write();
             }
-            return if has(libc::O_CREAT) { self.create(call) } else { call() };
+            let purpose = if reads { Purpose::Other } else { Purpose::MaybeLog };
+            return if has(libc::O_CREAT) { origin::create(self, purpose, call) } else { call() };
         };
         // Pipes and terminals store nothing. An exclusive creation fails, because the file exists.
         let is_storage = file.is_file() || file.file_type().is_block_device();
         if !is_storage || has(libc::O_CREAT | libc::O_EXCL) {
             return call();
         }
-        let only_appends = has(libc::O_APPEND) && !has(libc::O_TRUNC) && !reads;
-        if writes && !self.may_write(&file, only_appends) {
+        // A logger does not read. A server that does may find the data of a real server here.
+        if reads && (writes || 0 < file.len()) {
+            origin::unmark(self, &file);
+        }
+        if writes && !self.may_write(&file, flags) {
             return self.deny("overwrite");
         }
         // Lock files hold nothing.
@@ -148,20 +163,30 @@ impl RealPath {
         call()
     }
 
-    fn may_write(&self, file: &Metadata, only_appends: bool) -> bool {
+    fn may_write(&self, file: &Metadata, flags: c_int) -> bool {
         // An empty file has nothing to lose. A test may have created it for the log.
         if file.is_file() && file.len() == 0 {
             origin::adopt(file);
         }
+        let only_writes = flags & libc::O_ACCMODE == libc::O_WRONLY;
+        let appends = flags & (libc::O_APPEND | libc::O_TRUNC) == libc::O_APPEND;
         // A file that servers have read is no log.
-        let is_log = only_appends && !origin::was_read(file);
-        is_log || origin::is_own(self, file) || is_standard_output(file)
+        let is_log = only_writes && (appends && !origin::was_read(file) || origin::is_old_log(self, file));
+        is_log || origin::is_of_this_process(file) || is_standard_output(file)
+    }
+
+    /// A file that is synced holds data, so a real server may use it later.
+    pub(super) fn note_sync(&self) {
+        if let Some(file) = self.metadata().filter(Metadata::is_file) {
+            origin::unmark(self, &file);
+        }
     }
 
     fn note_read(&self, file: &Metadata) {
         origin::note_read(file);
         let path = self.shown();
-        if unscheduled(|| lock(&WRITTEN).contains(&path)) {
+        // The thread of a logger may read a log to compress it.
+        if !fatal::is_background() && unscheduled(|| lock(&WRITTEN).contains(&path)) {
             let advice = format!("Move {} to `wavetank_tokio::DISK`, which can lose power", path.display());
             end_run("reads back a real file", &advice);
         }
@@ -172,6 +197,17 @@ impl RealPath {
         let path = self.shown();
         unscheduled(|| lock(&WRITTEN).insert(path));
     }
+}
+
+/// Makes a call of the test itself that may create a file, such as a log or a temporary folder for its servers.
+pub(super) unsafe fn create_for_test(
+    folder: c_int,
+    path: *const c_char,
+    call: impl FnOnce() -> c_int,
+) -> c_int {
+    // SAFETY: the caller passes a path.
+    let real = unsafe { RealPath::new(folder, path, 0) };
+    if real.metadata().is_some() { call() } else { origin::create(&real, Purpose::Other, call) }
 }
 
 /// Whether the shell has redirected an output to this file. A logger may open it as `/dev/stderr`.

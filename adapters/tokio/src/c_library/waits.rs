@@ -71,6 +71,37 @@ unsafe fn start_member(thread: *mut pthread_t, attributes: *const pthread_attr_t
     error
 }
 
+/// What a thread needs that is not simulated, but must not change a user's files.
+struct Background {
+    start: Start,
+    argument: *mut c_void,
+}
+
+extern "C" fn launch_in_background(new: *mut c_void) -> *mut c_void {
+    // SAFETY: `start_in_background` has made this box, and given it away.
+    let Background { start, argument } = *unsafe { Box::from_raw(new.cast::<Background>()) };
+    fatal::begin_in_background();
+    start(argument)
+}
+
+/// Returns 0, or the number of an error.
+unsafe fn start_in_background(
+    thread: *mut pthread_t,
+    attributes: *const pthread_attr_t,
+    new: Background,
+) -> c_int {
+    let start: Start = launch_in_background;
+    let argument = Box::into_raw(Box::new(new)).cast::<c_void>();
+    let error = real!(pthread_create(
+        thread: *mut pthread_t, attributes: *const pthread_attr_t, start: Start, argument: *mut c_void
+    ) -> c_int);
+    if error != 0 {
+        // SAFETY: no thread has got the box.
+        drop(unsafe { Box::from_raw(argument.cast::<Background>()) });
+    }
+    error
+}
+
 /// Waits in turns. `None` if neither another thread of the server nor its clock could end the wait. The
 /// caller then really waits, since it may need a lock that another simulation holds.
 pub(super) fn wait(deadline: Option<u64>, condition: impl Fn() -> bool + Send + 'static) -> Option<()> {
@@ -180,6 +211,10 @@ replace! {
     fn pthread_create(thread: *mut pthread_t, attributes: *const pthread_attr_t, start: Start, argument: *mut c_void) -> c_int {
         if fatal::refuses_thread() {
             return Some(libc::EAGAIN);
+        }
+        if fatal::is_watching() || fatal::is_background() {
+            // SAFETY: the arguments are the caller's.
+            return Some(unsafe { start_in_background(thread, attributes, Background { start, argument }) });
         }
         threads::with_current(|parent| match parent.add_thread() {
             Ok(member) => {

@@ -7,6 +7,7 @@ use std::{
     ffi::CString,
     fs::{self, File, Permissions},
     io::{self, Write as _},
+    marker::PhantomData,
     os::{
         fd::AsRawFd as _,
         unix::{
@@ -15,7 +16,9 @@ use std::{
         },
     },
     path::{Path, PathBuf},
-    sync::{Arc, Mutex},
+    process::Command,
+    sync::{Arc, Mutex, Once},
+    thread,
     time::UNIX_EPOCH,
 };
 
@@ -32,12 +35,13 @@ use crate::{Deed, Idle, child::stderr_of, play};
 /// A user's folder, with a file, an empty folder and links to the file.
 fn users_folder() -> TempDir {
     let folder = TempDir::new_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
-    let at = |name| folder.path().join(name);
-    fs::write(at("data"), "precious").unwrap();
-    fs::create_dir(at("empty")).unwrap();
-    symlink("data", at("soft")).unwrap();
-    fs::hard_link(at("data"), at("hard")).unwrap();
+    as_user(folder.path(), "printf precious > data && mkdir empty && ln -s data soft && ln data hard");
     folder
+}
+
+/// Servers may change what their own process has created, so this takes another one.
+fn as_user(folder: &Path, script: &str) {
+    assert!(Command::new("sh").args(["-c", script]).current_dir(folder).status().unwrap().success());
 }
 
 /// Everything about the entries of such a folder that a server could change.
@@ -163,18 +167,34 @@ fn code_on_the_thread_of_the_simulator_is_guarded_too() {
             _ = remove();
         }
     }
-    struct Drops;
-    impl Application for Drops {
+    struct IgnoresError;
+    impl Deed for IgnoresError {
+        fn on_open() {
+            _ = remove();
+        }
+    }
+    struct LeavesTask;
+    impl Deed for LeavesTask {
+        fn on_open() {
+            let held = CleansUp;
+            tokio::spawn(async move { drop(held) });
+        }
+    }
+    struct Harmless;
+    impl Deed for Harmless {}
+    struct Drops<D>(PhantomData<D>);
+    impl<D: Deed> Application for Drops<D> {
         const NAME: &'static str = "drops";
         type Storage = Arc<CleansUp>;
         type Call = ();
 
         fn open(_boot: &Boot) -> io::Result<Self::Storage> {
+            D::on_open();
             Ok(Arc::new(CleansUp))
         }
 
         async fn start(_: Settings, _: Self::Storage, _: Network<()>) -> Result<Self, String> {
-            Ok(Self)
+            Ok(Self(PhantomData))
         }
 
         async fn propose(&self, _command: Bytes) -> Option<Outcome> {
@@ -192,10 +212,38 @@ fn code_on_the_thread_of_the_simulator_is_guarded_too() {
     let folder = users_folder();
     let file = folder.path().join("data");
     FILE.lock().unwrap().clone_from(&file);
-    for refusal in [refusal::<Idle<Opens>>, refusal::<Idle<Observes>>, refusal::<Drops>] {
+    let refusals = [
+        refusal::<Idle<Opens>>,
+        refusal::<Idle<Observes>>,
+        refusal::<Drops<Harmless>>,
+        refusal::<Drops<IgnoresError>>,
+        refusal::<Idle<LeavesTask>>,
+    ];
+    for (number, refusal) in refusals.into_iter().enumerate() {
         let report = refusal();
-        assert!(file.exists() && report.contains("tries to remove a real file"), "{report}");
+        assert!(file.exists(), "case {number}");
+        assert!(report.contains("tries to remove a real file"), "case {number}: {report}");
     }
+}
+
+#[test]
+fn the_threads_that_open_starts_once_are_guarded_too() {
+    const FOLDER: &str = "FOLDER_OF_USER";
+    struct StartsThreads;
+    impl Deed for StartsThreads {
+        fn on_open() {
+            static STARTED: Once = Once::new();
+            let remove = || _ = fs::remove_dir_all(env::var_os(FOLDER).unwrap());
+            STARTED.call_once(|| _ = thread::spawn(move || thread::spawn(remove).join()).join());
+        }
+    }
+    let folder = users_folder();
+    let before = state(folder.path());
+    let Some(said) = stderr_of(&[(FOLDER, folder.path().to_str().unwrap())], play::<StartsThreads>) else {
+        return;
+    };
+    assert_eq!(state(folder.path()), before);
+    assert!(said.contains("tries to change a real file in ") && said.ends_with("it has passed"), "{said}");
 }
 
 #[test]
@@ -216,7 +264,8 @@ fn a_path_cannot_climb_out_of_the_simulated_disk() {
 }
 
 #[test]
-fn logs_are_written_and_rotated_also_by_a_later_process() {
+#[ignore = "needs extended attributes"]
+fn with_attributes_logs_are_written_and_rotated_also_by_a_later_process() {
     const FOLDER: &str = "FOLDER_OF_LOGS";
     struct Logs;
     impl Deed for Logs {
@@ -246,4 +295,80 @@ fn logs_are_written_and_rotated_also_by_a_later_process() {
     let read = |name| fs::read_to_string(folder.path().join(name)).unwrap();
     assert!(read("data").starts_with("preciousdebug"));
     assert_eq!(["logs/truncated", "logs/rotated.1", "prepared"].map(read), ["debug"; 3]);
+}
+
+#[test]
+#[ignore = "needs extended attributes"]
+fn with_attributes_a_data_file_of_an_earlier_process_is_not_taken_for_a_log() {
+    const FOLDER: &str = "FOLDER_OF_DATA";
+    fn for_update(path: PathBuf) -> io::Result<File> {
+        File::options().read(true).write(true).create(true).truncate(false).open(path)
+    }
+    struct Creates;
+    impl Deed for Creates {
+        async fn on_start() {
+            let folder = PathBuf::from(env::var_os(FOLDER).unwrap());
+            File::create(folder.join("written")).unwrap();
+            File::create(folder.join("synced")).unwrap().sync_all().unwrap();
+            if !folder.join("updated").exists() {
+                for_update(folder.join("updated")).unwrap();
+            }
+        }
+    }
+    static CASE: Mutex<Option<(Harm, PathBuf)>> = Mutex::new(None);
+    struct Harms;
+    impl Deed for Harms {
+        async fn on_start() {
+            let (harm, file) = CASE.lock().unwrap().clone().unwrap();
+            harm(&file);
+        }
+    }
+    let folder = users_folder();
+    let Some(said) = stderr_of(&[(FOLDER, folder.path().to_str().unwrap())], play::<Creates>) else { return };
+    assert!(said.ends_with("it has passed"), "{said}");
+    as_user(folder.path(), "printf precious | tee written synced > updated");
+    let cases: [(&str, Harm); 3] = [
+        ("written", |file| _ = for_update(file.to_owned()).and_then(|file| file.set_len(0))),
+        ("synced", |file| _ = fs::write(file, "lost")),
+        ("updated", |file| _ = fs::remove_file(file)),
+    ];
+    for (name, harm) in cases {
+        let file = folder.path().join(name);
+        *CASE.lock().unwrap() = Some((harm, file.clone()));
+        let report = refusal::<Idle<Harms>>();
+        assert!(report.contains("tries to "), "{name}: {report}");
+        assert_eq!(fs::read_to_string(file).unwrap(), "precious");
+    }
+}
+
+#[test]
+fn a_server_may_change_what_its_test_or_a_library_in_c_has_created() {
+    static FOLDER: Mutex<Option<TempDir>> = Mutex::new(None);
+    struct Rotates;
+    impl Deed for Rotates {
+        async fn on_start() {
+            let Some(folder) = FOLDER.lock().unwrap().take() else { return };
+            let at = |name| folder.path().join(name);
+            fs::rename(at("log"), at("log.1")).unwrap();
+            let template = folder.path().join("X".repeat(6));
+            let [mut file, mut inner] = [(); 2].map(|()| in_c(&template).into_bytes_with_nul());
+            // SAFETY: the templates end with a zero.
+            unsafe {
+                assert_eq!(libc::close(libc::mkstemp(file.as_mut_ptr().cast())), 0);
+                assert!(!libc::mkdtemp(inner.as_mut_ptr().cast()).is_null());
+            }
+            folder.close().unwrap();
+        }
+    }
+    let test = || {
+        let folder = TempDir::new_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
+        let log = folder.path().join("log");
+        fs::write(&log, "the test begins").unwrap();
+        *FOLDER.lock().unwrap() = Some(folder);
+        play::<Rotates>();
+        assert!(!log.parent().unwrap().exists());
+    };
+    // The rename causes a warning.
+    let Some(said) = stderr_of(&[], test) else { return };
+    assert!(said.ends_with("it has passed"), "{said}");
 }

@@ -8,7 +8,7 @@ use std::{
 
 use libc::{AT_FDCWD, FILE, gid_t, mode_t, off_t, off64_t, uid_t};
 
-use super::{RealPath, refuse_rename};
+use super::{RealPath, origin, refuse_rename};
 
 type Text = *const c_char;
 
@@ -79,6 +79,29 @@ macro_rules! creating {
     };
 }
 
+/// Replaces functions that create a file from a template. The C library calls none of the functions here for that.
+macro_rules! creating_temporary {
+    ($(fn $name:ident($($argument:ident: $type:ty),*);)*) => {
+        replace! {$(
+            fn $name(template: *mut c_char $(, $argument: $type)*) -> c_int {
+                let descriptor = real!($name(template: *mut c_char $(, $argument: $type)*) -> c_int);
+                if 0 <= descriptor {
+                    // SAFETY: the template now holds the path.
+                    unsafe { adopt(template) };
+                }
+                Some(descriptor)
+            }
+        )*}
+    };
+}
+
+unsafe fn adopt(path: Text) {
+    // SAFETY: the caller passes a path.
+    if let Some(file) = unsafe { RealPath::new(AT_FDCWD, path, libc::AT_SYMLINK_NOFOLLOW) }.metadata() {
+        origin::adopt(&file);
+    }
+}
+
 changing! {
     fn remove(path: Text) => "remove" RealPath::entry(AT_FDCWD, path);
     fn truncate(path: Text, length: off_t) => "truncate" RealPath::file(AT_FDCWD, path);
@@ -133,7 +156,27 @@ creating! {
     fn symlinkat(target: Text, folder: c_int, path: Text) => folder, path;
 }
 
+creating_temporary! {
+    fn mkstemp();
+    fn mkstemp64();
+    fn mkostemp(flags: c_int);
+    fn mkostemp64(flags: c_int);
+    fn mkstemps(suffix: c_int);
+    fn mkstemps64(suffix: c_int);
+    fn mkostemps(suffix: c_int, flags: c_int);
+    fn mkostemps64(suffix: c_int, flags: c_int);
+}
+
 replace! {
+    fn mkdtemp(template: *mut c_char) -> *mut c_char {
+        let folder = real!(mkdtemp(template: *mut c_char) -> *mut c_char);
+        if !folder.is_null() {
+            // SAFETY: this is the path of the new folder.
+            unsafe { adopt(folder) };
+        }
+        Some(folder)
+    }
+
     /// A Unix socket gets a file, which its server removes again.
     fn bind(socket: c_int, address: *const libc::sockaddr, length: libc::socklen_t) -> c_int {
         // SAFETY: the caller passes an address of this length.

@@ -1,7 +1,8 @@
-//! Remembers which real files simulated servers have created, and may therefore change.
+//! Remembers which real files this process has created, and servers may therefore change.
 //!
-//! A file is identified by its inode, so links, renames and `..` make no difference. It also gets an
-//! extended attribute, because a logger may truncate or rotate the log of an earlier test process.
+//! A file is identified by its inode, so links, renames and `..` make no difference. A server's log also
+//! gets an extended attribute, because a logger may truncate or rotate the log of an earlier test process.
+//! A file that a server reads or syncs is no log, and has no such mark: a real server may store data in it later.
 
 use std::{
     collections::BTreeSet,
@@ -34,20 +35,30 @@ impl Identity {
     }
 }
 
-/// The files of the servers in this process.
+/// Why a file is created.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Purpose {
+    /// The servers of later processes may change it too.
+    MaybeLog,
+    Other,
+}
+
+/// The files that this process has created.
 static OWN: Mutex<BTreeSet<Identity>> = Mutex::new(BTreeSet::new());
 
 /// The files whose content any server in this process has read.
 static READ: Mutex<BTreeSet<Identity>> = Mutex::new(BTreeSet::new());
 
-/// Whether servers may change this file.
-pub(super) fn is_own(path: &RealPath, file: &Metadata) -> bool {
-    // A marked file that servers read is no log, and a real server may have stored data in it since.
-    unscheduled(|| lock(&OWN).contains(&Identity::of(file))) || is_marked(path, file) && !was_read(file)
+pub(super) fn is_of_this_process(file: &Metadata) -> bool {
+    unscheduled(|| lock(&OWN).contains(&Identity::of(file)))
+}
+
+pub(super) fn is_old_log(path: &RealPath, file: &Metadata) -> bool {
+    is_marked(path, file) && !was_read(file)
 }
 
 /// Makes a call that creates a file, and returns a negative number if it fails.
-pub(super) fn create(path: &RealPath, call: impl FnOnce() -> c_int) -> c_int {
+pub(super) fn create(path: &RealPath, purpose: Purpose, call: impl FnOnce() -> c_int) -> c_int {
     unscheduled(|| {
         // A parallel run must not find the file before it is listed.
         let mut own = lock(&OWN);
@@ -56,7 +67,9 @@ pub(super) fn create(path: &RealPath, call: impl FnOnce() -> c_int) -> c_int {
             && let Some(file) = path.metadata()
         {
             own.insert(Identity::of(&file));
-            mark(path, &file);
+            if purpose == Purpose::MaybeLog {
+                mark(path, &file);
+            }
         }
         result
     })
@@ -85,6 +98,13 @@ fn mark(path: &RealPath, file: &Metadata) {
     let Some(path) = path_for_mark(path, file) else { return };
     let (path, name, value, size, flags) = (path.as_ptr(), MARK.as_ptr(), ptr::null(), 0, 0);
     real!(setxattr(path: *const c_char, name: *const c_char, value: *const u8, size: usize, flags: c_int) -> c_int);
+}
+
+pub(super) fn unmark(path: &RealPath, file: &Metadata) {
+    // A user's file is not touched at all.
+    let Some(path) = path_for_mark(path, file).filter(|_| is_marked(path, file)) else { return };
+    let (path, name) = (path.as_ptr(), MARK.as_ptr());
+    real!(removexattr(path: *const c_char, name: *const c_char) -> c_int);
 }
 
 fn is_marked(path: &RealPath, file: &Metadata) -> bool {
