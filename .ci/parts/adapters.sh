@@ -9,6 +9,11 @@ part_tokio() {
         ignored+=(--skip a_mounted_disk)
         not_tested "what real disks keep. This needs FUSE"
     fi
+    mkdir -p target/tmp
+    if ! python3 -c 'import os; os.setxattr("target/tmp", "user.probe", b"")' 2> /dev/null; then
+        ignored+=(--skip with_attributes)
+        not_tested "logs of earlier processes. This needs extended attributes"
+    fi
     step "long tests on tokio, and old files" \
         cargo_shared test --no-fail-fast --test={system,whole_raft,on_tonic,disks,stored_data} -- "${ignored[@]}"
 }
@@ -54,7 +59,7 @@ part_workspace() {
         # The part `server` runs torture.
         step "power losses on real files" \
             cargo_wide test --no-fail-fast --test power_loss --test server -- --ignored \
-            --skip torture_passes --skip users::
+            --skip torture_passes --skip users:: --skip with_ipv6 --skip with_namespaces
     else
         not_tested "power losses on real files. This needs FUSE"
     fi
@@ -62,6 +67,16 @@ part_workspace() {
         step "other users of the server" tests_named users:: cargo_wide test --test server -- --ignored
     else
         not_tested "other users of the server. This needs root"
+    fi
+    if python3 -c 'import socket; socket.socket(socket.AF_INET6).bind(("::1", 0))' 2> /dev/null; then
+        step "the server on IPv6" tests_named with_ipv6 cargo_wide test --test server -- --ignored
+    else
+        not_tested "the server on IPv6. This needs the address ::1"
+    fi
+    if unshare --map-root-user --mount true 2> /dev/null; then
+        step "the server in a container" tests_named with_namespaces cargo_wide test --test server -- --ignored
+    else
+        not_tested "the server in a container. This needs user and mount namespaces"
     fi
 }
 

@@ -6,6 +6,7 @@ use std::{
     io::{self, BufReader, BufWriter, ErrorKind, Write},
     os::unix::fs::FileTypeExt as _,
     path::{Path, PathBuf},
+    thread,
 };
 
 use bytes::Bytes;
@@ -34,7 +35,7 @@ use wavetank_process::{
 use wavetank_store::Kv;
 
 use crate::{
-    dump::{Lines, is_dump_or_empty, read},
+    dump::{Lines, is_dump_or_empty, read, read_each},
     durable::{self, folder_of},
     identity::Peers,
     private,
@@ -151,13 +152,17 @@ fn assert_replaceable(file: &Path, before: Option<&Metadata>) -> io::Result<()> 
     if !before.is_file() || !is_dump_or_empty(File::open(file)?)? {
         return refusal("refusing to overwrite a file that is not a dump");
     }
+    if durable::is_mount_point(file) {
+        let advice = "mount its folder instead, or redirect standard output to it";
+        return Err(io::Error::other(format!("a mounted file cannot be replaced safely: {advice}")));
+    }
     Ok(())
 }
 
 fn write_dump(arguments: &Dump, output: impl Write) -> io::Result<()> {
     let mut output = BufWriter::new(output);
     if arguments.from.contains("://") {
-        tokio::runtime::Runtime::new()?.block_on(download(arguments, &mut output))?;
+        download_and_check(arguments, &mut output)?;
     } else {
         let store = rescue(Path::new(&arguments.from), arguments.uncommitted)?;
         Lines::new(store).try_for_each(|piece| output.write_all(&piece))?;
@@ -165,7 +170,25 @@ fn write_dump(arguments: &Dump, output: impl Write) -> io::Result<()> {
     output.flush()
 }
 
-async fn download(arguments: &Dump, output: &mut impl Write) -> io::Result<()> {
+/// Any program may listen at the URL, so its answer is checked while it is written.
+fn download_and_check(arguments: &Dump, output: &mut impl Write) -> io::Result<()> {
+    let (copy, mut to_check) = io::pipe()?;
+    let checking = thread::spawn(|| read_each("response", BufReader::new(copy), |_, _| ()));
+    let write = move |piece: &[u8]| {
+        // The check stops reading when it has its result.
+        let _decided = to_check.write_all(piece);
+        output.write_all(piece)
+    };
+    tokio::runtime::Runtime::new()?.block_on(download(arguments, write))?;
+    checking.join().expect("the check does not panic").map_err(|error| {
+        let url = &arguments.from;
+        io::Error::other(format!(
+            "{url} did not send a complete dump ({error}): check that it is a member's URL"
+        ))
+    })
+}
+
+async fn download(arguments: &Dump, mut write: impl FnMut(&[u8]) -> io::Result<()>) -> io::Result<()> {
     let wrong = |what: &str| io::Error::other(format!("{}: {what}", arguments.from));
     let uri = arguments.from.parse::<Uri>().map_err(|error| wrong(&error.to_string()))?;
     let (Some(host), Some(port)) = (uri.host(), uri.port_u16()) else {
@@ -194,7 +217,7 @@ async fn download(arguments: &Dump, output: &mut impl Write) -> io::Result<()> {
     }
     while let Some(frame) = body.frame().await {
         let frame = frame.map_err(|error| wrong(&format!("the download was interrupted: {error}")))?;
-        output.write_all(frame.data_ref().map_or(&[], |piece| piece))?;
+        write(frame.data_ref().map_or(&[], |piece| piece))?;
     }
     Ok(())
 }
@@ -319,6 +342,12 @@ pub(crate) fn restore(arguments: &Restore) -> io::Result<()> {
     let Restore { dump, id, peers, data, .. } = arguments;
     if !peers.contains_key(id) {
         return Err(io::Error::other(format!("{id} must be one of the initial members listed in --peers")));
+    }
+    if durable::is_mount_point(data) {
+        let inside = data.join("data");
+        let advice =
+            format!("pass a folder inside it, such as --data {}, here and to `serve`", inside.display());
+        return Err(named(data, &format!("a mount point cannot be replaced safely: {advice}")));
     }
     let name = dump.display().to_string();
     let values = if name == "-" {

@@ -88,7 +88,18 @@ pub(crate) fn is_dump_or_empty(file: impl Read) -> io::Result<bool> {
 /// # Errors
 /// When this is no dump, or when the dump is incomplete or damaged. The error names the line.
 pub(crate) fn read(name: &str, dump: impl BufRead) -> io::Result<Vec<(String, String)>> {
-    let (mut expected, mut checksum, mut values) = (None, 0_u128, Vec::new());
+    let mut values = Vec::new();
+    read_each(name, dump, |key, value| values.push((key, value)))?;
+    Ok(values)
+}
+
+/// Like [`read`], but keeps nothing in memory.
+pub(crate) fn read_each(
+    name: &str,
+    dump: impl BufRead,
+    mut take: impl FnMut(String, String),
+) -> io::Result<()> {
+    let (mut expected, mut checksum, mut count) = (None, 0_u128, 0);
     for (line, number) in dump.lines().zip(1..) {
         let wrong = |what: &str| io::Error::other(format!("{name}:{number}: {what}"));
         let line = line.map_err(|error| wrong(&error.to_string()))?;
@@ -105,12 +116,13 @@ pub(crate) fn read(name: &str, dump: impl BufRead) -> io::Result<Vec<(String, St
             }
             (Ok(Line::Value { key, value }), Some(_)) => {
                 checksum = checksum.wrapping_add(tag(&key, &value));
-                values.push((key, value));
+                count += 1;
+                take(key, value);
             }
             (Ok(Line::End { checksum: whole }), Some(keys)) => {
-                let is_whole = keys == values.len() as u64 && whole == format!("{checksum:032x}");
+                let is_whole = keys == count && whole == format!("{checksum:032x}");
                 return if is_whole {
-                    Ok(values)
+                    Ok(())
                 } else {
                     Err(wrong("the dump is damaged: use a different one"))
                 };

@@ -29,9 +29,27 @@ pub(crate) fn sync_standard_output() -> io::Result<()> {
     let output = File::from(io::stdout().as_fd().try_clone_to_owned()?);
     if output.metadata()?.is_file() {
         output.sync_all()?;
-        // The name may be new too, and only the shell knows its folder.
+        // The name may be new too.
         #[cfg(target_os = "linux")]
-        rustix::fs::syncfs(&output)?;
+        match fs::read_link("/proc/self/fd/1").and_then(|file| File::open(folder_of(&file)).map(|_| file)) {
+            Ok(file) => sync(&folder_of(&file))?,
+            // The shell may see a folder that this process cannot, as with `sudo -u` or in a container.
+            Err(_) => rustix::fs::syncfs(&output)?,
+        }
     }
     Ok(())
+}
+
+/// Whether something is mounted at this path, so that no [`rename`] can replace it.
+#[cfg(target_os = "linux")]
+pub(crate) fn is_mount_point(path: &Path) -> bool {
+    use rustix::fs::{AtFlags, CWD, StatxAttributes, StatxFlags, statx};
+
+    let found = statx(CWD, path, AtFlags::empty(), StatxFlags::empty());
+    found.is_ok_and(|found| found.stx_attributes.contains(StatxAttributes::MOUNT_ROOT))
+}
+
+#[cfg(not(target_os = "linux"))]
+pub(crate) fn is_mount_point(_path: &Path) -> bool {
+    false
 }

@@ -35,7 +35,7 @@ pub(crate) const TIMEOUT: Duration = Duration::from_secs(5);
 const MAX_KEY: usize = 1 << 10;
 
 /// An error, as the client gets it.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Problem {
     status: StatusCode,
     error: String,
@@ -83,6 +83,20 @@ impl From<NoData> for Problem {
     }
 }
 
+impl From<&Refusal> for Problem {
+    fn from(refusal: &Refusal) -> Self {
+        let (status, next) = match refusal {
+            Refusal::OtherUser(_) | Refusal::NoProcess => (
+                StatusCode::FORBIDDEN,
+                "connect as the user who runs this member, or restart it with --allow-all-users",
+            ),
+            // For example, the member has no free file descriptor. The client may well be its owner.
+            Refusal::Unknown(_) => (StatusCode::SERVICE_UNAVAILABLE, "retry on this member or another one"),
+        };
+        Self::new(status, refusal.to_string(), next)
+    }
+}
+
 impl IntoResponse for Problem {
     fn into_response(self) -> Response {
         let Self { status, error, effect, next } = self;
@@ -119,11 +133,10 @@ pub(crate) fn router(gateway: Arc<Gateway>) -> Router {
 
 /// Answers every request on a connection whose user is not served.
 pub(crate) fn refusing(refusal: &Refusal) -> Router {
-    let error = refusal.to_string();
-    let next = "connect as the user who runs this member, or restart it with --allow-all-users";
+    let problem = Problem::from(refusal);
     // An idle connection would take the place of another client.
     let headers = [(header::CONNECTION, "close"), (header::X_CONTENT_TYPE_OPTIONS, "nosniff")];
-    Router::new().fallback(async move || (headers, Problem::new(StatusCode::FORBIDDEN, error, next)))
+    Router::new().fallback(async move || (headers, problem))
 }
 
 /// Answers a method that a route does not support. `axum` adds the header `Allow`.
@@ -160,4 +173,18 @@ async fn content(headers: &HeaderMap, body: Body, most: usize) -> Result<Bytes, 
         let is_long = error.source().is_some_and(|source| source.is::<LengthLimitError>());
         if is_long { too_long() } else { Problem::bad("the request body was cut off", "resend it in full") }
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use rustix::io::Errno;
+
+    use super::*;
+
+    #[test]
+    fn a_client_whose_user_cannot_be_determined_is_told_to_retry() {
+        let problem = Problem::from(&Refusal::Unknown(Errno::MFILE.into()));
+        assert_eq!(problem.status, StatusCode::SERVICE_UNAVAILABLE);
+        assert!(problem.next.starts_with("retry"), "{problem:?}");
+    }
 }

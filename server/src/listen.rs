@@ -1,16 +1,24 @@
 //! Accepts HTTP connections. Timeouts, size limits and a connection limit prevent clients from
 //! blocking the member or exhausting its memory and file descriptors.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    io,
+    net::{Ipv4Addr, Ipv6Addr, SocketAddr},
+    sync::Arc,
+    time::Duration,
+};
 
 use axum::Router;
 use hyper::server::conn::http1;
 use hyper_util::{rt::TokioIo, server::graceful::GracefulShutdown, service::TowerToHyperService};
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use rustix::{
+    io::Errno,
+    process::{Resource, Rlimit, getrlimit, setrlimit},
+};
 use rustls::ServerConfig;
 use tokio::{
     io::{AsyncRead, AsyncWrite},
-    net::TcpListener,
+    net::{TcpListener, TcpSocket},
     sync::{Semaphore, watch},
     time::{sleep, timeout},
 };
@@ -50,6 +58,31 @@ fn places() -> usize {
         );
     }
     places as usize
+}
+
+/// Keeps other users from listening on the same port of `::1`, which clients of `localhost` try first.
+/// The socket does not listen, so those clients go on to `127.0.0.1`.
+///
+/// # Errors
+/// When the port is taken.
+pub(crate) fn reserve_localhost(served: SocketAddr, users: Users) -> io::Result<Option<TcpSocket>> {
+    if users == Users::All || served.ip() != Ipv4Addr::LOCALHOST {
+        return Ok(None);
+    }
+    let twin = SocketAddr::from((Ipv6Addr::LOCALHOST, served.port()));
+    let lacks_ipv6 = |error: &io::Error| {
+        matches!(Errno::from_io_error(error), Some(Errno::AFNOSUPPORT | Errno::ADDRNOTAVAIL))
+    };
+    // With `SO_REUSEADDR`, others could bind to the port too.
+    match TcpSocket::new_v6().and_then(|socket| socket.bind(twin).map(|()| socket)) {
+        Ok(socket) => Ok(Some(socket)),
+        Err(error) if lacks_ipv6(&error) => Ok(None),
+        Err(error) => Err(io::Error::other(format!(
+            "{twin}: {error}. A program on that port would get the requests for localhost:{}: stop it, or use \
+             another port",
+            served.port()
+        ))),
+    }
 }
 
 /// Accepts connections until `stop` is ready. Then waits a limited time until all open requests are

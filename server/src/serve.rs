@@ -15,6 +15,7 @@ use futures_util::FutureExt as _;
 use raft_wal::FileDisk;
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::{
+    net::TcpSocket,
     process::Command,
     signal::unix::{SignalKind, signal},
     sync::{mpsc::unbounded_channel, oneshot, watch},
@@ -139,6 +140,14 @@ fn users(arguments: &Serve, address: IpAddr) -> io::Result<Users> {
     Ok(users)
 }
 
+/// A listener, and the socket that [reserves](listen::reserve_localhost) its port until it is dropped.
+fn bind_for_clients(address: SocketAddr, users: Users) -> io::Result<(TcpListener, Option<TcpSocket>)> {
+    let listener =
+        TcpListener::bind(address).map_err(|error| io::Error::other(format!("{address}: {error}")))?;
+    let reserved = listen::reserve_localhost(listener.local_addr()?, users)?;
+    Ok((listener, reserved))
+}
+
 async fn serve_member(arguments: Serve) -> io::Result<()> {
     let (Some(id), Some(peers), Some(folder), Some(http)) =
         (arguments.id, arguments.peers.clone(), arguments.data.clone(), arguments.http)
@@ -171,10 +180,10 @@ async fn serve_member(arguments: Serve) -> io::Result<()> {
     let named = |error: io::Error| io::Error::other(format!("{}: {error}", folder.display()));
     let data = Data::open(&folder, id).map_err(named)?;
     let taken = |address| move |error| io::Error::other(format!("{address}: {error}"));
-    let clients = if arguments.for_trying {
-        TcpListener::from(io::stdin().as_fd().try_clone_to_owned()?)
+    let (clients, _reserved) = if arguments.for_trying {
+        (TcpListener::from(io::stdin().as_fd().try_clone_to_owned()?), None)
     } else {
-        TcpListener::bind(http).map_err(taken(http))?
+        bind_for_clients(http, users)?
     };
     clients.set_nonblocking(true)?;
 
@@ -342,11 +351,8 @@ async fn serve_locally(members: u16, port: u16, data: &Path, users: Users) -> io
         .join(",");
     let program = std::env::current_exe()?;
     // No member starts before all ports are bound.
-    let listeners = (1..=members).map(|member| {
-        let http = address(port, member);
-        TcpListener::bind(http).map_err(|error| io::Error::other(format!("{http}: {error}")))
-    });
-    let listeners = listeners.collect::<io::Result<Vec<_>>>()?;
+    let listeners = (1..=members).map(|member| bind_for_clients(address(port, member), users));
+    let (listeners, _reserved) = listeners.collect::<io::Result<(Vec<_>, Vec<_>)>>()?;
     let mut cluster = Vec::new();
     for (http, member) in listeners.into_iter().zip(1..) {
         let address = address(port, member).to_string();

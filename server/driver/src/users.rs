@@ -17,11 +17,20 @@ use std::{
 use rustix::process::{Uid, geteuid};
 
 #[cfg(target_os = "linux")]
-use linux::user_at_other_end;
+use linux::{id_of_unmapped_users, user_at_other_end};
 
 #[cfg(not(target_os = "linux"))]
 fn user_at_other_end(_connection: impl AsFd) -> io::Result<Option<u32>> {
     Err(io::Error::new(io::ErrorKind::Unsupported, "this needs Linux"))
+}
+
+#[cfg(not(target_os = "linux"))]
+fn id_of_unmapped_users() -> Option<u32> {
+    None
+}
+
+fn is_owner_or_root(user: u32) -> bool {
+    [geteuid(), Uid::ROOT].map(Uid::as_raw).contains(&user)
 }
 
 /// The users who may be at the other end of a connection.
@@ -57,21 +66,32 @@ impl Users {
             return Ok(());
         }
         let user = user_at_other_end(connection)?.ok_or(Refusal::NoProcess)?;
-        let is_trusted = [geteuid(), Uid::ROOT].map(Uid::as_raw).contains(&user);
-        if is_trusted { Ok(()) } else { Err(Refusal::OtherUser(user)) }
+        if is_owner_or_root(user) { Ok(()) } else { Err(Refusal::OtherUser(user)) }
     }
 
     /// Checks that this process is admitted when it connects to itself at this address.
     ///
     /// # Errors
-    /// Returns an error if the system cannot identify users, so that all of them would be refused.
+    /// Returns an error if the system cannot identify users, so that all of them would be refused or admitted.
     pub fn try_out(self, address: IpAddr) -> Result<(), Refusal> {
         if self == Self::All {
             return Ok(());
         }
+        let unknown = |cause: &str| Refusal::Unknown(io::Error::other(cause));
+        if let Some(id) = id_of_unmapped_users().filter(|id| is_owner_or_root(*id)) {
+            return Err(unknown(&format!(
+                "this user namespace shows every unmapped user as uid {id}, so run the member with another uid"
+            )));
+        }
         let listener = TcpListener::bind((address, 0))?;
         let _client = TcpStream::connect(listener.local_addr()?)?;
         let (connection, _) = listener.accept()?;
-        self.admit(connection)
+        self.admit(connection).map_err(|refusal| match refusal {
+            // The other end is open. Linux gives the same answer for a missing socket and a missing module.
+            Refusal::NoProcess => {
+                unknown("the kernel does not describe TCP sockets without its module tcp_diag")
+            }
+            refusal => refusal,
+        })
     }
 }

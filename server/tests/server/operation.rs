@@ -3,10 +3,11 @@
 use std::{
     fs::{self, File, Permissions},
     io::{Read as _, Write as _},
-    net::{SocketAddr, TcpStream},
+    net::{SocketAddr, TcpListener, TcpStream},
     os::unix::fs::PermissionsExt as _,
     path::{Path, PathBuf},
     process::{Command, Output, Stdio},
+    thread,
 };
 
 use super::{Cluster, Running, ask, free_address, ports_of_a_local_cluster, start, try_ask, wait};
@@ -193,7 +194,7 @@ fn a_dump_and_a_restored_folder_are_durable_when_the_command_ends() {
     assert!(restored.ends_with("rename to new/member\nsync HERE/new\n"), "{restored}");
 
     let redirected = File::create(folder.join("redirected")).unwrap();
-    assert_eq!(syncs(&["dump", &url], redirected.into()), "sync HERE/redirected\n");
+    assert_eq!(syncs(&["dump", &url], redirected.into()), "sync HERE/redirected\nsync HERE\n");
 }
 
 /// The others serve all clients, and the member says what is wrong with it.
@@ -309,5 +310,113 @@ fn the_operator_decides_about_uncommitted_entries_in_a_folder() {
         let (code, dump, notes) = dump(&["--uncommitted", choice]);
         assert_eq!((code, dump.contains("unacknowledged")), (Some(0), has_write), "{notes}");
         assert!(dump.contains("there") && notes.contains(note), "{notes}");
+    }
+}
+
+const EMPTY_DUMP: &str =
+    "{\"wavetank_kv_dump\":1,\"keys\":0}\n{\"checksum\":\"00000000000000000000000000000000\"}\n";
+
+/// The URL of a program that answers one request with this body.
+fn answering(body: String) -> String {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("http://{}", listener.local_addr().unwrap());
+    thread::spawn(move || {
+        let (mut stream, _) = listener.accept().unwrap();
+        assert_ne!(stream.read(&mut [0; 1 << 10]).unwrap(), 0);
+        write!(stream, "HTTP/1.1 200 OK\r\ncontent-length: {}\r\n\r\n{body}", body.len()).unwrap();
+    });
+    url
+}
+
+#[test]
+fn an_answer_that_is_no_complete_dump_replaces_no_backup() {
+    let folder = tempfile::tempdir().unwrap();
+    let backup = folder.path().join("backup");
+    let dump = |body: &str| run(&["dump", &answering(body.to_owned()), "-o", backup.to_str().unwrap()]);
+    assert!(dump(EMPTY_DUMP).status.success());
+    let long_page = "<p>Welcome</p>\n".repeat(100_000);
+    for body in ["", &long_page, EMPTY_DUMP.lines().next().unwrap()] {
+        for ended in [dump(body), run(&["dump", &answering(body.to_owned())])] {
+            let error = String::from_utf8_lossy(&ended.stderr);
+            assert!(
+                ended.status.code() == Some(1) && error.contains("did not send a complete dump"),
+                "{error}"
+            );
+        }
+        assert_eq!(fs::read_to_string(&backup).unwrap(), EMPTY_DUMP);
+    }
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+#[ignore = "needs user and mount namespaces"]
+fn with_namespaces_a_mount_point_is_refused_before_any_work() {
+    let folder = tempfile::tempdir().unwrap();
+    fs::write(folder.path().join("file"), EMPTY_DUMP).unwrap();
+    fs::create_dir(folder.path().join("folder")).unwrap();
+    let error_of = |arguments: &str| {
+        let script = format!(r#"mount --bind file file && mount --bind folder folder && "$0" {arguments}"#);
+        let mut command = Command::new("unshare");
+        command.args(["--map-root-user", "--mount", "sh", "-c", &script, env!("CARGO_BIN_EXE_wavetank-kv")]);
+        String::from_utf8(command.current_dir(&folder).output().unwrap().stderr).unwrap()
+    };
+    // The sources are missing, so any work would end with another error.
+    let error = error_of("dump missing --output=file");
+    assert!(error.contains("mount its folder instead"), "{error}");
+    let error = error_of("restore missing --id=1 --peers=1=127.0.0.1:1 --data=folder");
+    assert!(error.contains("--data folder/data"), "{error}");
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+#[ignore = "needs user and mount namespaces"]
+fn with_namespaces_a_member_that_looks_like_every_unmapped_user_does_not_start() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut command = Command::new("timeout");
+    command.args(["20", "unshare", "--user", env!("CARGO_BIN_EXE_wavetank-kv"), "serve", "--id=1"]);
+    command.args(["--peers=1=127.0.0.1:0", "--http=127.0.0.1:0", "--data"]).arg(folder.path());
+    let ended = command.output().unwrap();
+    let error = String::from_utf8_lossy(&ended.stderr);
+    assert!(ended.status.code() == Some(1) && error.contains("every unmapped user"), "{error}");
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+#[ignore = "needs the address ::1"]
+fn with_ipv6_no_other_program_gets_the_requests_for_localhost() {
+    let cluster = Cluster::start(1);
+    let data = tempfile::tempdir().unwrap();
+    let folder = data.path().to_str().unwrap();
+    let base = ports_of_a_local_cluster(1) - 5_000;
+    let _local = start(&["serve", "--local=1", &format!("--port={base}"), "--data", folder]);
+    let local = SocketAddr::from(([127, 0, 0, 1], base + 1));
+    wait("it serves", || {
+        try_ask(local, "PUT", "/kv/there", "", b"yes").is_some_and(|answer| answer.0 == 204)
+    });
+    for port in [cluster.http[0].port(), local.port()] {
+        assert!(TcpListener::bind(("::1", port)).is_err());
+        let mut curl = Command::new("curl");
+        curl.args(["--silent", "--noproxy", "*", "--resolve", &format!("localhost:{port}:[::1],127.0.0.1")]);
+        assert_eq!(curl.arg(format!("localhost:{port}/kv/there")).output().unwrap().stdout, b"yes");
+    }
+
+    let http = free_address();
+    let _earlier = TcpListener::bind(("::1", http.port())).unwrap();
+    let places = [format!("--http={http}"), format!("--data={folder}/refused")];
+    let refused = run(&["serve", "--id=1", "--peers=1=127.0.0.1:0", &places[0], &places[1]]);
+    assert!(String::from_utf8_lossy(&refused.stderr).contains("would get the requests for localhost"));
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+#[ignore = "needs the address ::1"]
+fn with_ipv6_the_owner_is_recognized_at_both_ends() {
+    for (listen, dial) in [("::1", "::1"), ("127.0.0.1", "::ffff:127.0.0.1")] {
+        let listener = TcpListener::bind((listen, 0)).unwrap();
+        let client = TcpStream::connect((dial, listener.local_addr().unwrap().port())).unwrap();
+        let (server, _) = listener.accept().unwrap();
+        for end in [&client, &server] {
+            wavetank_driver::Users::Owner.admit(end).expect(dial);
+        }
     }
 }

@@ -3,6 +3,8 @@
 use std::{
     io::{Read as _, Write as _},
     net::{SocketAddr, TcpListener, TcpStream},
+    os::unix::{fs::chown, process::CommandExt as _},
+    process::{Command, Stdio},
     thread,
     time::Duration,
 };
@@ -47,10 +49,16 @@ impl Member {
     }
 }
 
-/// The sockets that `action` opens belong to another user.
+const OTHER_USER: u32 = 54_321;
+
 fn as_other_user<R: Send>(action: impl FnOnce() -> R + Send) -> R {
+    as_user(OTHER_USER, action)
+}
+
+/// The sockets that `action` opens belong to this user.
+fn as_user<R: Send>(user: u32, action: impl FnOnce() -> R + Send) -> R {
     let in_thread = || {
-        set_thread_uid(Uid::from_raw(54_321)).expect("this test needs root");
+        set_thread_uid(Uid::from_raw(user)).expect("this test needs root");
         action()
     };
     thread::scope(|scope| scope.spawn(in_thread).join().unwrap())
@@ -112,4 +120,32 @@ fn another_user_who_listens_on_the_port_of_a_peer_is_sent_nothing() {
     };
     assert!(!is_sent_something(&[]));
     assert!(is_sent_something(&["--allow-all-users"]));
+}
+
+#[test]
+#[ignore = "needs root"]
+fn a_member_of_an_ordinary_user_serves_that_user_and_root() {
+    let (owner, root, stranger) = (OTHER_USER, 0, OTHER_USER + 1);
+    let (http, listen, home) = (free_address(), free_address(), tempfile::tempdir().unwrap());
+    chown(&home, Some(owner), None).expect("this test needs root");
+    // The owner may have no access to the folder of the build.
+    let program = home.path().join("wavetank-kv");
+    let installed = Command::new("install").arg(env!("CARGO_BIN_EXE_wavetank-kv")).arg(&program).status();
+    assert!(installed.unwrap().success());
+    let mut member = Command::new(program);
+    member.args([
+        "serve",
+        "--id=1",
+        "--data=data",
+        &format!("--peers=1={listen}"),
+        &format!("--http={http}"),
+    ]);
+    let _running = Running(member.current_dir(&home).uid(owner).stderr(Stdio::null()).spawn().unwrap());
+    wait("it serves its owner", || {
+        as_user(owner, || try_ask(http, "PUT", "/kv/x", "", b"mine")).is_some_and(|put| put.0 == 204)
+    });
+    for (user, status) in [(owner, 200), (root, 200), (stranger, 403)] {
+        assert_eq!(as_user(user, || ask(http, "GET", "/kv/x", "", "")).0, status, "uid {user}");
+        assert_eq!(as_user(user, || awaits_greeting(listen)), user != stranger, "uid {user}");
+    }
 }
