@@ -136,10 +136,17 @@ fn replace(path: &Path, text: Option<&str>) -> io::Result<()> {
         File::options().write(true).open(&file)?;
     }
     // It is removed when it is dropped.
-    let mut new = tempfile::Builder::new()
+    let new = tempfile::Builder::new()
         .suffix(".new")
         .permissions(fs::Permissions::from_mode(USUAL_MODE))
-        .tempfile_in(durable::folder_of(&file))?;
+        .tempfile_in(durable::folder_of(&file));
+    let mut new = match new {
+        // The file is writable and its folder is not, so it is mounted from another file system.
+        Err(error) if error.kind() == io::ErrorKind::ReadOnlyFilesystem && before.is_some() => {
+            return text.map_or(Ok(()), |text| write_in_place(&file, text));
+        }
+        new => new?,
+    };
     let Some(text) = text else { return Ok(()) };
     if let Some(permissions) = before {
         new.as_file().set_permissions(permissions)?;
@@ -154,15 +161,16 @@ fn replace(path: &Path, text: Option<&str>) -> io::Result<()> {
 
 /// Writes a file in place. If that fails or is interrupted, `copy` remains with the whole text.
 fn overwrite(path: &Path, text: &str, mut copy: NamedTempFile) -> io::Result<()> {
-    let write = || {
-        // Truncating first would give away the space that the file has on a full disk.
-        let mut file = File::options().write(true).open(path)?;
-        file.write_all(text.as_bytes())?;
-        file.set_len(text.len() as u64)?;
-        file.sync_all()
-    };
-    write().map_err(|error| {
+    write_in_place(path, text).map_err(|error| {
         copy.disable_cleanup(true);
         io::Error::other(format!("{error}. Its new content is in {}", copy.path().display()))
     })
+}
+
+fn write_in_place(path: &Path, text: &str) -> io::Result<()> {
+    // Truncating first would give away the space that the file has on a full disk.
+    let mut file = File::options().write(true).open(path)?;
+    file.write_all(text.as_bytes())?;
+    file.set_len(text.len() as u64)?;
+    file.sync_all()
 }

@@ -93,6 +93,17 @@ fn with_mounts_a_file_is_written_or_refused_before_the_runs() {
 
 #[test]
 #[ignore = "needs mount namespaces"]
+fn with_mounts_a_writable_file_in_a_read_only_folder_is_written() {
+    let sandbox = Sandbox::new("mounted-in-read-only");
+    sandbox.write("known.ron", "");
+    let mounts = r#"mount --bind known.ron known.ron && mount --rbind . . && cd "$PWD" &&
+        mount -o remount,bind,ro . && ! touch other 2>&-"#;
+    after_mounting(&sandbox, mounts, &ACCEPT).exited(0);
+    assert!(sandbox.read("known.ron").contains("Linearizability"));
+}
+
+#[test]
+#[ignore = "needs mount namespaces"]
 fn with_mounts_a_read_only_folder_is_named_as_the_cause() {
     let sandbox = Sandbox::new("read-only-folder");
     let read_only = |arguments| after_mounting(&sandbox, r#"mount --bind -r . . && cd "$PWD""#, arguments);
