@@ -19,6 +19,7 @@ import (
 	"slices"
 	"strings"
 
+	"wavetank/internal/durable"
 	"wavetank/internal/hooks"
 )
 
@@ -216,7 +217,7 @@ func (b *builder) copyWith(p listedPackage, files map[string]string) (string, er
 		err = errors.Join(err, os.WriteFile(filepath.Join(unfinished, name), []byte(text), 0o666))
 	}
 	if err == nil {
-		err = os.Rename(unfinished, folder)
+		err = durable.Rename(unfinished, folder)
 	}
 	if errors.Is(err, os.ErrExist) {
 		return folder, nil

@@ -18,6 +18,7 @@ import (
 	"strings"
 	"time"
 
+	"wavetank/internal/durable"
 	"wavetank/internal/solution"
 )
 
@@ -127,7 +128,7 @@ func moveMissing(from, to string) error {
 		if _, err := os.Stat(target); err == nil {
 			return nil
 		}
-		return os.Rename(filepath.Join(from, path), target)
+		return durable.Rename(filepath.Join(from, path), target)
 	})
 }
 

@@ -17,6 +17,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"wavetank/internal/durable"
 )
 
 // Versions lists the supported versions of Go. The script wavetank-go has the same list.
@@ -198,5 +200,5 @@ func writeByContent(cache, name string, content []byte) (string, error) {
 	if err := os.WriteFile(unfinished, content, 0o666); err != nil {
 		return "", err
 	}
-	return path, os.Rename(unfinished, path)
+	return path, durable.Rename(unfinished, path)
 }
