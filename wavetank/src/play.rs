@@ -165,6 +165,7 @@ pub(crate) fn ask(question: &Scenario, subject: Subject<'_>) -> Asked {
     let unmet = Cell::new(None);
     let needless_defeat = OnceCell::new();
     let awaited = Awaited::default();
+    let declared = subject.programs[0].declaration();
     let take = |player: &mut Player, position, scripted: &Scripted| {
         if position < question.script.len() {
             return set_the_scene(question, player, scripted);
@@ -199,7 +200,7 @@ pub(crate) fn ask(question: &Scenario, subject: Subject<'_>) -> Asked {
         played
     };
     let take_and_watch = |player: &mut Player, position: usize, scripted: &Scripted| {
-        let effect = Effect::of(&scripted.step, player);
+        let effect = Effect::of(&scripted.step, player, declared);
         let played = take(player, position, scripted);
         awaited.after_step(scripted, effect, player);
         // If the next step waits for a leader, that step decides.
@@ -212,7 +213,6 @@ pub(crate) fn ask(question: &Scenario, subject: Subject<'_>) -> Asked {
         }
         played
     };
-    let declared = subject.programs[0].declaration();
     let (mut outcome, watched) = play_with(&question.as_one_script(), subject, TRACE, &take_and_watch);
     if let Ok(Verdict::Fail(violation)) = &mut outcome.verdict
         && violation.check == names::EXPECTATION

@@ -6,7 +6,10 @@
 
 use std::cell::RefCell;
 
-use wavetank_process::raft_core::{ConfChange, LogIndex, NodeId};
+use wavetank_process::{
+    Declaration,
+    raft_core::{ConfChange, LogIndex, NodeId},
+};
 use wavetank_sim::{
     cluster::Cluster,
     script::{Player, Server, Step},
@@ -27,11 +30,13 @@ pub(super) enum Effect {
 
 impl Effect {
     /// The effect that this step should have, if it is a request whose effect can be observed.
-    pub(super) fn of(step: &Step, player: &Player) -> Option<Self> {
+    pub(super) fn of(step: &Step, player: &Player, declared: &Declaration) -> Option<Self> {
         let cluster = player.cluster();
         match step {
             // With this setting, a snapshot need not shorten a log.
             Step::Snapshot(_) if 0 < cluster.options().raft.snapshots.keep_entries_behind_snapshot => None,
+            // The log of a subprocess does not show what its Raft has discarded. The trial covers that.
+            Step::Snapshot(_) | Step::Compact(_) if declared.is_program => None,
             Step::Snapshot(named) | Step::Compact(named) => {
                 let server = cluster.ids().find(|id| Server::from(*id) == *named)?;
                 Some(Self::Compaction(server, cluster.compacted_to(server)?))

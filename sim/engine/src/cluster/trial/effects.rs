@@ -4,7 +4,7 @@
 //! a feature if the cluster has kept working, and several requests in a row had no effect.
 
 use wavetank_process::{
-    Control, RaftOptions, Role,
+    Control, MessageKind, RaftOptions, Role,
     raft_core::{ConfChange, LogIndex, MemberChange, NodeId},
 };
 
@@ -27,7 +27,7 @@ impl Feature {
 
     /// Whether an implementation accepts the requests for this feature again and again, without any effect.
     pub fn is_ignored_by(self, subject: Subject<'_>, like: &ClusterOptions) -> bool {
-        // wavetank keeps the log of a subprocess itself, and shortens it whatever the subprocess does.
+        // The log of a subprocess is a copy, which does not show what its Raft has discarded.
         let shows_compaction = !subject.programs[0].declaration().is_program;
         let Some(mut trial) = Trial::boot(subject, like, RaftOptions::default()) else { return false };
         let is_ignored = match self {
@@ -37,7 +37,7 @@ impl Feature {
             Self::LeadershipTransfers => trial.ignores_transfers(),
             Self::Campaigns => trial.ignores_campaigns(),
             Self::ReadsWithoutLog => trial.ignores_reads(),
-            Self::Writes => Some(!trial.elect() && trial.cluster.leader().is_some()),
+            Self::Writes => trial.ignores_writes(),
             _ => None,
         };
         is_ignored == Some(true) && trial.cluster.violation().is_none()
@@ -71,8 +71,11 @@ impl Trial {
         self.cluster.apply(Action::MendAll).ok()?;
         self.cluster.apply(Action::Resume(follower)).ok()?;
         let has_caught_up = |cluster: &Cluster| cluster.shown(follower).is_some_and(|it| end <= it.applied);
-        let has_snapshot = |cluster: &Cluster| Some(LogIndex(0)) < cluster.compacted_to(follower);
-        self.pass(self.election_timeout() * PATIENCE, has_caught_up).then(|| !has_snapshot(&self.cluster))
+        self.pass(self.election_timeout() * PATIENCE, has_caught_up).then_some(())?;
+        let mut received = self.cluster.messages().iter().filter(|message| message.to == follower.into());
+        // A message without a known name may be a snapshot too.
+        let may_be_snapshot = |kind: MessageKind| kind.has_snapshot() || kind == MessageKind::Other;
+        Some(!received.any(|message| may_be_snapshot(message.payload.known_kind())))
     }
 
     /// Lets the leader apply some writes and take a snapshot, and gives it time to compact its log.
@@ -112,6 +115,13 @@ impl Trial {
             }
         }
         Some(true)
+    }
+
+    /// Whether there is a leader, and it neither acknowledges nor refuses a write.
+    fn ignores_writes(&mut self) -> Option<bool> {
+        let is_served = self.elect();
+        self.cluster.leader()?;
+        Some(!is_served && self.cluster.all_clients().all(|client| client.counts().refused == 0))
     }
 
     /// Whether the leader answers no read, although it still answers writes.
