@@ -71,7 +71,7 @@ const COMMAND: &str = "wavetank exam";
 pub(crate) enum Accept {
     /// Every failure
     All,
-    /// Only those whose signature is in the file. The others still fail
+    /// Only those whose signature is in the file. The others still fail, and so does a lost feature or question
     Known,
 }
 
@@ -220,7 +220,9 @@ impl Gate {
 
     /// Records how the exam differs from its [list](Self::tested_list).
     pub(crate) fn note_difference(&self, difference: Difference) {
-        self.seen().difference = Some(difference);
+        let seen = &mut *self.seen();
+        seen.difference = Some(difference);
+        seen.refuses_losses = self.accept != Some(Accept::All);
     }
 
     pub(crate) fn note_interrupted_comparison(&self) {

@@ -160,7 +160,9 @@ fn update_tested(file: &mut KnownFile, seen: &Seen) {
         file.tested.entry(seen.examiner.clone()).or_default().add_gains(difference, &file.questions);
     }
     if let Some(list) = file.tested.get_mut(&seen.examiner) {
-        list.remove_losses(difference);
+        if !seen.refuses_losses {
+            list.remove_losses(difference);
+        }
     }
 }
 

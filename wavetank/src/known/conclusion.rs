@@ -57,7 +57,7 @@ impl Objection {
             return Some(Self::Inconclusive(reason));
         }
         if accepts {
-            return None;
+            return losses(file, seen).filter(|_| seen.refuses_losses).map(Self::Inconclusive);
         }
         let required_rates = || {
             missing_rates(file, seen, &format!("and {REQUIRE_RATES} is set"))
@@ -192,7 +192,8 @@ impl Conclusion {
         if let Some(change) = change {
             remarks.push(format!("{path}: {change}"));
             remarks.extend(change.removed);
-            let losses = seen.difference.as_ref().and_then(Difference::losses);
+            let losses =
+                seen.difference.as_ref().and_then(Difference::losses).filter(|_| !seen.refuses_losses);
             remarks.extend(losses.map(|losses| format!("accepted the loss of {losses}")));
             remarks.extend(seen.unaccepted.iter().map(|new| format!("new, and not accepted: {new}")));
         } else if entries.iter().any(|entry| entry.is_fixed) {

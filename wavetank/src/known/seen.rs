@@ -36,6 +36,8 @@ pub(super) struct Seen {
     pub(super) examiner: String,
     /// How the exam differs from that list, if they were compared.
     pub(super) difference: Option<Difference>,
+    /// Whether an update of the file leaves the losses in that list, so that they still prevent a pass.
+    pub(super) refuses_losses: bool,
     pub(super) is_comparison_interrupted: bool,
     /// The new failures that an update has left out.
     pub(super) unaccepted: BTreeSet<StableSignature>,

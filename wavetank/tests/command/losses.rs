@@ -44,6 +44,8 @@ fn a_lost_question_is_inconclusive_until_it_is_accepted_unless_wavetank_has_chan
     }
 
     sandbox.write("known.ron", &file);
+    ask(&["--accept=known"]).exited(3).says("has lost 1 question");
+    assert_eq!(sandbox.read("known.ron"), file);
     ask(&["--accept"]).exited(0).says("accepted the loss of 1 question");
     let others = Vec::from_iter(file.lines().filter(|line| !line.contains(UNSUPPORTED)));
     assert_eq!(Vec::from_iter(sandbox.read("known.ron").lines()), others);

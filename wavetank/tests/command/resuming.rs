@@ -307,3 +307,11 @@ fn a_shard_of_another_exploration_does_not_complete_one() {
     sandbox.wavetank(&["merge", "first", "foreign"]).exited(3).says("shard 2/2 of an exploration is missing");
     sandbox.wavetank(&["merge", "first", "second", "foreign"]).exited(3).says("shard 1/2 of an exploration");
 }
+
+#[test]
+fn a_shard_that_has_run_no_seed_makes_a_merge_inconclusive() {
+    let sandbox = Sandbox::new("idle-shard");
+    sandbox.wavetank(&["explore", "--seeds=2", "--shard=1/2", "--output=busy"]).exited(0);
+    sandbox.wavetank(&["explore", "--seeds=2", "--shard=2/2", "--output=idle", "--until=1ns"]).exited(3);
+    sandbox.wavetank(&["merge", "busy", "idle"]).exited(3).says("idle has no results");
+}

@@ -55,6 +55,10 @@ impl Merged {
                 merged.empty.push(folder.clone());
                 continue;
             };
+            // A time limit may have ended a shard before its first run.
+            if stored.runs.summary.runs() == 0 && stored.runs.ahead.is_empty() {
+                merged.empty.push(folder.clone());
+            }
             // These two are large, and their order does not matter.
             _ = merged.code.merge(mem::take(&mut stored.code));
             merged.runs.summary.condensed.append(mem::take(&mut stored.runs.summary.condensed));
@@ -126,7 +130,7 @@ impl Merged {
         }));
         if let Some((number, of)) = self.missing_shard() {
             texts.push(format!(
-                "shard {number}/{of} of an exploration is missing. Run it with the same seeds and --shard \
+                "shard {number}/{of} of an exploration is missing, or has other seeds. Run it with the same seeds and --shard \
                  {number}/{of}, and merge all folders"
             ));
         }
