@@ -101,11 +101,13 @@ pub(crate) fn broken_declarations(tested: &Tested) -> Evidence {
             fail(feature, Reason::Refused, text);
         }
     }
+    let on_limits =
+        if declared.is_program { " A program gets it only if `supports` lists \"limits\"" } else { "" };
     for (option, feature, _) in OPTIONS {
         if declared.options.contains(&option) && is_absent(feature, tested) {
             let text = format!(
                 "{name} declares {feature} among its `options`, but that setting has no effect in a cluster without \
-                 faults. Pass it on to the Raft, or remove the declaration"
+                 faults. Pass it on to the Raft, or remove it from `options`.{on_limits}"
             );
             fail(feature, Reason::Ignored, text);
         }

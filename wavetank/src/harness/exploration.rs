@@ -262,7 +262,11 @@ impl Harness {
             false => "try more seeds".to_owned(),
         };
         let untested = Vec::from_iter(evidence.untested().iter().map(|alike| alike.text(&advice)));
-        lines.extend((!untested.is_empty()).then(|| Line::plain("not tested:")));
+        let heading = match self.prints_overview {
+            true => "not tested (`cargo run -p wavetank -- explore --verbose` has details):",
+            false => "not tested:",
+        };
+        lines.extend((!untested.is_empty()).then(|| Line::plain(heading)));
         lines.extend(overview::untested(&Vec::from_iter(untested.iter().map(String::as_str))));
         lines.push(Line::plain(overview::work(summary, wall)));
         lines.extend(report::deviations(&*self.tested.program, summary).map(Line::plain));

@@ -88,7 +88,7 @@ impl Difference {
     pub(super) fn losses(&self) -> Option<String> {
         let features = self.lost_features.iter().map(|name| format!("the feature {name}"));
         let losses = Vec::from_iter(features.chain(self.question_losses()));
-        (!losses.is_empty()).then(|| losses.join(", "))
+        (!losses.is_empty()).then(|| losses.join(" and "))
     }
 
     fn question_losses(&self) -> Option<String> {

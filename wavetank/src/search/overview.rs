@@ -37,7 +37,8 @@ pub(crate) fn simulated(summary: &Summary, evidence: &Evidence, implementation: 
 
     let clusters = count(summary.runs(), "cluster");
     let time = duration(virtual_time(summary));
-    let mut lines = vec![format!("simulated {clusters} of {implementation} for {time} of virtual time")];
+    let mut lines =
+        vec![format!("simulated {clusters} of {implementation}, one per seed, in {time} of virtual time")];
     lines.extend((!raft.is_empty()).then(|| format!("  Raft:    {}", raft.join(", "))));
     lines.push(format!("  clients: {} acknowledged", count(total.acknowledged, "operation")));
     lines.push(format!("  faults:  {}", main_faults(summary)));

@@ -128,14 +128,10 @@ fn a_script_or_a_scope_with_an_ignored_request_is_inconclusive() {
     assert!(failure.contains("leadership transfers were not tested"), "{failure}");
 
     let scope = tempfile::Builder::new().suffix(".ron").tempfile().unwrap();
-    let text = r#"Scenario(story: "A snapshot.", cluster: (voters: 1), script: [elect(server: n1), settle],
-        may: (steps: [snapshot(n1)]))"#;
+    let text = r#"Scenario(story: "A transfer.", cluster: (voters: 2), script: [elect(server: n1), settle],
+        may: (steps: [transfer(from: n1, to: n2)]))"#;
     std::fs::write(&scope, text).unwrap();
-    let reference = wavetank_built_in::reference();
-    let declaration = reference.declaration().clone();
-    let keep_all = |boot: &mut Boot| boot.options.snapshots.keep_entries_behind_snapshot = 1_000;
-    let keeping =
-        Harness::implementation(planted::implementation::with_boot(reference, declaration, keep_all));
-    let failure = keeping.try_exhaustive(scope.path()).map(drop).unwrap_err().to_string();
-    assert!(failure.contains("snapshots were not tested"), "{failure}");
+    let ignoring = Harness::implementation(planted::adapter::<planted::adapters::KeepsLeading>()).quiet();
+    let failure = ignoring.try_exhaustive(scope.path()).map(drop).unwrap_err().to_string();
+    assert!(failure.contains("leadership transfers were not tested"), "{failure}");
 }
