@@ -159,10 +159,8 @@ fn update_tested(file: &mut KnownFile, seen: &Seen) {
     if seen.has_whole_exam {
         file.tested.entry(seen.examiner.clone()).or_default().add_gains(difference, &file.questions);
     }
-    if let Some(list) = file.tested.get_mut(&seen.examiner) {
-        if !seen.refuses_losses {
-            list.remove_losses(difference);
-        }
+    if let Some(list) = file.tested.get_mut(&seen.examiner).filter(|_| !seen.refuses_losses) {
+        list.remove_losses(difference);
     }
 }
 
