@@ -71,7 +71,7 @@ fn a_lost_feature_is_inconclusive_until_it_is_accepted() {
     let file = test.accept("never");
     let (has_passed, said) = test.exam("always", "0");
     assert!(!has_passed, "{said}");
-    assert_says(&said, &["inconclusive", "has lost the feature leadership-transfers, ", " questions: "]);
+    assert_says(&said, &["inconclusive", "has lost the feature leadership-transfers and ", " questions: "]);
 
     // Another test of the same file may have another Raft.
     fs::write(&test.file, file.replace(test.test, "another_test")).unwrap();
