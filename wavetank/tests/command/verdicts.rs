@@ -132,8 +132,9 @@ fn a_leader_that_never_splits_its_entries_is_told_what_that_hides() {
 #[ignore = "needs python3"]
 fn a_run_without_any_operation_passes_only_if_the_raft_can_serve_one() {
     let sandbox = Sandbox::with_python("never-serves");
-    let program = sandbox.raft("raft.py", &[(COMMITS, "                pass\n")]);
-    // A run of short terms has no recovery phase, so no check notices that nothing commits.
+    let program = sandbox
+        .raft("raft.py", &[("self.propose(event[\"propose\"])", "self.answer[\"refuse\"] = \"never\"")]);
+    // A run of short terms has no recovery phase, so no check notices that every request is refused.
     let replay = |seed: &u64| {
         sandbox.wavetank(&["replay", &seed.to_string(), "--implementation", &program, "--shrink=0"])
     };
