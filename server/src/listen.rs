@@ -61,7 +61,7 @@ fn places() -> usize {
 }
 
 /// Keeps other users from listening on the same port of `::1`, which clients of `localhost` try first.
-/// The socket does not listen, so those clients go on to `127.0.0.1`.
+/// The socket does not listen, so those clients fall back to `127.0.0.1`.
 ///
 /// # Errors
 /// When the port is taken.

@@ -11,7 +11,7 @@
 //! data attached by other members.
 //!
 //! With [`Tls`], both ends present a certificate signed by the same certificate authority. Without
-//! it, [`Users`] decides who may be at the other end, of incoming and of outgoing connections.
+//! it, [`Users`] decides which users may be the peer of an incoming or outgoing connection.
 
 use std::{
     collections::BTreeMap,

@@ -1,6 +1,6 @@
 //! Decides which users of this machine a connection without TLS may reach.
 //!
-//! Every user can connect to a loopback port, or listen on one that is free. Linux knows who owns each
+//! Every user can connect to a loopback port, or listen on one that is free. Linux knows the owner of each
 //! socket, so both ends of a local connection can be identified without a password.
 //!
 //! Invariant: [`Users::Owner`] refuses a connection if its user cannot be determined.

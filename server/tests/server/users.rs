@@ -71,7 +71,7 @@ fn awaits_greeting(address: SocketAddr) -> bool {
     stream.read(&mut [0]).is_err()
 }
 
-/// Linux reports a closed socket as root's, whoever has opened it.
+/// Linux reports a closed socket as root's, regardless of its former owner.
 #[test]
 fn a_request_is_refused_if_its_client_is_gone_before_it_is_identified() {
     let members = [Member::serving(&[]), Member::serving(&["--allow-all-users"])];

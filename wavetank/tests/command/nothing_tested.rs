@@ -99,7 +99,7 @@ const REQUESTS: [Request; 6] = [
 
 const SHRINK: &str = "WAVETANK_SHRINK";
 
-/// With this statement, the program goes on to handle its input.
+/// With this statement, the program handles its input normally.
 const HEALTHY: &str = "pass";
 
 const KILLED: &str = "import os; os.kill(os.getpid(), 9)";

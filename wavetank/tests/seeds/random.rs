@@ -88,7 +88,7 @@ fn a_leader_that_has_removed_itself_need_not_commit_later_entries() {
     assert_eq!(outcome.verdict.unwrap(), Verdict::Pass);
 }
 
-/// Two snapshots become durable at once, so no log has the members of the first one when it is applied.
+/// Two snapshots become durable simultaneously, so no log has the members of the first one when it is applied.
 #[test]
 fn an_unknown_configuration_is_no_violation() {
     let text = r#"Scenario(story: "A test.", cluster: (spares: 2, check_quorum: false, pre_vote: false), script: [

@@ -1,4 +1,4 @@
-//! Asks Linux who owns the other end of a local TCP connection, with sock_diag(7).
+//! Asks Linux for the owner of the other end of a local TCP connection, with sock_diag(7).
 
 use std::{
     fs, io,
@@ -35,7 +35,7 @@ const CONNECTED: [u8; 3] = [TCP_ESTABLISHED, TCP_FIN_WAIT1, TCP_FIN_WAIT2];
 /// The default of /proc/sys/kernel/overflowuid.
 const NOBODY: u32 = 65_534;
 
-/// The id that Linux reports for all users who have none in this user namespace. `None` if all have one.
+/// The overflow uid, which Linux reports for unmapped users. `None` if this user namespace maps every uid.
 pub(super) fn id_of_unmapped_users() -> Option<u32> {
     // Each line has the first id inside, the first id outside and the number of ids: see user_namespaces(7).
     let ranges = fs::read_to_string("/proc/self/uid_map").unwrap_or_default();
