@@ -29,6 +29,7 @@ test_new_crate() {
 
 part_examples() {
     test_examples_twice --workspace
+    report_random_tests random_runs_of_noraft test_examples --workspace --test simulation --
     step "compiling the command" build_command
     step "the crate of wavetank new" test_new_crate
 }
@@ -96,7 +97,9 @@ part_openraft() {
     cd adapters/openraft-tokio || return
     step "lints" cargo clippy --locked --workspace --all-targets -- -D warnings
     step "rustdoc" env RUSTDOCFLAGS="-D warnings" cargo doc --locked --no-deps
-    step "planted bugs, redb, the exam and the example" cargo test --locked --workspace --no-fail-fast --tests
+    step "planted bugs, redb, the exam and the example" \
+        cargo test --locked --workspace --no-fail-fast --tests -- --skip random_runs_of_openraft
+    report_random_tests random_runs_of_openraft cargo test --locked --workspace --test library --
     step "the example without its bug" cargo test --locked --workspace --test simulation --features fixed
 }
 

@@ -148,14 +148,23 @@ report_random_search() {
     esac
 }
 
+# The same for the Cargo tests that have $1 in their names. The rest is a command that ends with `--`.
+report_random_tests() {
+    # Without this step, a test that does not compile would only be reported.
+    step "compiling the random runs" "${@:2}" --list "$1"
+    step "random runs" tests_named "$1" "${@:2}" && return
+    [[ -z ${WAVETANK_REQUIRE_RATES:-} ]] || return 1
+    report "a test with $1 in its name has failed in the random runs of third-party code"
+}
+
 # Runs the test that takes the exam with the file of $1. With `--rates`, also those that only have random runs.
 run_known_tests() {
     local tests cargo=(test_examples --workspace --test simulation)
     case $1 in
-        noraft) tests=noraft_keeps_its_promises ;;
+        noraft) tests="noraft_keeps_its_promises${2:+ random_runs_of_noraft_pass}" ;;
         async-raft) tests=the_exam_finds_only_known_bugs ;;
         openraft)
-            tests="the_exam_passes${2:+ random_runs_pass_and_change_the_members}"
+            tests="the_exam_passes${2:+ random_runs_of_openraft_pass_and_change_the_members}"
             # In its folder, Cargo finds the flags for tokio.
             cargo=(env --chdir adapters/openraft-tokio cargo test --locked --workspace --test library)
             ;;

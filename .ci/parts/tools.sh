@@ -97,16 +97,16 @@ test_examples() {
     (cd examples && PROPTEST_RNG_SEED=1 cargo test --locked "$@")
 }
 
-# Tests these examples with their bugs, and without.
+# Tests these examples with their bugs, and without. The random runs of a third-party Raft are no gate.
 test_examples_twice() {
-    local ignored=()
+    local selection=(--skip random_runs_of_noraft)
     if has_fuse; then
-        ignored=(--include-ignored)
+        selection+=(--include-ignored)
     else
         not_tested "the examples on real files. This needs FUSE"
     fi
-    step "with their bugs" test_examples "$@" --no-fail-fast --tests -- "${ignored[@]}"
-    step "without" test_examples "$@" --no-fail-fast --tests --features fixed -- "${ignored[@]}"
+    step "with their bugs" test_examples "$@" --no-fail-fast --tests -- "${selection[@]}"
+    step "without" test_examples "$@" --no-fail-fast --tests --features fixed -- "${selection[@]}"
 }
 
 # ---- Programs

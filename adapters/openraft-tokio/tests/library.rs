@@ -67,7 +67,7 @@ impl<const USES_LEASES: bool> Application for Store<USES_LEASES> {
 const KNOWN: &str = "tests/known.ron";
 
 #[test]
-fn random_runs_pass_and_change_the_members() {
+fn random_runs_of_openraft_pass_and_change_the_members() {
     // `run` also fails if a check or a fault stays idle.
     let summary = Harness::server::<Openraft<Store>>().known_failures(KNOWN).run();
     assert!(summary.passed < summary.changes, "only {} membership changes took effect", summary.changes);
@@ -79,7 +79,7 @@ fn the_exam_passes() {
 }
 
 #[test]
-fn lease_reads_pass_in_random_runs() {
+fn random_runs_of_openraft_pass_with_lease_reads() {
     Harness::server::<Openraft<Store<true>>>().seeds(200..300).run();
 }
 

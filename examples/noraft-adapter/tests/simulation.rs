@@ -3,12 +3,17 @@
 use noraft_adapter::Noraft;
 use wavetank::Harness;
 
+/// Only a failure that is not in this file fails a test.
+const KNOWN: &str = "known.ron";
+
 #[test]
 fn noraft_keeps_its_promises() {
-    // Only a failure that is not in this file fails the test.
-    let harness = Harness::adapter::<Noraft>().known_failures("known.ron").seeds(0..50);
-    harness.exam();
-    let summary = harness.run();
+    Harness::adapter::<Noraft>().known_failures(KNOWN).exam();
+}
+
+#[test]
+fn random_runs_of_noraft_pass() {
+    let summary = Harness::adapter::<Noraft>().known_failures(KNOWN).seeds(0..50).run();
     assert!(summary.warnings.is_empty(), "{:?}", summary.warnings);
     assert!(50 < summary.changes, "the members changed only {} times", summary.changes);
 }
