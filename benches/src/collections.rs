@@ -33,7 +33,7 @@ struct Open {
 
 /// A history of ten clients. If the store `loses_one` element, it does so in the middle.
 pub fn generate(collection: Collection, operations: usize, mut loses_one: bool) -> String {
-    let mut random = Random(1);
+    let mut random = Random::new(1);
     let mut text = String::new();
     let mut held = VecDeque::new();
     let mut clients: [Option<Open>; CLIENTS] = Default::default();

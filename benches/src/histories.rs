@@ -4,20 +4,26 @@ use linearizability::{
     ClientId, History, OperationId,
     specifications::register::{Input, Output},
 };
+use rand_xoshiro::{
+    SplitMix64,
+    rand_core::{Rng as _, SeedableRng as _},
+};
 
 /// A history of registers that hold numbers.
 pub type Registers = History<Input<u64, u64>, Output<u64>>;
 
-/// A generator of random numbers (SplitMix64, Steele and others 2014).
+/// Numbers that follow from a seed.
 #[derive(Clone, Debug)]
-pub struct Random(pub u64);
+pub struct Random(SplitMix64);
 
 impl Random {
+    /// Starts with this seed.
+    pub fn new(seed: u64) -> Self {
+        Self(SplitMix64::seed_from_u64(seed))
+    }
+
     pub(crate) fn below(&mut self, bound: u64) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        (mixed ^ (mixed >> 31)) % bound
+        self.0.next_u64() % bound
     }
 }
 
@@ -61,7 +67,7 @@ struct Open {
 /// effect, and still later the client gets the answer. An operation whose client has stopped
 /// waiting may also take effect.
 pub fn generate(seed: u64, shape: Shape) -> Registers {
-    let mut random = Random(seed);
+    let mut random = Random::new(seed);
     let mut history = Registers::default();
     let mut held = vec![vec![0_u64]; usize::try_from(shape.keys).expect("keys are few")];
     let mut open: Vec<Option<Open>> = (0..shape.clients).map(|_| None).collect();

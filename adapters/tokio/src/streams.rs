@@ -273,7 +273,10 @@ mod tests {
     use wavetank_process::message;
 
     use super::*;
-    use crate::system::Generator;
+    use rand_xoshiro::{
+        SplitMix64,
+        rand_core::{Rng as _, SeedableRng as _},
+    };
 
     const PATIENCE: u64 = 10;
     const ITEMS: u8 = 20;
@@ -296,7 +299,7 @@ mod tests {
     /// Sends the items over a network that repeats and delays messages, and loses one in `loss` of them.
     /// The stream then stays idle for a long time. Returns what each stream that was accepted has got.
     fn transfer(seed: u64, loss: u64, ends: bool) -> Vec<Arrived> {
-        let mut random = Generator(seed);
+        let mut random = SplitMix64::seed_from_u64(seed);
         let ids = [1, 2].map(|id| NodeId::new(id).unwrap());
         let mut sides = [Streams::new(0, PATIENCE), Streams::new(0, PATIENCE)];
         let ours = sides[0].open(ids[1], 1, Protocol::Calls, 0);
@@ -310,11 +313,14 @@ mod tests {
             }
             for (from, side) in sides.iter_mut().enumerate() {
                 side.pass_time(now);
-                for (_, sent) in
-                    side.outbox.drain(..).filter(|_| !random.next().is_multiple_of(loss)).collect::<Vec<_>>()
+                for (_, sent) in side
+                    .outbox
+                    .drain(..)
+                    .filter(|_| !random.next_u64().is_multiple_of(loss))
+                    .collect::<Vec<_>>()
                 {
-                    for _copy in 0..=random.next() % 2 {
-                        in_flight.push((now + random.next() % PATIENCE, from, message::encode(&sent)));
+                    for _copy in 0..=random.next_u64() % 2 {
+                        in_flight.push((now + random.next_u64() % PATIENCE, from, message::encode(&sent)));
                     }
                 }
             }

@@ -6,41 +6,34 @@ use std::{
     sync::{Mutex, MutexGuard, PoisonError},
 };
 
+use rand_xoshiro::{
+    SplitMix64,
+    rand_core::{Rng as _, SeedableRng as _},
+};
+
 /// The directory under which `std::fs` and `tokio::fs` access the server's simulated disk, on Linux
 /// with glibc. All other paths refer to the real disk.
 pub const DISK: &str = "/simulated";
-
-/// A generator of random numbers (SplitMix64). It is small enough to be copied with each use.
-#[derive(Clone, Copy)]
-pub(crate) struct Generator(pub(crate) u64);
-
-impl Generator {
-    pub(crate) fn next(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mixed = (self.0 ^ self.0 >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        let mixed = (mixed ^ mixed >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
-        mixed ^ mixed >> 31
-    }
-}
 
 #[derive(Clone, Copy)]
 struct Simulated {
     /// The time on the server's clock, in nanoseconds.
     now: u64,
     seed: u64,
-    generator: Generator,
 }
 
 thread_local! {
     /// `None` on all threads but those of simulated servers.
     static SIMULATED: Cell<Option<Simulated>> = const { Cell::new(None) };
+    static RANDOM: Cell<Option<SplitMix64>> = const { Cell::new(None) };
     /// The clock of the server that the simulator's thread looks at.
     static WATCHED_CLOCK: Cell<Option<u64>> = const { Cell::new(None) };
 }
 
 /// Turns this thread into one of a simulated server. Its random numbers follow from `seed`.
 pub(crate) fn simulate(seed: u64) {
-    SIMULATED.set(Some(Simulated { now: 0, seed, generator: Generator(seed) }));
+    SIMULATED.set(Some(Simulated { now: 0, seed }));
+    RANDOM.set(Some(SplitMix64::seed_from_u64(seed)));
 }
 
 /// Sets the clock of this thread.
@@ -83,9 +76,9 @@ pub(crate) fn is_simulated() -> bool {
 
 /// The next random number of this thread. `None` on other threads than those of servers.
 pub(crate) fn random() -> Option<u64> {
-    let mut simulated = SIMULATED.get()?;
-    let number = simulated.generator.next();
-    SIMULATED.set(Some(simulated));
+    let mut generator = RANDOM.take()?;
+    let number = generator.next_u64();
+    RANDOM.set(Some(generator));
     Some(number)
 }
 

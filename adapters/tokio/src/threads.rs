@@ -23,6 +23,10 @@ use std::{
     },
 };
 
+use rand_xoshiro::{
+    SplitMix64,
+    rand_core::{Rng as _, SeedableRng as _},
+};
 use wavetank_process::{
     fs::simulated::{self, disk::Files},
     logging::{self, Level, Line},
@@ -32,7 +36,7 @@ use crate::{
     alone,
     busy::Turns,
     fatal::Fatal,
-    system::{self, Generator, lock},
+    system::{self, lock},
 };
 
 /// The most threads of a server at a time. tokio starts up to 512 for blocking code.
@@ -101,7 +105,7 @@ impl Waiting {
 struct Schedule {
     /// The time on the server's clock, in nanoseconds.
     now: u64,
-    order: Generator,
+    order: SplitMix64,
     waiting: Vec<Waiting>,
     /// Whether the server has started a thread beside its first one.
     has_several: bool,
@@ -134,7 +138,7 @@ impl Threads {
         let state = Schedule {
             now: 0,
             // The first thread has the numbers of `seed` itself.
-            order: Generator(!seed),
+            order: SplitMix64::seed_from_u64(!seed),
             waiting: Vec::new(),
             has_several: false,
             turns_for_input: Turns::default(),
@@ -216,7 +220,7 @@ impl Schedule {
             if thread.can_go_on(self.now) {
                 candidates += 1;
                 // This leaves each candidate with the same chance.
-                if candidates == 1 || self.order.next().is_multiple_of(candidates) {
+                if candidates == 1 || self.order.next_u64().is_multiple_of(candidates) {
                     chosen = Some(place);
                 }
             }

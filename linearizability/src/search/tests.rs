@@ -13,7 +13,7 @@ use crate::{
 #[test]
 fn a_budget_of_nodes_also_limits_comparisons() {
     let spec = Registers::holding(0);
-    let mut random = Random(1);
+    let mut random = Random::new(1);
     let mut values = Values::new(1);
     let mut known = Known::default();
     let root = values.state(&spec, spec.initial(&[()]));

@@ -500,7 +500,7 @@ fn values_that_are_unique_need_no_search() {
 
 #[test]
 fn a_smaller_budget_gives_the_same_verdict_or_none() {
-    let mut random = Random(5);
+    let mut random = Random::new(5);
     let mut unknown = 0;
     for _ in 0..300 {
         let shape = crate::testing::Shape::small(&mut random);

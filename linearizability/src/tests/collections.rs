@@ -73,7 +73,7 @@ fn nearly_correct<S: Specification>(
 /// Compares the fast paths with the search and with the oracle. `input` draws an operation, given a
 /// new element.
 fn fuzz<S: Specification>(name: &str, spec: &S, key: &S::Key, input: impl Fn(&mut Random, u64) -> S::Input) {
-    let mut random = Random(5);
+    let mut random = Random::new(5);
     let mut violations = 0;
     let mut fast = 0;
     let mut sequences = 0;

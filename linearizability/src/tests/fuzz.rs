@@ -102,7 +102,7 @@ fn core_proves<W: Specification>(
 /// Compares all ways of checking with the oracle. Also makes sure that the histories are not too
 /// simple.
 fn fuzz<W: Workload + Clone>(name: &str, workload: &W) {
-    let mut random = Random(1);
+    let mut random = Random::new(1);
     let (mut violations, mut early, mut unanswered, mut checks) = (0, 0, 0, 0);
     let histories = histories();
     for number in 0..histories {

@@ -13,7 +13,7 @@ use crate::{
 
 /// Tests the hints of a specification on its first key, with random inputs and answers.
 fn test<W: Workload>(workload: &W) {
-    let mut random = Random(7);
+    let mut random = Random::new(7);
     let key = workload.all_keys().remove(0);
     let mut inputs = Vec::new();
     for input in (0..36).map(|number| workload.random_input(&mut random, number % 6)) {

@@ -19,7 +19,7 @@ use crate::{
 
 /// Compares the online checker with the check of the whole history.
 fn compare<W: Workload + Clone>(name: &str, workload: &W, histories: u64, operations: u64) {
-    let mut random = Random(3);
+    let mut random = Random::new(3);
     let mut violations = 0;
     let operations = scaled(operations);
     for number in 0..histories {
@@ -103,7 +103,7 @@ fn larger_histories_of_lists_are_judged_alike_at_once_and_event_by_event() {
 
 #[test]
 fn an_answer_costs_no_more_late_in_a_history_than_early() {
-    let mut random = Random(23);
+    let mut random = Random::new(23);
     for operations in [300, 1_000, 3_000] {
         let shape = Shape { clients: 5, operations, lies: None, abandoned: Some(100), failed: Some(100) };
         let history = random_history(&Registers::holding(0), &mut random, shape);
@@ -127,7 +127,7 @@ fn searched<W: Workload>(workload: &W, history: &History<W::Input, W::Output>, b
 
 #[test]
 fn histories_too_large_for_the_oracle_are_judged_alike_without_reductions() {
-    let mut random = Random(17);
+    let mut random = Random::new(17);
     let workload = Registers::holding(0);
     let mut violations = 0;
     let medium = (histories() / 10).max(30);
@@ -150,7 +150,7 @@ fn histories_too_large_for_the_oracle_are_judged_alike_without_reductions() {
 
 #[test]
 fn reports_are_the_same_with_any_number_of_threads() {
-    let mut random = Random(11);
+    let mut random = Random::new(11);
     for _ in 0..scaled(20) {
         let lies = (!random.one_in(3)).then_some(60);
         let shape = Shape { clients: 5, operations: 120, lies, abandoned: Some(10), failed: None };

@@ -59,11 +59,11 @@ fn retell(original: &RegisterHistory, told: &[Told]) -> RegisterHistory {
 
 /// Histories of a few dozen operations, one after the other, each with a random number generator.
 fn histories(count: u64) -> impl Iterator<Item = (RegisterHistory, Random)> {
-    let mut random = Random(2);
+    let mut random = Random::new(2);
     (0..count).map(move |number| {
         let lies = (!random.one_in(2)).then_some(15);
         let shape = Shape { clients: 4, operations: 30, lies, abandoned: Some(8), failed: Some(20) };
-        (random_history(&Registers::holding(0), &mut random, shape), Random(number))
+        (random_history(&Registers::holding(0), &mut random, shape), Random::new(number))
     })
 }
 

@@ -89,7 +89,7 @@ fn an_impossible_read_is_explained_in_one_sentence() {
 /// Looks for impossible reads in every prefix of random histories. Where there is one, the oracle
 /// must find no order either.
 fn assert_only_violations_have_reasons<W: Workload>(workload: &W) {
-    let mut random = Random(1);
+    let mut random = Random::new(1);
     let mut found = 0;
     for _ in 0..super::fuzz::histories() {
         let shape = Shape::small(&mut random);

@@ -44,7 +44,7 @@ pub fn mutate(kind: &Kind, data: &mut [u8], size: usize, max_size: usize, seed: 
         return libfuzzer_sys::fuzzer_mutate(data, size, max_size);
     }
     let mut text = String::from_utf8_lossy(&data[..size]).into_owned();
-    spoil::spoil(&mut text, &kind.sound, &mut Random(seed.into()));
+    spoil::spoil(&mut text, &kind.sound, &mut Random::new(seed.into()));
     let new = text.len().min(max_size);
     data[..new].copy_from_slice(&text.as_bytes()[..new]);
     new

@@ -23,7 +23,7 @@ impl Drop for Suspect {
 fn read_spoilt(Kind { sound, read }: Kind, files: u64) {
     for seed in 0..files {
         let mut suspect = Suspect(String::new());
-        spoil::spoil(&mut suspect.0, &sound, &mut Random(seed));
+        spoil::spoil(&mut suspect.0, &sound, &mut Random::new(seed));
         if let Some(play) = read(&suspect.0) {
             play();
         }

@@ -2,6 +2,11 @@
 
 use std::ops::Range;
 
+use rand_xoshiro::{
+    SplitMix64,
+    rand_core::{Rng as _, SeedableRng as _},
+};
+
 /// Numbers where something may go wrong.
 const NUMBERS: [&str; 12] = [
     "0",
@@ -18,16 +23,18 @@ const NUMBERS: [&str; 12] = [
     "18446744073709551616",
 ];
 
-/// Numbers that follow from a seed (SplitMix64).
-pub struct Random(pub u64);
+/// Numbers that follow from a seed.
+pub struct Random(SplitMix64);
 
 impl Random {
+    /// Starts with this seed.
+    pub fn new(seed: u64) -> Self {
+        Self(SplitMix64::seed_from_u64(seed))
+    }
+
     /// A number below `end`, which is not 0.
     fn below(&mut self, end: usize) -> usize {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mixed = (self.0 ^ self.0 >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        let mixed = (mixed ^ mixed >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
-        ((mixed ^ mixed >> 31) % end as u64) as usize
+        (self.0.next_u64() % end as u64) as usize
     }
 
     fn pick<'a, T>(&mut self, all: &'a [T]) -> &'a T {
