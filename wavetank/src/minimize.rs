@@ -139,7 +139,7 @@ pub(crate) fn is_binary(program: &dyn Implementation) -> bool {
 /// for each of many runs.
 pub(crate) fn is_wrong_from_the_start(whole: &Report, programs: &[Arc<dyn Implementation>]) -> bool {
     whole.verdict.violation().is_some_and(|violation| violation.check == names::PANIC)
-        && programs.iter().any(|program| program.declaration().shares_subprocess)
+        && programs.iter().any(|program| program.declaration().integration.shares_subprocess())
         && whole.tally.elections == 0
 }
 

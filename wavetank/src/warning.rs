@@ -101,11 +101,11 @@ impl Warning {
         let declared = implementation.declaration();
         let syntax = declared.vocabulary.declarations;
         let to_fail = match syntax {
-            _ if !declared.is_program => format!(r#"harness.enforce("{rule}")"#),
+            _ if !declared.is_program() => format!(r#"harness.enforce("{rule}")"#),
             DeclarationSyntax::Go => format!(r#"Enforces: []string{{"{rule}"}}"#),
             _ => format!(r#""enforces": ["{rule}"]"#),
         };
-        let to_allow = report::to_allow(rule, declared.is_program, syntax);
+        let to_allow = report::to_allow(rule, declared.is_program(), syntax);
         Some(Self {
             rule: rule.to_owned(),
             runs: 1,
@@ -113,7 +113,7 @@ impl Warning {
             to_fail,
             to_allow,
             can_declare: syntax != DeclarationSyntax::None,
-            is_of_program: declared.is_program,
+            is_of_program: declared.is_program(),
             declaration: invariants::declaration(rule),
             implementation: implementation.name().to_owned(),
             ..Self::default()

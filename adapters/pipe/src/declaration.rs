@@ -26,9 +26,7 @@ impl Default for ProgramDeclaration {
     fn default() -> Self {
         let mut common = Declaration::default();
         common.members_change = false;
-        common.is_program = true;
         common.integration = Integration::Program;
-        common.shares_subprocess = true;
         let mut declaration =
             Self { common, supports: Extras::default(), own_snapshots: false, servers_per_process: None };
         declaration.common.untold_settings = declaration.untold_settings();

@@ -45,7 +45,7 @@ impl WrongAnswer {
             Self::Invalid(reason) => Abort::ProtocolError(program.end_with_report(&reason)).raise(),
             Self::Removes { kept, committed } => {
                 program.end();
-                Abort::CommittedRemoved { index: LogIndex(kept + 1), committed: LogIndex(committed) }.raise()
+                Abort::committed_removed(LogIndex(kept + 1), LogIndex(committed)).raise()
             }
             Self::Fails(failed) => {
                 program.end();

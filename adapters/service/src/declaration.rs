@@ -144,7 +144,6 @@ fn list_operations(service: &Service) -> Result<Vec<Operation>, Problem> {
 /// See [`BlackBox::declare`](wavetank_process::BlackBox::declare).
 pub(crate) fn declare(service: &'static Service, declaration: &mut Declaration) -> &'static Service {
     declaration.members_change = service.has(AddMember);
-    declaration.is_program = true;
     declaration.semantics.deviations.extend(service.deviations.clone());
     declaration.is_preemptible = true;
     declaration.setup.cluster_sizes =

@@ -102,10 +102,6 @@ impl Implementation for Planted {
         self.replica.audit()
     }
 
-    fn takes_requests(&self) -> bool {
-        self.replica.takes_requests()
-    }
-
     fn declaration(&self) -> &Declaration {
         &self.declaration
     }

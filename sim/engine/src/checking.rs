@@ -3,6 +3,10 @@
 //! The [`checks`] module verifies each invariant during a run. To do so, it needs the [cluster
 //! membership](members) and the [contents of each disk](audit). Both are determined without
 //! trusting the implementation under test.
+//!
+//! The checks have one entrance. The cluster passes each [`InternalFact`](facts::InternalFact) to the
+//! [`Checker`](checker::Checker), and takes what that has found. It may read the [observed
+//! servers](servers::ObservedServers), but no code outside this module can change them.
 
 pub mod names;
 pub mod members;
@@ -10,6 +14,12 @@ pub mod audit;
 pub(crate) mod design;
 pub mod rules;
 pub mod checks;
-pub mod refusals;
-pub(crate) mod progress;
 pub mod invariants;
+pub(crate) mod servers;
+pub(crate) mod facts;
+pub mod refusals;
+mod progress;
+mod answers;
+pub(crate) mod campaigns;
+mod mistakes;
+pub mod checker;

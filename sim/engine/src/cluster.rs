@@ -12,7 +12,7 @@
 //! | `Incarnation` | what a crash destroys: the process, its timer and its open requests |
 //! | `World` | the parts that all servers share, such as the next four |
 //! | `Scheduler` | virtual time and the queue of events |
-//! | `Checker` | the checks, and the first violation |
+//! | `Checker` | the entrance to the checks, and the first violation |
 //! | `Journal` | the record of the run: fingerprint, trace and recording |
 //! | `View` | what the engine can see of the servers: the state of a Raft, or the status of a black box |
 //!
@@ -33,23 +33,20 @@ pub mod dump;
 mod causes;
 pub mod launcher;
 mod self_audit;
-mod per_server;
 mod options;
 mod subject;
 mod entry;
 mod packet;
-mod answers;
 mod contents;
 mod exchange;
 mod state_lines;
-mod campaigns;
 mod timeline;
 mod scheduler;
 mod journal;
 mod statistics;
-mod checker;
 mod black_box_state;
 mod world;
+mod verdicts;
 mod server;
 mod stacks;
 mod view;
@@ -75,15 +72,17 @@ use std::rc::Rc;
 use wavetank_process::{Input, counter::Counter, raft_core::NodeId};
 
 use crate::{
-    checking::checks::Violation,
+    checking::{checks::Violation, rules::Rule},
     environment::{
         choices::Site,
         network::Interceptor,
+        per_server::PerServer,
         shared::Shared,
         time::{Span, Time},
     },
 };
 
+pub use crate::environment::per_server::position;
 use action::{Action, Applied, DiskRequestId, Effect};
 #[cfg(feature = "services")]
 pub use black_box::AsService;
@@ -95,7 +94,6 @@ use event::{Event, What};
 pub use journal::Keep;
 pub use options::ClusterOptions;
 pub use packet::{Packet, Parcel};
-use per_server::PerServer;
 use scheduler::{Scheduled, Scheduler};
 pub use server::{Status, Unrecognised};
 pub use state::State;
@@ -103,7 +101,7 @@ pub use statistics::Tally;
 pub use statistics::{REJOINED_EMPTY, UNREACHABLE_REPORTED};
 pub use subject::Subject;
 use world::World;
-pub use {journal::Journal, per_server::position, server::SimulatedServer, timeline::Moment};
+pub use {journal::Journal, server::SimulatedServer, timeline::Moment};
 
 #[doc(no_inline)]
 pub use crate::limits::{cutoff, debugger};
@@ -258,8 +256,8 @@ impl Cluster {
     }
 
     /// The cluster as a whole has broken a rule. Returns whether the run fails.
-    pub fn breaks(&mut self, rule: &str, message: &str) -> bool {
-        self.world.breaks(rule, self.world.observed.at(0).id, message)
+    pub fn breaks(&mut self, rule: &'static Rule, message: &str) -> bool {
+        self.world.breaks(rule, self.simulated.at(0).id(), message)
     }
 
     /// Tells reports which time limit the violation rests on, if there is a violation.

@@ -8,6 +8,7 @@ pub mod time;
 pub mod lookup;
 pub mod order;
 pub(crate) mod shared;
+pub(crate) mod per_server;
 pub mod choices;
 pub mod odds;
 pub mod network;

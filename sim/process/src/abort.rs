@@ -15,26 +15,14 @@ pub enum Abort {
     Crash(Box<CrashInfo>),
     /// A program in another language has broken the protocol. The message begins with its command.
     ProtocolError(String),
-    /// Such a program has removed an entry that it had committed.
-    CommittedRemoved {
-        /// The index of the first removed entry.
-        index: LogIndex,
-        /// The program's commit index.
-        committed: LogIndex,
-    },
-    /// A Raft has installed a snapshot that is older than its state machine.
-    StaleSnapshot {
-        /// The last entry that the snapshot covers.
-        last: EntryId,
-        /// The last index that the state machine contains.
-        applied: LogIndex,
-    },
     /// What the implementation has shown is so wrong that no check could be given it.
     Broken {
         /// What is wrong.
         invariant: Broken,
         /// The details, which follow the server's name.
         message: String,
+        /// The log indexes involved.
+        indexes: Vec<LogIndex>,
     },
     /// A program has checks of its own, and one of them has failed.
     FailedCheck(FailedCheck),
@@ -49,6 +37,10 @@ pub enum Abort {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Broken {
+    /// A server removes an entry that it has committed.
+    CommittedRemoved,
+    /// A server installs a snapshot that is older than its state machine.
+    StaleSnapshot,
     /// The terms of a log decrease.
     TermOrder,
     /// A change of the voters begins before the previous one is complete.
@@ -67,7 +59,20 @@ pub enum Broken {
 
 impl Abort {
     pub(crate) fn broken(invariant: Broken, message: String) -> Self {
-        Self::Broken { invariant, message }
+        Self::Broken { invariant, message, indexes: Vec::new() }
+    }
+
+    /// A server has removed its entries from `index` on, although it had committed up to `committed`.
+    pub fn committed_removed(index: LogIndex, committed: LogIndex) -> Self {
+        let message =
+            format!("removed log entries starting at index {index}, but its commit index was {committed}");
+        Self::Broken { invariant: Broken::CommittedRemoved, message, indexes: vec![index] }
+    }
+
+    /// A server has installed a snapshot that ends with `last`, although it had applied more.
+    pub(crate) fn stale_snapshot(last: EntryId, applied: LogIndex) -> Self {
+        let message = format!("installed a snapshot up to {last}, but had already applied index {applied}");
+        Self::Broken { invariant: Broken::StaleSnapshot, message, indexes: vec![last.index, applied] }
     }
 
     /// Ends the run. Only the simulator's own thread may call this.

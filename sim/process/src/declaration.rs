@@ -4,7 +4,7 @@
 //! has a `declare` function that can modify it, so a new property only needs a field here and no
 //! changes to those traits. The compiler then requires you to give the field a pipe protocol name
 //! in `for_each_field`. A property that describes the design of a Raft belongs in [`Semantics`],
-//! which is visible to every check. Other fields reach a check through `ObservedServer::declare`.
+//! which is visible to every check. What follows from the integration belongs in `integration.rs`.
 //!
 //! For other languages, also add the property to `Program` in `adapters/go` and to
 //! `docs/protocol.md`. During a rolling upgrade, the cluster uses the old version's value
@@ -15,9 +15,10 @@ use std::{
     fmt::Debug,
 };
 
-use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use serde::{Deserialize, de::DeserializeOwned};
 
 use crate::{
+    integration::{Integration, Visible},
     options::{RaftOption, Setup},
     semantics::{LastingFault, Semantics},
     service::Service,
@@ -47,15 +48,20 @@ pub struct Declaration {
     pub moments: &'static [&'static str],
     /// The implementation's own terminology, for use in reports.
     pub vocabulary: Vocabulary,
-    /// Whether the implementation is a subprocess that uses the pipe protocol. If so, its name is a
-    /// command line.
-    pub is_program: bool,
-    /// Whether the implementation is a [`Raft`](crate::raft::Raft).
+    /// Whether all disk errors reach the implementation. Otherwise, random runs do not inject any.
     #[doc(hidden)] // Internal.
-    pub is_plain_raft: bool,
-    /// Whether one subprocess serves all servers and many runs, as with the pipe protocol.
+    pub handles_disk_errors: bool,
+    /// Whether failed syncs reach it. Blocking code gets those, but no other disk errors.
     #[doc(hidden)] // Internal.
-    pub shares_subprocess: bool,
+    pub hears_of_failed_syncs: bool,
+    /// Whether its state machine is on disk, like a [`Database`](crate::Database). If so, random runs also shut
+    /// servers down gracefully.
+    #[doc(hidden)] // Internal.
+    pub keeps_state: bool,
+    /// Whether it understands every [operator request](crate::Control), even if it refuses some. Otherwise, random
+    /// runs only request leadership transfers and membership changes.
+    #[doc(hidden)] // Internal.
+    pub takes_requests: bool,
     /// Whether the library's leases, which an application may choose to use, assume that clocks do not drift.
     #[doc(hidden)] // Internal.
     pub leases_assume_no_drift: bool,
@@ -77,28 +83,6 @@ pub struct Declaration {
     pub integration: Integration,
 }
 
-/// A way to connect an implementation. Each puts other parts of wavetank into its runs, so an update may change the
-/// runs of one and leave the others alone.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum Integration {
-    /// A Raft in Rust, with the replica around it.
-    Adapter,
-    /// The reference Raft, which also drives a log store or a database under test.
-    ReferenceRaft,
-    /// A Raft behind the pipe.
-    Program,
-    /// A Raft behind the pipe, on the patched runtime of Go.
-    GoLibrary,
-    /// A whole server in Rust.
-    Server,
-    /// A whole server on tokio.
-    Tokio,
-    /// A service on the patched runtime of Go.
-    GoService,
-    /// A service in the loader.
-    Binary,
-}
-
 impl Default for Declaration {
     fn default() -> Self {
         Self {
@@ -110,9 +94,10 @@ impl Default for Declaration {
             options: BTreeSet::new(),
             moments: &[],
             vocabulary: Vocabulary::default(),
-            is_program: false,
-            is_plain_raft: false,
-            shares_subprocess: false,
+            handles_disk_errors: true,
+            hears_of_failed_syncs: true,
+            keeps_state: false,
+            takes_requests: false,
             leases_assume_no_drift: false,
             is_preemptible: false,
             claims_snapshots: false,
@@ -212,10 +197,22 @@ impl Declaration {
         let others = named_fields!(self, Declaration {
             members_change, endures, enforces, is_preemptible, claims_snapshots, leases_assume_no_drift
         } ignoring {
-            semantics, setup, options, moments, vocabulary, is_program, is_plain_raft, shares_subprocess, untold_settings,
-            has_chosen_configuration, service, integration
+            semantics, setup, options, moments, vocabulary, untold_settings, has_chosen_configuration,
+            handles_disk_errors, hears_of_failed_syncs, keeps_state, takes_requests, service, integration
         });
         [&semantics[..], &setup, &others].concat()
+    }
+
+    /// Whether the implementation runs in subprocesses. If so, its name is a command line.
+    pub fn is_program(&self) -> bool {
+        self.integration.is_program()
+    }
+
+    /// What the checks can observe of the implementation.
+    #[doc(hidden)] // Internal.
+    #[inline]
+    pub fn visible(&self) -> Visible {
+        self.integration.visible()
     }
 
     /// Whether the implementation has said that it supports membership changes. For an `Adapter` and a `Server`,
@@ -238,9 +235,10 @@ impl Declaration {
             options,
             moments,
             vocabulary,
-            is_program: _,
-            is_plain_raft: _,
-            shares_subprocess: _,
+            handles_disk_errors: _,
+            hears_of_failed_syncs: _,
+            keeps_state: _,
+            takes_requests: _,
             leases_assume_no_drift: _,
             is_preemptible: _,
             claims_snapshots: _,

@@ -48,6 +48,7 @@ mod typed;
 mod process;
 mod semantics;
 mod options;
+mod integration;
 mod declaration;
 mod adapter;
 pub mod members;
@@ -94,8 +95,9 @@ pub use wavetank_fs as fs;
 #[doc(hidden)] // Internal.
 pub use {
     adapter::Internals,
-    declaration::{DeclaredFields, Integration},
+    declaration::DeclaredFields,
     frame::message_in,
+    integration::{Integration, Visible},
     server::BlackBox,
     service::{LastError, Service, ServiceProcess},
     threads::Threads,

@@ -28,6 +28,8 @@ pub fn implementation(black_box: Arc<dyn BlackBox>) -> Arc<dyn Implementation> {
     let mut declaration = Declaration::default();
     let service = black_box.declare(&mut declaration);
     declaration.service = Some(service);
+    declaration.handles_disk_errors = false;
+    declaration.hears_of_failed_syncs = service.failing_syncs;
     declaration.setup.lacks_learners = true;
     declaration.setup.never_reuses_ids = true;
     Arc::new(ServiceImplementation { black_box, service, declaration })
@@ -60,14 +62,6 @@ impl Implementation for ServiceImplementation {
         Audit::No
     }
 
-    fn handles_disk_errors(&self) -> bool {
-        false
-    }
-
-    fn hears_of_failed_syncs(&self) -> bool {
-        self.service.failing_syncs
-    }
-
     fn declaration(&self) -> &Declaration {
         &self.declaration
     }
@@ -78,7 +72,7 @@ impl Implementation for ServiceImplementation {
             Capability::VisibleLeader => self.service.has(Function::Status),
             Capability::Failover => !self.service.no_failover,
             Capability::MembershipChanges => self.declaration.members_change,
-            Capability::FailedSyncs => self.service.failing_syncs,
+            Capability::FailedSyncs => self.declaration.hears_of_failed_syncs,
             Capability::Preemption => self.declaration.is_preemptible,
             Capability::Signals | Capability::Shutdowns => true,
             Capability::FullDisks => self.service.full_disks,

@@ -24,7 +24,7 @@ pub(crate) struct RuleFlags {
 }
 
 fn names() -> PossibleValuesParser {
-    PossibleValuesParser::new(RULES.map(|rule| rule.name))
+    PossibleValuesParser::new(RULES.iter().map(|rule| rule.name))
 }
 
 impl RuleFlags {

@@ -295,7 +295,8 @@ impl Shadow {
 
     fn note_loss(&self, crash: &Crash, record: &mut Record) {
         record.is_ended_by_host |= matches!(crash.abort, Some(Abort::Host(_)));
-        record.has_lost_program |= crash.abort.is_some() && self.programs[1].declaration().shares_subprocess;
+        record.has_lost_program |=
+            crash.abort.is_some() && self.programs[1].declaration().integration.shares_subprocess();
     }
 
     fn note_crash(&mut self, crash: &Crash, turn: &Turn<'_>, record: &mut Record) {

@@ -21,7 +21,7 @@ use wavetank_sim::{
             reported::{COMMITS_AGREE, MEMBERS_AGREE, PROPERTIES, Property},
         },
         invariants, names,
-        rules::Consequence,
+        rules::{Consequence, Stance},
     },
     cluster::implementation::Implementation,
     random::{
@@ -440,7 +440,7 @@ impl Audit<'_> {
         for Property { check, rule, counter, claim, lack } in PROPERTIES {
             self.explained_checks.push(check);
             let is_required = rule.is_none_or(|rule| {
-                Consequence::of(rule, semantics, enforces, |_| None) == Consequence::Failure
+                Stance::of(rule, semantics, enforces).consequence(|_| None) == Consequence::Failure
             });
             self.property(
                 claim,

@@ -8,7 +8,7 @@
 //!
 //! [Trials](wavetank_sim::trial) decide this, so it does not depend on the number of seeds.
 
-use wavetank_process::{Control, RaftOption, branches, raft_core::ConfChange};
+use wavetank_process::{Control, Integration, RaftOption, branches, raft_core::ConfChange};
 use wavetank_sim::{
     cluster::implementation::Capability,
     limits::cutoff::Cutoff,
@@ -57,7 +57,8 @@ pub(crate) fn list_absent(tested: &Tested, evidence: &mut Evidence) {
     }
     let undeclared = OPTIONS.iter().filter(|(option, ..)| !declared.options.contains(option));
     // A `Raft` that refuses reads gets them as commands, and nothing else would show that.
-    let reads = declared.is_plain_raft.then_some((Feature::ReadsWithoutLog, "read_index"));
+    let reads =
+        (declared.integration == Integration::Raft).then_some((Feature::ReadsWithoutLog, "read_index"));
     for (feature, name) in undeclared.map(|(_, feature, name)| (*feature, *name)).chain(reads) {
         if Cutoff::current().apply(|| is_absent(feature, tested)) == Some(true) {
             evidence.lacks(Topic::Feature, name, Reason::Refused, unsupported(feature));
@@ -102,7 +103,7 @@ pub(crate) fn broken_declarations(tested: &Tested) -> Evidence {
         }
     }
     let on_limits =
-        if declared.is_program { " A program gets it only if `supports` lists \"limits\"" } else { "" };
+        if declared.is_program() { " A program gets it only if `supports` lists \"limits\"" } else { "" };
     for (option, feature, _) in OPTIONS {
         if declared.options.contains(&option) && is_absent(feature, tested) {
             let text = format!(
@@ -160,7 +161,7 @@ pub(crate) fn doubt_ignored(feature: Feature, tested: &Tested, evidence: &mut Ev
     let remedy = match feature {
         Feature::Writes => "Make its leader commit and apply them",
         // The pipe has no way to refuse a compaction.
-        Feature::Snapshots if tested.program.declaration().is_program => {
+        Feature::Snapshots if tested.program.declaration().is_program() => {
             "Discard the entries that a snapshot covers"
         }
         _ => "Carry them out, or refuse them",

@@ -113,7 +113,7 @@ pub(crate) fn of(tested: &Tested, like: &ClusterOptions) -> Evidence {
         first_messages: trial::first_messages(tested.subject(), like),
         pre_votes: PreVotes::find(tested.subject(), &with_pre_votes),
     };
-    let is_program = tested.program.declaration().is_program;
+    let is_program = tested.program.declaration().is_program();
     let mut evidence = Evidence::default();
     for needed in &NEEDED {
         match (needed.count)(&shown) {

@@ -155,7 +155,7 @@ fn assumed_disks(tested: &Tested, evidence: &mut Evidence) {
         Some(service) => !service.in_memory,
         None => {
             let is_whole_server = matches!(declared.integration, Integration::Server | Integration::Tokio);
-            is_whole_server || program.keeps_state() || matches!(program.audit(), Audit::ByItself)
+            is_whole_server || declared.keeps_state || matches!(program.audit(), Audit::ByItself)
         }
     };
     let is_strict = tested.has_strict_disks || declared.service.is_some_and(|service| service.strict_disks);

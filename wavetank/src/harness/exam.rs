@@ -69,7 +69,7 @@ impl Harness {
 /// Tells apart the tests that share a file of known failures.
 fn examiner(tested: &Tested, place: &Place) -> String {
     // The name of a subprocess is its command line, which may differ from machine to machine.
-    let name = if tested.program.declaration().is_program { "a subprocess" } else { tested.name() };
+    let name = if tested.program.declaration().is_program() { "a subprocess" } else { tested.name() };
     format!("{name} in {}", place.test.as_deref().unwrap_or("a test"))
 }
 

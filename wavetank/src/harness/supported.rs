@@ -22,7 +22,8 @@ impl Harness {
     fn fails_every_trial(&self) -> bool {
         // Other integrations say whether they have changes.
         let integration = self.tested.program.declaration().integration;
-        let is_undeclared = matches!(integration, Integration::Adapter | Integration::Server);
+        let is_undeclared =
+            matches!(integration, Integration::Adapter | Integration::Raft | Integration::Server);
         let has_trials = self.tested.program.offers(Capability::VisibleState);
         // This trial asks for no change, so a Raft that only fails at a change still gets them.
         let fails = is_undeclared && has_trials && self.tested.has(Feature::PreVotes).is_none();

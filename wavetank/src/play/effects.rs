@@ -35,8 +35,8 @@ impl Effect {
         match step {
             // With this setting, a snapshot need not shorten a log.
             Step::Snapshot(_) if 0 < cluster.options().raft.snapshots.keep_entries_behind_snapshot => None,
-            // The log of a subprocess does not show what its Raft has discarded. The trial covers that.
-            Step::Snapshot(_) | Step::Compact(_) if declared.is_program => None,
+            // The trial covers this case.
+            Step::Snapshot(_) | Step::Compact(_) if !declared.visible().compaction => None,
             Step::Snapshot(named) | Step::Compact(named) => {
                 let server = cluster.ids().find(|id| Server::from(*id) == *named)?;
                 Some(Self::Compaction(server, cluster.compacted_to(server)?))

@@ -118,7 +118,7 @@ pub(super) fn of<'t>(trace: &'t [Event], declared: &Declaration) -> Vec<Occurren
             &What::Done {
                 action: Action::Order { server, control: Control::Snapshot },
                 effect: Effect::Done,
-            } if declared.is_program => Detail::Snapshotted(server),
+            } if !declared.visible().compaction => Detail::Snapshotted(server),
             _ => continue,
         };
         if let Detail::Changed { server, now, .. } = detail {

@@ -294,7 +294,7 @@ fn run_seed(
     let observed =
         || gate.run_past_known(tested, seed, &|tested| observer.run_seed(seed, &|| short_run(tested)));
     let stopwatch = Stopwatch::start();
-    let (whole, has_hung) = match tested.program.declaration().shares_subprocess {
+    let (whole, has_hung) = match tested.program.declaration().integration.shares_subprocess() {
         // If a run has its own processes, a hang says nothing about other seeds.
         false => hangs::noticed(observed),
         true => hangs.watch(|| format!("seed {seed}"), observed),

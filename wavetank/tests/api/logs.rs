@@ -40,10 +40,6 @@ impl Implementation for Talkative {
         self.0.render(bytes)
     }
 
-    fn takes_requests(&self) -> bool {
-        self.0.takes_requests()
-    }
-
     fn declaration(&self) -> &wavetank_process::Declaration {
         self.0.declaration()
     }

@@ -140,7 +140,7 @@ pub(crate) fn unlisted_checks(files: &[File]) -> Vec<String> {
             };
             let twin = rule
                 .twin
-                .map(|twin| format!(" A deviation from `{twin}` allows it too."))
+                .map(|twin| format!(" A deviation from `{}` allows it too.", twin.name))
                 .unwrap_or_default();
             rules.push(format!("| `{check}` | `{}` | {level}{condition} | {}{twin} |", rule.name, rule.text));
         }

@@ -129,7 +129,9 @@ impl Raft for Server {
         let may_send = !is_late || matches!(input, Input::Tick);
         let is_accepted = self.take(input, outputs);
         if may_send {
-            self.outbox.drain(..).for_each(|(to, message)| outputs.send(to, message));
+            for (to, message) in self.outbox.drain(..) {
+                outputs.send(to, message);
+            }
         }
         is_accepted
     }

@@ -64,7 +64,9 @@ impl Server {
         if is_change {
             self.meet_peers();
         }
-        self.peer_ids().into_iter().for_each(|id| self.replicate_to(id));
+        for id in self.peer_ids() {
+            self.replicate_to(id);
+        }
         self.advance(outputs);
     }
 
@@ -91,7 +93,9 @@ impl Server {
     pub(super) fn begin_round(&mut self) {
         self.office.round += 1;
         self.due = Some(self.now + self.heartbeat_ticks);
-        self.peer_ids().into_iter().for_each(|id| self.replicate_to(id));
+        for id in self.peer_ids() {
+            self.replicate_to(id);
+        }
     }
 
     pub(super) fn on_heartbeat_timeout(&mut self, outputs: &mut Outputs) {

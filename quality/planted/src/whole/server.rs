@@ -145,7 +145,9 @@ impl Server {
     pub(super) fn follow(&mut self, term: u64, leader: Option<u64>, outputs: &mut Outputs) {
         if self.role == Role::Leader {
             let office = std::mem::take(&mut self.office);
-            office.reads.iter().for_each(|(read, _)| outputs.refuse_read(*read));
+            for (read, _) in &office.reads {
+                outputs.refuse_read(*read);
+            }
             self.reset_election_timer(outputs);
         }
         if self.state.term < term {

@@ -18,11 +18,8 @@
 //! takes the incorrect step (committing an entry from an earlier term by counting replicas) in
 //! almost every run.
 //!
-//! To write a custom check, implement [`Check`] and pass it to the simulator. To add a built-in
-//! check, implement `BuiltIn` in a new file next to the others, register it in [`built_in`], and
-//! add its name to [`names`]. To show that the check fires, add a Raft that violates the invariant
-//! to `wavetank/tests/seeds/broken.rs`. Then run `UPDATE_GOLDEN=1 cargo test -p wavetank --test tidy` to list
-//! the check in `docs/checks.md`.
+//! To write a custom check, implement [`Check`] and pass it to the simulator. `ARCHITECTURE.md` lists the steps to add
+//! a built-in check or a rule.
 //!
 //! Checks only run in response to facts. To enforce a time limit, read [`ObservedServer::clock`]
 //! when the leader sends a heartbeat, as `catch_up.rs` does. A built-in rule that requires progress is
@@ -32,7 +29,9 @@ mod about;
 mod configurations;
 mod appended;
 mod unwritten;
+mod contacts;
 mod observed;
+mod advice;
 mod vote_request;
 mod election_safety;
 mod election_quorum;
@@ -82,7 +81,8 @@ pub use catch_up::CatchUp;
 pub use commit_durability::CommitDurability;
 pub use commit_term::CommitTerm;
 pub use configuration_safety::ConfigurationSafety;
-pub(crate) use configurations::Configurations;
+pub(crate) use contacts::Contacts;
+pub(super) use contacts::Moment;
 pub use election_quorum::ElectionQuorum;
 pub use election_safety::ElectionSafety;
 pub use fresh_answers::FreshAnswers;
@@ -92,16 +92,17 @@ pub use log_matching::LogMatching;
 pub use monotonic::Monotonic;
 pub use observed::ObservedServer;
 pub use observed::{CampaignCounts, SharedAuditor};
+pub(crate) use observed::{CampaignRequest, Inspector, has_applied};
 pub use pre_vote_quorum::PreVoteQuorum;
 pub use promises::Promises;
 pub use recovery::Recovery;
+pub(crate) use recovery::STATE_LOST;
 pub(crate) use set::{CheckSet, Found};
 pub use snapshots::SnapshotDurability;
 pub use state_machine_safety::StateMachineSafety;
 pub(crate) use state_machine_safety::{STATES_DIFFER, states_differ};
 pub use step_down::StepDown;
 pub use term_origin::TermOrigin;
-pub(crate) use unwritten::with_unwritten_changes;
 pub use votes::Votes;
 pub use warnings::{RuleWarning, Warnings};
 
@@ -291,9 +292,16 @@ impl Finding {
 
     /// Attributes the violation to a [rule](RULES), which an implementation may be allowed to break.
     #[must_use]
-    pub fn breaks(self, rule: &str) -> Self {
+    pub fn breaks(self, rule: impl AsRef<str>) -> Self {
+        let rule = rule.as_ref();
         assert!(RULES.iter().any(|known| known.name == rule), "unknown rule {rule}");
         self.about(|about| About { rule: Some(rule.to_owned()), ..about })
+    }
+
+    /// Lets the violation fail the run although its rule only warns, if `is_certain`. See [`About::is_certain`].
+    #[must_use]
+    fn failing_if(self, is_certain: bool) -> Self {
+        self.about(|about| About { is_certain, ..about })
     }
 
     /// Names the way in which the invariant is broken. See [`About::kind`].
@@ -449,6 +457,8 @@ pub struct Answer<'a> {
     pub has_heard: &'a dyn Fn(NodeId) -> bool,
     /// Like `has_heard`, but the window starts one maximum election timeout before the request.
     pub has_heard_lately: &'a dyn Fn(NodeId) -> bool,
+    /// Whether the server may rely on a lease.
+    pub(crate) has_leases: bool,
     /// The state of the server after it responded.
     pub now: &'a Observation,
 }
@@ -479,7 +489,7 @@ pub fn built_in() -> Vec<Box<dyn Check>> {
         Box::new(LogMatching::default()),
         Box::new(StateMachineSafety::default()),
         Box::new(LeaderCompleteness::default()),
-        Box::new(CommitTerm),
+        Box::new(CommitTerm::default()),
         Box::new(CommitDurability::default()),
         Box::new(ConfigurationSafety::default()),
         Box::new(SnapshotDurability),

@@ -17,8 +17,8 @@
 //! The rules have these time limits:
 //!
 //! - `commit-prompt`: one tick and one more input, once the leader has also stored the entry.
-//! - `acknowledged-committed`: two of the leader's heartbeats, or ten election timeouts if it sends none. In Go
-//!   and on tokio, where a leader may abandon a call, at least two election timeouts. If enforced, one tick.
+//! - `acknowledged-committed`: two of the leader's heartbeats, or ten election timeouts if it sends none. At least
+//!   two election timeouts if it is not visible whether the leader reads a reply. If enforced, one tick.
 //! - `stable-leader-answers`: about two election timeouts in which a quorum keeps replying, or four after a
 //!   transfer. They count from the leader's first commit in its term.
 //! - `voter-campaigns`: three election timeouts, for a voter with a non-empty log. The rule does not apply if
@@ -57,40 +57,47 @@ use wavetank_process::{
 use self::{
     leader::Office,
     leaderless::HeldRequest,
-    obligations::{Duty, Moment, Obligation, Obligations},
+    obligations::{Duty, Obligation, Obligations},
     requests::Request,
     transfers::Successor,
     transit::Transit,
 };
-use super::checks::{About, CheckCounters, Fact, ObservedServer, Overdue};
+use super::{
+    checks::{About, CheckCounters, Moment, ObservedServer, Overdue},
+    facts::Receipt,
+    rules::Rule,
+    servers::Settings,
+};
 use crate::environment::{client::Recorder, network::MessageId, time::Span};
 
 /// A server that has carried out everything that an input has caused.
-pub(crate) struct Step<'a> {
-    pub(crate) server: &'a ObservedServer,
-    pub(crate) position: usize,
-    pub(crate) cluster: &'a [ObservedServer],
-    pub(crate) now: &'a Observation,
+pub(super) struct Step<'a> {
+    pub(super) server: &'a ObservedServer,
+    pub(super) position: usize,
+    pub(super) cluster: &'a [ObservedServer],
+    pub(super) now: &'a Observation,
     /// The number of the event, as reports show it.
-    pub(crate) event: u64,
+    pub(super) event: u64,
     /// The server's clock. It is ahead of the time of the input if the process has blocked.
-    pub(crate) clock: LocalTime,
+    pub(super) clock: LocalTime,
     /// When the process wants to run again.
-    pub(crate) deadline: Option<LocalTime>,
+    pub(super) deadline: Option<LocalTime>,
     /// Whether the process waits for nothing but new inputs, and has no fault.
-    pub(crate) is_idle: bool,
+    pub(super) is_idle: bool,
     /// Whether one of its threads is held, or has just been.
-    pub(crate) may_be_late: bool,
-    /// Whether a leader that has lost its vote may continue to lead.
-    pub(crate) may_lead_without_vote: bool,
+    pub(super) may_be_late: bool,
     /// What a leader reports about its followers.
-    pub(crate) followers: &'a [FollowerProgress],
-    pub(crate) tick: Span,
-    pub(crate) heartbeat: Span,
-    pub(crate) recorder: &'a dyn Recorder,
+    pub(super) followers: &'a [FollowerProgress],
+    pub(super) settings: &'a Settings,
+    pub(super) recorder: &'a dyn Recorder,
 }
 
 impl Step<'_> {
+    /// Whether a leader that has lost its vote may continue to lead.
+    fn may_lead_without_vote(&self) -> bool {
+        self.server.semantics.removed_leader_stays || self.settings.removed_leader_stays
+    }
+
     /// Whether all designs agree on the server's members, because its log has no change that is not applied.
     fn has_settled_members(&self) -> bool {
         let Observation { last, applied, .. } = *self.now;
@@ -104,10 +111,19 @@ impl Step<'_> {
 
 /// A rule that a server has broken.
 #[derive(Clone)]
-pub(crate) struct Broken {
-    pub(crate) rule: &'static str,
-    pub(crate) message: String,
-    pub(crate) about: About,
+pub(super) struct Broken {
+    pub(super) rule: &'static Rule,
+    pub(super) message: String,
+    pub(super) about: About,
+}
+
+/// A message that a process is handling.
+#[derive(Clone)]
+struct Incoming {
+    from: NodeId,
+    message: Description,
+    /// See [`Receipt::is_discarded`].
+    is_discarded: bool,
 }
 
 /// What is known about the running process of a server.
@@ -118,10 +134,8 @@ struct Watched {
     shown: Option<Observation>,
     /// Until when the time after that step counts as waiting.
     awake_until: LocalTime,
-    /// When its next timer is due.
-    deadline: Option<LocalTime>,
     /// The message or the request that it is handling.
-    message: Option<(NodeId, Description)>,
+    message: Option<Incoming>,
     request: Option<Request>,
     /// Whether it has sent something with which it may restart its election timer.
     has_canvassed: bool,
@@ -136,9 +150,27 @@ struct Watched {
     office: Option<Office>,
 }
 
+impl Watched {
+    /// Forgets the input of a step, and notes for how long the process will now be awake.
+    fn end_step(&mut self, step: &Step<'_>) {
+        let awake_until = match &self.office {
+            _ if step.may_be_late => None,
+            // A process that is paused, or whose clock jumps, may drop the ticks after its deadline.
+            _ if step.is_idle => Some(step.deadline.unwrap_or(LocalTime(u64::MAX))),
+            // A leader that sends heartbeats runs its timers, even if its disk is busy.
+            Some(office) => step.deadline.map(|deadline| deadline.min(office.beats_until(step))),
+            None => None,
+        };
+        self.awake_until = awake_until.unwrap_or_default();
+        self.message = None;
+        self.request = None;
+        self.has_canvassed = false;
+    }
+}
+
 /// See the [module documentation](self).
 #[derive(Clone, Default)]
-pub(crate) struct Progress {
+pub(super) struct Progress {
     /// By the server's position.
     servers: Vec<Watched>,
     obligations: Obligations,
@@ -150,7 +182,7 @@ pub(crate) struct Progress {
 }
 
 impl Progress {
-    pub(crate) fn of(servers: usize) -> Self {
+    pub(super) fn of(servers: usize) -> Self {
         Self {
             servers: vec![Watched::default(); servers],
             obligations: Obligations::of(servers),
@@ -158,135 +190,147 @@ impl Progress {
         }
     }
 
-    pub(crate) fn counters(&self) -> CheckCounters {
+    pub(super) fn counters(&self) -> CheckCounters {
         self.obligations.counters()
     }
 
-    /// Notes a fact about the server at `position`. The next [step](Self::check) draws the conclusions.
-    pub(crate) fn note(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) {
-        match *fact {
-            Fact::Received { from, message } => {
-                let (server, watched) = (&cluster[position], &mut self.servers[position]);
-                watched.message = Some((from, message.clone()));
-                let has_chosen =
-                    |other: &ObservedServer| other.id == from && other.members().votes(server.id);
-                if message.is_named(MessageKind::TimeoutNow) && cluster.iter().any(has_chosen) {
-                    watched.transfer_target_in = server.observation.map(|shown| shown.term.max(message.term));
-                    if watched.successor.is_none() {
-                        watched.urged_at_message = self.transit.sent();
-                    }
-                }
+    /// The moment at which the server at `position` has got its last input.
+    pub(super) fn moment(&self, position: usize, server: &ObservedServer, event: u64) -> Moment {
+        let Watched { moment: last_step, awake_until, .. } = &self.servers[position];
+        let waited = server.clock.min(*awake_until).0.saturating_sub(last_step.clock.0);
+        Moment {
+            event,
+            clock: server.clock,
+            awake: last_step.awake + Span(waited),
+            inputs: server.inputs,
+            messages: self.transit.sent(),
+        }
+    }
+
+    /// The server at `position` is about to handle a message. Its next [step](Self::check) draws the conclusions.
+    pub(super) fn note_received(
+        &mut self,
+        position: usize,
+        receipt: &Receipt<'_>,
+        cluster: &[ObservedServer],
+    ) {
+        let Receipt { from, message, is_discarded, .. } = *receipt;
+        let (server, watched) = (&cluster[position], &mut self.servers[position]);
+        watched.message = Some(Incoming { from, message: message.clone(), is_discarded });
+        let has_chosen = |other: &ObservedServer| other.id == from && other.members().votes(server.id);
+        if message.is_named(MessageKind::TimeoutNow) && cluster.iter().any(has_chosen) {
+            watched.transfer_target_in = server.observation.map(|shown| shown.term.max(message.term));
+            if watched.successor.is_none() {
+                watched.urged_at_message = self.transit.sent();
             }
-            Fact::Sent { to, message } => {
-                let (server, watched) = (&cluster[position], &mut self.servers[position]);
-                match &mut watched.office {
-                    Some(office) => office.note_sent(message, server),
-                    None => watched.has_canvassed |= elections::may_restart_timer_by_sending(message),
-                }
-                if watched.held.is_some() {
-                    watched.note_possible_forwarding(message);
-                }
-                self.note_forwarding(position, to, message, cluster);
-                if let Promise::Holds { index } = message.promise
-                    && let Some(receiver) = cluster.iter().position(|other| other.id == to)
-                    && let Some(office) = &mut self.servers[receiver].office
-                {
-                    office.note_addressed(index, message.term, server);
-                }
-            }
-            Fact::Crashed => self.note_crash(position, cluster[position].id),
-            _ => (),
+        }
+    }
+
+    /// The server at `position` sends a message.
+    pub(super) fn note_sent(
+        &mut self,
+        position: usize,
+        to: NodeId,
+        message: &Description,
+        cluster: &[ObservedServer],
+    ) {
+        let (server, watched) = (&cluster[position], &mut self.servers[position]);
+        match &mut watched.office {
+            Some(office) => office.note_sent(message, server),
+            None => watched.has_canvassed |= elections::may_restart_timer_by_sending(message),
+        }
+        if watched.held.is_some() {
+            watched.note_possible_forwarding(message);
+        }
+        self.note_forwarding(position, to, message, cluster);
+        if let Promise::Holds { index } = message.promise
+            && let Some(receiver) = cluster.iter().position(|other| other.id == to)
+            && let Some(office) = &mut self.servers[receiver].office
+        {
+            office.note_addressed(index, message.term, server);
         }
     }
 
     #[cold]
-    fn note_crash(&mut self, position: usize, server: NodeId) {
+    pub(super) fn note_crash(&mut self, position: usize, server: NodeId) {
         self.servers[position] = Watched::default();
         self.obligations.excuse_all_of(position, server);
     }
 
     /// A server has sent a message to another. It has no id if the network has dropped it.
-    pub(crate) fn note_departure(&mut self, ends: [NodeId; 2], id: Option<MessageId>) {
+    pub(super) fn note_departure(&mut self, ends: [NodeId; 2], id: Option<MessageId>) {
         self.transit.add(ends, id);
     }
 
     /// A message reaches a server that is not paused.
-    pub(crate) fn note_arrival(&mut self, id: MessageId) {
+    pub(super) fn note_arrival(&mut self, id: MessageId) {
         self.transit.remove(id);
     }
 
     /// The server has refused the message that it is handling.
-    pub(crate) fn note_refused_message(&mut self, position: usize) {
+    pub(super) fn note_refused_message(&mut self, position: usize) {
         self.servers[position].message = None;
     }
 
     /// Begins and ends the obligations of a server, and returns the rules that it has broken, if any.
-    pub(crate) fn check(&mut self, step: &Step<'_>) -> Option<Vec<Broken>> {
-        let (id, now) = (step.server.id, step.now);
+    pub(super) fn check(&mut self, step: &Step<'_>) -> Option<Vec<Broken>> {
+        let moment = Moment { clock: step.clock, ..self.moment(step.position, step.server, step.event) };
         let watched = &mut self.servers[step.position];
-        let waited = watched.awake_until.min(step.server.clock).0.saturating_sub(watched.moment.clock.0);
-        watched.moment = Moment {
-            event: step.event,
-            clock: step.clock,
-            awake: watched.moment.awake + Span(waited),
-            inputs: step.server.inputs,
-            messages: self.transit.sent(),
-        };
-        let moment = watched.moment;
-        let shown = watched.shown.replace(*now);
-        let before = shown.as_ref();
+        watched.moment = moment;
+        let before = watched.shown.replace(*step.now);
+        let before = before.as_ref();
+
         // A voter may get no input at all while it is silent, so it is judged before this one excuses it.
         let is_silent = |it: &Obligation| matches!(it.duty, Duty::Campaign) && it.is_overdue(step, &moment);
         if watched.office.is_none() && self.obligations.has_overdue(step.position, is_silent) {
             self.accuse_all(is_silent, step, before);
         }
 
-        let stance = |shown: &Observation| (shown.role, shown.term, shown.leader);
-        if before.map(stance) != Some(stance(now)) {
-            self.obligations.excuse_all_of(step.position, id);
-            self.servers[step.position].office =
-                (now.role == Role::Leader).then(|| Office::new(step, moment));
-            if now.role == Role::Leader {
-                let watched = &mut self.servers[step.position];
-                (watched.held, watched.successor) = (None, None);
-            } else if before.is_some_and(|before| before.role == Role::Leader) {
-                // It may have committed more just before it stepped down.
-                self.note_leaders_commit(step);
-            }
+        let standing = |shown: &Observation| (shown.role, shown.term, shown.leader);
+        if before.map(standing) != Some(standing(step.now)) {
+            self.change_standing(step, before);
         }
-
-        if now.role == Role::Leader {
-            self.check_leader(step, before.unwrap_or(now));
+        if step.now.role == Role::Leader {
+            self.check_leader(step, before.unwrap_or(step.now));
             self.count_round(step);
             self.note_leaders_commit(step);
         } else {
             self.check_non_leader(step, before);
         }
-        let watched = &mut self.servers[step.position];
-        // The target of a transfer may not have learned yet that it is a voter.
-        let unasked = before.filter(|before| watched.transfer_target_in < Some(before.term));
-        if let Some(before) =
-            unasked.filter(|before| before.role == Role::Follower && now.role != Role::Follower)
+        if let Some(follower) = before.filter(|before| before.role == Role::Follower)
+            && step.now.role != Role::Follower
+            // The target of a transfer may not have learned yet that it is a voter.
+            && self.servers[step.position].transfer_target_in < Some(follower.term)
         {
-            self.broken.extend(elections::check_candidate(step, before));
+            self.broken.extend(elections::check_candidate(step, follower));
         }
 
-        let awake_until = match &watched.office {
-            _ if step.may_be_late => None,
-            // A process that is paused, or whose clock jumps, may drop the ticks after its deadline.
-            _ if step.is_idle => Some(step.deadline.unwrap_or(LocalTime(u64::MAX))),
-            // A leader that sends heartbeats runs its timers, even if its disk is busy.
-            Some(office) => step.deadline.map(|deadline| deadline.min(office.beats_until(step))),
-            None => None,
-        };
-        (watched.awake_until, watched.deadline) = (awake_until.unwrap_or_default(), step.deadline);
-        (watched.message, watched.request, watched.has_canvassed) = (None, None, false);
-        let is_overdue = |obligation: &Obligation| obligation.is_overdue(step, &moment);
+        let watched = &mut self.servers[step.position];
+        watched.end_step(step);
         // Otherwise it is hindered, or has yet to handle a timer that is due.
-        if step.clock < watched.awake_until && self.obligations.has_overdue(step.position, is_overdue) {
+        let can_act = step.clock < watched.awake_until;
+        let is_overdue = |obligation: &Obligation| obligation.is_overdue(step, &moment);
+        if can_act && self.obligations.has_overdue(step.position, is_overdue) {
             self.accuse_all(is_overdue, step, before);
         }
         (!self.broken.is_empty()).then(|| mem::take(&mut self.broken))
+    }
+
+    /// A server has a new role, term or leader, which excuses all that it has owed.
+    fn change_standing(&mut self, step: &Step<'_>, before: Option<&Observation>) {
+        self.obligations.excuse_all_of(step.position, step.server.id);
+        let watched = &mut self.servers[step.position];
+        if step.now.role == Role::Leader {
+            watched.office = Some(Office::new(step, watched.moment));
+            watched.held = None;
+            watched.successor = None;
+            return;
+        }
+        watched.office = None;
+        if before.is_some_and(|before| before.role == Role::Leader) {
+            // It may have committed more just before it stepped down.
+            self.note_leaders_commit(step);
+        }
     }
 
     fn check_non_leader(&mut self, step: &Step<'_>, before: Option<&Observation>) {
@@ -297,7 +341,7 @@ impl Progress {
         let Some(before) = before else { return };
         let watched = &mut self.servers[step.position];
         if watched.transfer_target_in == Some(step.now.term)
-            && let Some((from, message)) = &watched.message
+            && let Some(Incoming { from, message, .. }) = &watched.message
             && message.is_named(MessageKind::TimeoutNow)
         {
             let (from, term) = (*from, message.term);

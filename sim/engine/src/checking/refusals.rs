@@ -26,12 +26,18 @@ use self::{
     entries::{Entries, Proposal},
     history::{Blame, StrictHistory},
 };
-use crate::{checking::audit::DurableState, environment::client::Recorder};
+use crate::{
+    checking::{
+        audit::DurableState,
+        rules::{self, Rule},
+    },
+    environment::client::Recorder,
+};
 
 /// A refusal that was wrong.
 #[derive(Debug)]
 pub struct WrongRefusal {
-    pub rule: &'static str,
+    pub rule: &'static Rule,
     pub(crate) request: RequestId,
     /// The server that has refused.
     pub server: NodeId,
@@ -51,7 +57,14 @@ impl WrongRefusal {
              no effect and never will. If it may be in a log, let the client time out instead",
             id.client, id.sequence
         );
-        Self { rule: "refusal-final", request: *id, server: *server, entry: None, witness: None, message }
+        Self {
+            rule: rules::REFUSAL_FINAL,
+            request: *id,
+            server: *server,
+            entry: None,
+            witness: None,
+            message,
+        }
     }
 }
 
@@ -147,7 +160,7 @@ impl Refusals {
         // An application whose entries lack request ids decides itself what to propose, and may
         // refuse a request that its state machine ignores.
         if !proposal.has_id {
-            wrong.rule = "refused-not-committed";
+            wrong.rule = rules::REFUSED_NOT_COMMITTED;
         }
         wrong
     }

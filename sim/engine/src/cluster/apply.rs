@@ -5,6 +5,7 @@ use std::rc::Rc;
 use wavetank_process::{Control, Refusal, Role, branches, raft_core::NodeId};
 
 use super::{Cluster, backdrop::Detail, server::SimulatedServer, statistics::InputKind, world::World};
+use crate::checking::facts::InternalFact;
 use crate::{
     cluster::{
         action::{Action, Applied, Effect, Impossible, WrongStart, possible},
@@ -216,10 +217,7 @@ impl Cluster {
                     return Ok(Effect::Refused(reason));
                 }
                 if let (Control::Transfer(_), Some(shown)) = (&control, shown) {
-                    // The server may pass the request on to its leader.
-                    for other in world.observed.iter_mut() {
-                        other.transfer_requested_in = other.transfer_requested_in.max(Some(shown.term));
-                    }
+                    world.tell(id, InternalFact::RelaysTransfer(shown.term));
                 }
                 if let Control::Change(change) = &control {
                     self.retire_removed(change);

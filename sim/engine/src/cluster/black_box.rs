@@ -131,7 +131,7 @@ impl View for BlackBoxView {
     }
 
     fn check_counters(&self, world: &World) -> BTreeMap<String, CheckCounters> {
-        let states = (names::STATE_MACHINE_SAFETY, world.service.statuses.comparisons);
+        let states = (names::STATE_MACHINE_SAFETY, world.service.statuses.states.counters());
         let history = (names::HISTORY, world.service.history.verdicts);
         let idle = self.idle_checks.iter().map(|name| (*name, CheckCounters::default()));
         let all = idle

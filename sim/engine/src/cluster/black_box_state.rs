@@ -3,7 +3,6 @@
 //! It is a part of the `World`, so it must not use the modules that work on that.
 
 pub(super) mod roster;
-pub(super) mod past;
 mod writes;
 
 use std::{
@@ -13,16 +12,18 @@ use std::{
 
 use litemap::LiteMap;
 use wavetank_process::{
-    raft_core::{LogIndex, NodeId},
+    raft_core::NodeId,
     service::{Call, Function, Instruction, Service},
 };
 
 use crate::{
-    checking::checks::{CheckCounters, reported::Group},
+    checking::checks::{
+        CheckCounters,
+        reported::{Group, ReportedStates},
+    },
     cluster::ClusterOptions,
     environment::time::Time,
 };
-use past::{Past, Pasts};
 use roster::Roster;
 use writes::Writes;
 
@@ -115,20 +116,7 @@ pub(super) struct Statuses {
     pub(super) elected: Vec<NodeId>,
     /// The servers whose applied index has grown while they were running.
     pub(super) following: BTreeSet<NodeId>,
-    /// The first state that was reported for each applied index.
-    pub(super) states: LiteMap<LogIndex, ReportedState>,
-    pub(super) pasts: Pasts,
-    pub(super) comparisons: CheckCounters,
-}
-
-#[derive(Clone)]
-pub(super) struct ReportedState {
-    pub(super) digest: u128,
-    pub(super) server: NodeId,
-    /// All servers that have reported it.
-    pub(super) agreeing: BTreeSet<NodeId>,
-    /// What may have made this state wrong. It is empty once another server has reported the same state.
-    pub(super) past: Past,
+    pub(super) states: ReportedStates,
 }
 
 impl Statuses {

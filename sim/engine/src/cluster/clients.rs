@@ -9,6 +9,7 @@ use super::{
     Cluster, Parcel,
     scheduler::{Scheduled, Timer},
 };
+use crate::checking::facts::InternalFact;
 use crate::{
     cluster::{
         action::{Action, Applied, Effect, Impossible, possible},
@@ -138,7 +139,7 @@ impl Cluster {
         };
         self.record(action);
         self.world.journal.extend_timeline(self.world.view.moment(&action, self));
-        self.world.note_request(id, to, &bytes, is_new);
+        self.world.tell(to, InternalFact::Requested { id, bytes: &bytes, is_new });
         self.world.journal.count_event();
         self.world.journal.absorb([7, client.0, id.sequence, to.number(), xxh3_64(&bytes)]);
         self.world.send([client.into(), to.into()], Parcel::Request { id, bytes }, None, None);
@@ -167,7 +168,7 @@ impl Cluster {
     }
 
     /// A client receives an answer.
-    pub(super) fn client_receives(&mut self, id: RequestId, outcome: Outcome) {
+    pub(super) fn client_receives(&mut self, from: NodeId, id: RequestId, outcome: Outcome) {
         let Ok(place) = self.find_client(id.client) else { return };
         let digest = match &outcome {
             Outcome::Done(bytes) => xxh3_64(bytes),
@@ -176,7 +177,7 @@ impl Cluster {
         self.world.journal.absorb([8, id.client.0, id.sequence, digest]);
         let patience = self.election_timeout() / 10 * 9;
         let is_late =
-            self.world.answers.answerable_since(id).is_some_and(|sent| sent + patience <= self.world.now());
+            self.world.checker.answerable_since(id).is_some_and(|sent| sent + patience <= self.world.now());
         self.clients[place].was_refused_late |= is_late && matches!(outcome, Outcome::Refused { .. });
         let open = self.open_operation(place);
         self.clients[place].client.reply(
@@ -190,7 +191,7 @@ impl Cluster {
         match outcome {
             Outcome::Done(response) if open != self.open_operation(place) => {
                 self.world.annotate(Detail::Answered { client: id.client, refused: false });
-                self.world.check_response(id, response);
+                self.world.tell(from, InternalFact::ResponseAccepted { id, response });
             }
             Outcome::Done(_) => (),
             Outcome::Refused { .. } => {

@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use wavetank_process::raft_core::NodeId;
 
-use super::{Cluster, per_server::PerServer, world::World};
-use crate::{checking::checks::ObservedServer, environment::choices::Choices};
+use super::{Cluster, world::World};
+use crate::environment::{choices::Choices, per_server::PerServer};
 
 /// The reason why a cluster cannot be copied.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -70,12 +70,8 @@ impl Cluster {
 impl World {
     fn copy(&self, copied: Copied) -> Result<Self, Uncopied> {
         let is_whole = copied == Copied::All;
-        let fork = |server: &ObservedServer| server.fork().ok_or(Uncopied::Auditor(server.id));
-        let observed = match is_whole {
-            true => self.observed.iter().map(fork).collect::<Result<PerServer<_>, _>>()?,
-            // These are large, and `collect` would move each of them several times.
-            false => self.observed.clone(),
-        };
+        let observed =
+            if is_whole { self.observed.fork().map_err(Uncopied::Auditor)? } else { self.observed.clone() };
         // Each entry of a recording brings its own choices.
         let mut choices = Choices::quiet();
         if self.journal.keeps_recording() {
@@ -84,7 +80,6 @@ impl World {
         let recorder = if is_whole { self.recorder.fork() } else { Some(self.recorder.share()) };
         Ok(Self {
             options: Arc::clone(&self.options),
-            founding: Arc::clone(&self.founding),
             view: self.view.clone(),
             scheduler: self.scheduler.fork(),
             choices,
@@ -93,7 +88,6 @@ impl World {
             recorder: recorder.ok_or(Uncopied::Recorder)?,
             observed,
             service: self.service.clone(),
-            answers: self.answers.clone(),
             checker: self.checker.fork().map_err(Uncopied::Check)?,
             journal: self.journal.fork(),
             statistics: self.statistics.fork(),

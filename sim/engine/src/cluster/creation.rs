@@ -6,17 +6,19 @@ use wavetank_process::{Declaration, Links, disk::FileName, raft_core::NodeId};
 
 use super::{
     Action, Cluster, ClusterOptions, Journal, Keep, PerServer, Shared, SimulatedServer, Subject, What, World,
-    answers::Answers,
     backdrop::Backdrop,
     black_box_state::ServiceState,
-    checker::Checker,
     implementation::{self, Implementation},
     raft_view::RaftView,
     server::Activity,
     view::View,
 };
 use crate::{
-    checking::checks::{Check, CheckSet},
+    checking::{
+        checker::Checker,
+        checks::{Check, CheckSet},
+        servers::{ObservedServers, Settings},
+    },
     environment::{
         choices::Choices,
         client::{KvWorkload, Recorder, recorder},
@@ -119,27 +121,25 @@ impl Cluster {
         if journal.keeps_recording() {
             choices.note_choices();
         }
-        let founding = Arc::new(options.founding_members());
-        let world = World {
+        let settings = settings(&options);
+        let mut world = World {
             view,
             scheduler: Default::default(),
             choices,
             network: Network::new(options.network.clone()),
             preemption: Default::default(),
-            observed: simulated
-                .iter()
-                .map(|server| server.software.observed_server(&founding, &options))
-                .collect(),
+            observed: ObservedServers::new(Arc::new(options.founding_members()), &settings),
             service,
             recorder: recorder.into(),
-            answers: Answers::of(simulated.len()),
-            checker: Checker::new(CheckSet::new(checks, design), simulated.len()),
+            checker: Checker::new(CheckSet::new(checks, design), settings),
             journal,
             statistics: Default::default(),
             contents: Default::default(),
-            founding,
             options: Arc::new(options),
         };
+        for server in simulated.iter() {
+            server.tell_installation(&mut world);
+        }
         let mut cluster = Self { simulated, clients: Vec::new(), world };
         cluster.prepare(declaration);
         cluster
@@ -153,7 +153,7 @@ impl Cluster {
         world.note(None, || {
             let servers = simulated.len() as u64;
             let vocabulary = declaration.vocabulary.clone();
-            let is_program = declaration.is_program;
+            let is_program = declaration.is_program();
             let backdrop =
                 Backdrop { servers, election_timeout, options, vocabulary, is_program, ..Default::default() };
             What::Opened { backdrop: Arc::new(backdrop) }
@@ -166,11 +166,26 @@ impl Cluster {
         for server in simulated.iter_mut() {
             server.notify_view(Activity::Created, world);
             if server.software.declared().setup.founding_entry
-                && world.founding.contains(server.id())
+                && world.observed.founding().contains(server.id())
                 && let Some(files) = server.software.program().files(&implementation::with_founding_entry())
             {
                 server.install(world, &files);
             }
         }
+    }
+}
+
+/// The options on which the checks depend.
+fn settings(options: &ClusterOptions) -> Settings {
+    let ClusterOptions { tick, raft, .. } = options;
+    Settings {
+        servers: options.servers(),
+        tick: *tick,
+        heartbeat: *tick * raft.heartbeat_ticks,
+        election_timeout: *tick * raft.election_timeout_ticks,
+        longest_election_timeout: options.longest_election_timeout(),
+        has_leases: raft.tuning.lease_margin_ticks.is_some(),
+        checks_quorum: raft.check_quorum,
+        removed_leader_stays: raft.tuning.removed_leader_stays,
     }
 }

@@ -57,31 +57,6 @@ pub trait Implementation: Send + Sync {
     /// Returns the method that the checks use to read a server's disk.
     fn audit(&self) -> Audit;
 
-    /// Returns `true` if disk errors are reported to the implementation. Otherwise, random runs do
-    /// not inject any.
-    fn handles_disk_errors(&self) -> bool {
-        true
-    }
-
-    /// Returns `true` if sync failures are reported to the implementation. Blocking code receives
-    /// sync failures, but no other disk errors.
-    fn hears_of_failed_syncs(&self) -> bool {
-        self.handles_disk_errors()
-    }
-
-    /// Returns `true` if the state machine stores its state on disk, like a [`Database`]. If so,
-    /// random runs also shut servers down gracefully.
-    fn keeps_state(&self) -> bool {
-        false
-    }
-
-    /// Returns `true` if the implementation understands every [operator
-    /// request](wavetank_process::Control), even if it rejects some. Otherwise, random runs only
-    /// request leadership transfers and membership changes.
-    fn takes_requests(&self) -> bool {
-        false
-    }
-
     /// Returns the properties that the implementation declares about itself.
     fn declaration(&self) -> &Declaration {
         static NOTHING: LazyLock<Declaration> = LazyLock::new(Declaration::default);
@@ -102,7 +77,8 @@ pub trait Implementation: Send + Sync {
 
     /// Returns `true` if random runs may inject the faults that need this capability.
     fn offers(&self, capability: Capability) -> bool {
-        let Declaration { setup, semantics, members_change, is_preemptible, .. } = self.declaration();
+        let declared = self.declaration();
+        let Declaration { setup, semantics, members_change, is_preemptible, .. } = declared;
         match capability {
             Capability::VisibleState
             | Capability::VisibleMessages
@@ -116,13 +92,13 @@ pub trait Implementation: Send + Sync {
             }
             Capability::Restarts => !setup.lacks_persistence,
             Capability::EmptyRejoins => setup.allows_empty_rejoin && !setup.never_reuses_ids,
-            Capability::StateOnDisk => self.keeps_state(),
+            Capability::StateOnDisk => declared.keeps_state,
             Capability::UnorderedLinks => semantics.links != Links::Ordered,
             Capability::MembershipChanges => *members_change,
-            Capability::AllRequests => self.takes_requests(),
+            Capability::AllRequests => declared.takes_requests,
             Capability::OperatorErrors => !semantics.notices.is_empty(),
-            Capability::DiskErrors => self.handles_disk_errors(),
-            Capability::FailedSyncs => self.hears_of_failed_syncs(),
+            Capability::DiskErrors => declared.handles_disk_errors,
+            Capability::FailedSyncs => declared.hears_of_failed_syncs,
             Capability::ConcurrentWrites => semantics.writes != Writes::BeforeNextInput,
             Capability::Signals => false,
             Capability::Shutdowns => self.offers(Capability::StateOnDisk),
@@ -211,22 +187,6 @@ impl<A: Adapter, L: LogStore, S: StateMachine> Implementation for ReplicaImpleme
         (self.audit)()
     }
 
-    fn handles_disk_errors(&self) -> bool {
-        !L::blocks() && !S::IS_ON_DISK
-    }
-
-    fn keeps_state(&self) -> bool {
-        S::IS_ON_DISK && !L::blocks()
-    }
-
-    fn hears_of_failed_syncs(&self) -> bool {
-        true
-    }
-
-    fn takes_requests(&self) -> bool {
-        true
-    }
-
     fn declaration(&self) -> &Declaration {
         self.declaration.get_or_init(|| {
             let mut declaration = Declaration::default();
@@ -235,6 +195,9 @@ impl<A: Adapter, L: LogStore, S: StateMachine> Implementation for ReplicaImpleme
             declaration.endures = A::endures(&self.name);
             declaration.moments = A::MOMENTS;
             A::declare(&self.name, &mut declaration);
+            declaration.handles_disk_errors = !L::blocks() && !S::IS_ON_DISK;
+            declaration.keeps_state = S::IS_ON_DISK && !L::blocks();
+            declaration.takes_requests = true;
             if !self.endures {
                 declaration.endures.clear();
             }
@@ -338,14 +301,6 @@ impl<S: Server> Implementation for ServerImplementation<S> {
         Audit::ByItself
     }
 
-    fn handles_disk_errors(&self) -> bool {
-        false
-    }
-
-    fn hears_of_failed_syncs(&self) -> bool {
-        true
-    }
-
     fn declaration(&self) -> &Declaration {
         &self.declaration
     }
@@ -355,6 +310,7 @@ impl<S: Server> Implementation for ServerImplementation<S> {
 pub fn server<S: Server>() -> Arc<dyn Implementation> {
     let mut declaration = Declaration::default();
     declaration.integration = Integration::Server;
+    declaration.handles_disk_errors = false;
     declaration.members_change = S::MEMBERS_CHANGE;
     declaration.semantics = S::semantics();
     declaration.setup = S::setup();

@@ -6,18 +6,19 @@ use super::{
     Cluster, Packet, Parcel,
     exchange::Arrival,
     implementation::Implementation,
-    per_server::PerServer,
     scheduler::Scheduled,
     server::SimulatedServer,
     statistics::{InputKind, UNREACHABLE_REPORTED},
 };
 use crate::{
+    checking::facts::InternalFact,
     cluster::{
         action::{Action, Applied, Effect, Impossible, possible},
         event::{Loss, What},
     },
     environment::{
         network::{Delivery, Endpoint, InFlight, MessageId, NetworkOptions},
+        per_server::PerServer,
         shared::Shared,
         time::Span,
     },
@@ -143,16 +144,13 @@ impl Cluster {
             (Endpoint::Server(to), parcel @ (Parcel::Peer(_) | Parcel::Typed(_))) => {
                 let Endpoint::Server(from) = from else { unreachable!("only servers send to servers") };
                 let (server, world) = (&mut *self.simulated[to], &mut self.world);
-                world.answers.arriving(to, from, id.event);
+                world.tell(to, InternalFact::Arrived { from, id, is_up: server.is_up() });
                 world.statistics.note_arrival(world.journal.events(), Arrival { kind, from, to });
                 if !server.status().hears()
                     && let Parcel::Peer(bytes) = &parcel
                     && let Some(answer) = server.answer_without_process(bytes)
                 {
                     return server.send_without_process(world, from, answer);
-                }
-                if server.is_up() {
-                    world.checker.progress.note_arrival(id);
                 }
                 let input = match parcel {
                     Parcel::Peer(bytes) => Input::Message { from, bytes },
@@ -162,14 +160,17 @@ impl Cluster {
                 // A paused or busy process handles the message later. The checks see the message
                 // only then.
                 if let Some(message) = packet.description.as_ref().filter(|_| server.is_ready()) {
-                    server.check_arrival(world, from, message, &input);
+                    server.tell_receipt(world, from, message, &input);
                 }
                 server.handle(world, input);
             }
             (Endpoint::Server(to), Parcel::Request { id, bytes }) => {
                 self.simulated[to].handle(&mut self.world, Input::Request { id, bytes });
             }
-            (Endpoint::Client(_), Parcel::Reply { id, outcome }) => self.client_receives(id, outcome),
+            (Endpoint::Client(_), Parcel::Reply { id, outcome }) => {
+                let Endpoint::Server(from) = from else { unreachable!("only servers reply") };
+                self.client_receives(from, id, outcome);
+            }
             (Endpoint::Server(_), Parcel::Reply { .. })
             | (Endpoint::Client(_), Parcel::Peer(_) | Parcel::Typed(_) | Parcel::Request { .. }) => {
                 unreachable!("parcels go to endpoints of their kind")

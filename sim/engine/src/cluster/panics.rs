@@ -16,19 +16,10 @@ use crate::checking::{
     names,
 };
 
-/// The rule `committed-kept` says the same, but a program cannot declare that it breaks it.
-const COMMITTED_KEPT: &str = "a server never removes entries that it knows are committed";
-
-const APPLIED_KEPT: &str = "a server ignores a snapshot that ends before its applied index";
-
-/// The kinds of the violations of those two invariants.
-const COMMITTED_REMOVED: &str = "committed-entry-removed";
-const STALE_SNAPSHOT: &str = "stale-snapshot-installed";
-
 /// The kind of a violation that the host machine has caused.
 const HOST: &str = "host";
 
-/// How an [`Abort::Broken`] is reported.
+/// How the abort for a broken invariant is reported.
 struct Invariant {
     broken: Broken,
     check: &'static str,
@@ -37,7 +28,20 @@ struct Invariant {
     clause: Option<&'static str>,
 }
 
-const INVARIANTS: [Invariant; 7] = [
+const INVARIANTS: [Invariant; 9] = [
+    // The rule `committed-kept` says the same, but a program cannot declare that it breaks it.
+    Invariant {
+        broken: Broken::CommittedRemoved,
+        check: names::MONOTONIC,
+        kind: "committed-entry-removed",
+        clause: Some("a server never removes entries that it knows are committed"),
+    },
+    Invariant {
+        broken: Broken::StaleSnapshot,
+        check: names::MONOTONIC,
+        kind: "stale-snapshot-installed",
+        clause: Some("a server ignores a snapshot that ends before its applied index"),
+    },
     Invariant {
         broken: Broken::TermOrder,
         check: names::LOG_MATCHING,
@@ -129,7 +133,6 @@ impl Panic {
         let Self::Aborted(abort) = self else { return names::PANIC };
         match abort {
             Abort::Crash(_) | Abort::ProtocolError(_) => names::PANIC,
-            Abort::CommittedRemoved { .. } | Abort::StaleSnapshot { .. } => names::MONOTONIC,
             Abort::Broken { invariant, .. } => invariant_of(*invariant).check,
             Abort::FailedCheck(failed) => &failed.check,
             Abort::Unsupported(_) | Abort::Host(_) => names::UNSUPPORTED,
@@ -157,15 +160,11 @@ fn message_of_abort(abort: &Abort, who: impl Display) -> String {
     match abort {
         Abort::Crash(crash) => format!("{who} runs {}", crash.report),
         Abort::ProtocolError(words) => format!("{who} runs {words}"),
-        Abort::CommittedRemoved { index, committed } => {
-            format!(
-                "{who}: removed log entries starting at index {index}, but its commit index was {committed}"
-            )
+        Abort::Broken { invariant: Broken::Adapter, message, .. } => {
+            format!("the adapter of {who} {message}")
         }
-        Abort::StaleSnapshot { last, applied } => {
-            format!("{who} installed a snapshot up to {last}, but had already applied index {applied}")
-        }
-        Abort::Broken { invariant: Broken::Adapter, message } => format!("the adapter of {who} {message}"),
+        // Like the message of the check `Monotonic` for the same bug.
+        Abort::Broken { invariant: Broken::CommittedRemoved, message, .. } => format!("{who}: {message}"),
         Abort::Broken { message, .. } => format!("{who} {message}"),
         Abort::FailedCheck(failed) => format!("{who}: {}", failed.message),
         Abort::Unsupported(words) => format!("this is a wavetank limitation, not a bug: {who} {words}"),
@@ -193,21 +192,10 @@ fn about_rust_panic(words: &str, place: &str) -> About {
 fn about_abort(abort: &Abort) -> About {
     match abort {
         Abort::Crash(crash) => about_crash(crash),
-        Abort::CommittedRemoved { index, .. } => About {
-            clause: Some(COMMITTED_KEPT.into()),
-            kind: Some(COMMITTED_REMOVED.into()),
-            indexes: [*index].into(),
-            ..About::default()
-        },
-        Abort::StaleSnapshot { last, applied } => About {
-            clause: Some(APPLIED_KEPT.into()),
-            kind: Some(STALE_SNAPSHOT.into()),
-            indexes: [last.index, *applied].into(),
-            ..About::default()
-        },
-        Abort::Broken { invariant, .. } => {
+        Abort::Broken { invariant, indexes, .. } => {
             let Invariant { kind, clause, .. } = *invariant_of(*invariant);
-            About { clause: clause.map(Box::from), kind: Some(kind.into()), ..About::default() }
+            let about = About { clause: clause.map(Box::from), kind: Some(kind.into()), ..About::default() };
+            about.indexes(indexes.iter().copied())
         }
         Abort::FailedCheck(FailedCheck { invariant, .. }) => {
             About { clause: invariant.as_deref().map(Box::from), is_self_reported: true, ..About::default() }
@@ -271,7 +259,6 @@ impl Violation {
     pub fn ends_process(&self) -> bool {
         [names::PANIC, names::UNSUPPORTED].contains(&&*self.check)
             || self.about.is_self_reported
-            || matches!(self.about.kind.as_deref(), Some(COMMITTED_REMOVED | STALE_SNAPSHOT))
             || INVARIANTS
                 .iter()
                 .any(|it| self.check == it.check && self.about.kind.as_deref() == Some(it.kind))

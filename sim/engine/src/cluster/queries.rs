@@ -13,12 +13,14 @@ use wavetank_process::{
 use super::{
     Cluster, ClusterOptions, Demands, Journal, Packet, Scheduler, Shared, SimulatedServer, Status, Tally,
     action::{Demand, DiskRequestId},
-    checker::Checker,
     event::{Event, Fingerprint},
     panics, position,
 };
 use crate::{
-    checking::checks::{About, CheckCounters, ObservedServer, Violation},
+    checking::{
+        checker::Checker,
+        checks::{About, CheckCounters, ObservedServer, Violation},
+    },
     environment::{
         client::Recorder,
         disk::{DiskCounters, DiskFault, DiskOptions},
@@ -123,9 +125,9 @@ impl Cluster {
         declared.max().unwrap_or(1).clamp(1, MAX_FACTOR)
     }
 
-    /// Whether all servers [take every request](super::implementation::Implementation::takes_requests).
+    /// Whether all servers [take every request](wavetank_process::Declaration::takes_requests).
     pub fn takes_requests(&self) -> bool {
-        self.simulated.iter().all(|server| server.software.program().takes_requests())
+        self.simulated.iter().all(|server| server.software.declared().takes_requests)
     }
 
     /// Whether all servers run threads that can be preempted.

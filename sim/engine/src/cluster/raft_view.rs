@@ -5,25 +5,22 @@
 
 use std::{collections::BTreeMap, ptr};
 
-use wavetank_process::{
-    Input,
-    raft_core::{NodeId, Term},
-};
+use wavetank_process::raft_core::{NodeId, Term};
 
 use super::{
     Cluster, Demands,
     action::Demand,
     backdrop::{End, HealthyServer},
-    position,
-    server::{Activity, START_FAILS, SimulatedServer},
+    server::{Activity, SimulatedServer},
     state_lines,
     view::View,
     world::World,
 };
 use crate::{
     checking::{
+        checker::START_FAILS,
         checks::{self, About, CheckCounters, ObservedServer},
-        names,
+        names, rules,
     },
     environment::client,
 };
@@ -36,7 +33,7 @@ pub(super) struct RaftView {
 impl View for RaftView {
     /// Until the members have changed, an operator also lists the spares.
     fn contacts(&self, world: &World) -> Vec<NodeId> {
-        let (latest, founding) = (world.latest_members(), &*world.founding);
+        let (latest, founding) = (world.latest_members(), &**world.observed.founding());
         // Clients ask this for each request, and the addresses are faster to compare than the sets.
         if !ptr::eq(latest, founding) && latest != founding {
             return self.members(world);
@@ -56,10 +53,6 @@ impl View for RaftView {
     fn observe(&self, activity: Activity<'_>, server: &mut SimulatedServer, world: &mut World) {
         match activity {
             Activity::FinishedInput => server.observe(world),
-            Activity::Gets(Input::Request { id, bytes }) => {
-                let (event, position) = (world.journal.shown_events(), position(server.id()));
-                world.checker.progress.note_request((*id, bytes), event, position, &world.observed);
-            }
             Activity::AnsweredClient => server.expect_restored(world),
             // The state and the disk of a Raft show everything else.
             _ => (),
@@ -69,14 +62,12 @@ impl View for RaftView {
     fn finish_input(&self, server: &mut SimulatedServer, world: &mut World) {
         server.observe(world);
         let deadline = server.deadline();
-        server.check_progress(world, deadline);
+        server.tell_rest(world, deadline);
         server.set_timer(world, deadline);
     }
 
     fn check_counters(&self, world: &World) -> BTreeMap<String, CheckCounters> {
-        let mut counters = world.checker.checks().counters();
-        counters.insert(names::PROGRESS.to_owned(), world.checker.progress.counters());
-        counters
+        world.checker.counters()
     }
 
     fn meets(&self, demand: Demand, cluster: &Cluster) -> bool {
@@ -90,7 +81,8 @@ impl View for RaftView {
     fn check_demand(&self, demand: Demand, cluster: &mut Cluster) {
         let Some((message, about)) = Demands::of(cluster).violation(demand) else { return };
         let world = &mut cluster.world;
-        let rule = about.rule.as_deref().zip(checks::leader(&world.observed).map(|leader| leader.id));
+        let rule = about.rule.as_deref().and_then(|name| rules::find(name).ok());
+        let rule = rule.zip(checks::leader(&world.observed).map(|leader| leader.id));
         if rule.is_none_or(|(rule, leader)| world.breaks(rule, leader, &message)) {
             world.violate(names::LIVENESS, message, about);
         }
@@ -121,7 +113,9 @@ impl View for RaftView {
         let (unreadable, shown): (Vec<_>, Vec<_>) = shown.into_iter().partition(has_unreadable_disk);
         let unreadable =
             unreadable.iter().map(|server| format!("{}: its disk cannot be read back", server.id));
-        unreadable.chain(state_lines::of(&shown, &world.founding, self.first_index_is_zero)).collect()
+        unreadable
+            .chain(state_lines::of(&shown, world.observed.founding(), self.first_index_is_zero))
+            .collect()
     }
 
     fn finish_trace(&self, cluster: &mut Cluster) {

@@ -5,6 +5,7 @@
 mod software;
 mod clock;
 mod incarnation;
+mod telling;
 mod audit;
 mod failures;
 mod logs;
@@ -33,7 +34,6 @@ use wavetank_process::{
     service::{Instruction, Notice, Remains},
 };
 
-pub(super) use audit::START_FAILS;
 use clock::ServerClock;
 use file_history::FileHistory;
 use incarnation::Incarnation;

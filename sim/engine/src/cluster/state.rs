@@ -83,8 +83,10 @@ impl Cluster {
         self.servers().iter().for_each(|observed| observed.hash_state(state));
         let world = &self.world;
         self.clients.iter().for_each(|simulated| simulated.client.hash_state(state));
-        world.answers.hash_state(state);
-        world.checker.hash_state(state)?;
+        if let Some(server) = world.checker.mistaken_server() {
+            return Err(Unrecognised::Busy(server));
+        }
+        world.checker.hash_state(state).map_err(Unrecognised::Check)?;
         if !world.recorder.hash_state(state) {
             return Err(Unrecognised::Recorder);
         }
@@ -107,8 +109,8 @@ impl Cluster {
 
     /// A digest of a message, with everything that decides what its arrival leads to.
     pub fn digest_of(&self, message: &InFlight<Packet>, state: &mut StateHasher) -> u128 {
-        let answers = &self.world.answers;
-        let influences = message.from.server().and_then(|from| answers.influences(from, message.id.event));
+        let sender = message.from.server().and_then(|from| self.world.observed.of(from));
+        let influences = sender.and_then(|sender| sender.contacts.influences_on_message(message.id.event));
         (message.from, message.to, influences).hash(state);
         match &message.payload.parcel {
             Parcel::Peer(bytes) => bytes.hash(state),

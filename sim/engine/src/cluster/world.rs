@@ -9,15 +9,12 @@ use wavetank_process::{Description, raft_core::NodeId};
 
 use super::{
     ClusterOptions, Journal, Packet, Parcel,
-    answers::Answers,
     backdrop::{Annotation, Detail},
     black_box_state::ServiceState,
-    checker::Checker,
     contents::Contents,
     event::{Loss, Message, What},
     implementation::Implementation,
     panics,
-    per_server::PerServer,
     scheduler::{Scheduled, Scheduler},
     server::PreemptionPoints,
     statistics::Statistics,
@@ -25,9 +22,8 @@ use super::{
 };
 use crate::{
     checking::{
-        checks::{About, ObservedServer},
-        members::Members,
-        names,
+        checker::Checker, checks::About, facts::InternalFact, members::Members, names,
+        servers::ObservedServers,
     },
     environment::{
         choices::Choices,
@@ -45,8 +41,6 @@ const MAX_IN_FLIGHT: usize = 50_000;
 pub(super) struct World {
     // What never changes.
     pub(super) options: Arc<ClusterOptions>,
-    /// The members when the cluster began.
-    pub(super) founding: Arc<Members>,
     pub(super) view: Rc<dyn View>,
 
     // What happens next.
@@ -56,11 +50,10 @@ pub(super) struct World {
     pub(super) preemption: PreemptionPoints,
 
     // What the servers and clients have shown, and whether that is correct.
-    pub(super) observed: PerServer<ObservedServer>,
+    pub(super) observed: ObservedServers,
     pub(super) service: ServiceState,
     /// Records the clients' operations, and checks their history.
     pub(super) recorder: Shared<dyn Recorder>,
-    pub(super) answers: Answers,
     pub(super) checker: Checker,
 
     // What is kept for the report.
@@ -114,11 +107,9 @@ impl World {
         self.note(None, || What::Reached { server, branch });
     }
 
-    /// The members according to the server that has applied the most entries, even if it is down
-    /// now. Applied entries are committed.
+    /// See [`ObservedServers::latest_members`].
     pub(super) fn latest_members(&self) -> &Members {
-        let latest = self.observed.iter().map(|server| server.configurations.latest());
-        latest.max_by_key(|(known_to, _)| *known_to).map_or(&*self.founding, |(_, members)| members)
+        self.observed.latest_members()
     }
 }
 
@@ -136,9 +127,6 @@ impl World {
         let [from, to] = ends;
         let event = self.journal.events();
         let now = self.now();
-        if let Some(server) = from.server() {
-            self.answers.leaving(server, event);
-        }
         if let Some(dump) = self.journal.dump()
             && let (Parcel::Peer(bytes), Some(from), Some(to)) = (&parcel, from.server(), to.server())
         {
@@ -150,8 +138,9 @@ impl World {
         let before = self.counters_if_down(to);
         let sent = self.network.send((event, now), ends, packet, &mut self.choices);
         self.count_unnoticed(&before);
-        if let (Some(from), Some(to)) = (from.server(), to.server()) {
-            self.checker.progress.note_departure([from, to], sent.in_flight().next().map(|(id, _)| id));
+        if let Some(server) = from.server() {
+            let id = sent.in_flight().next().map(|(id, _)| id);
+            self.tell(server, InternalFact::Departed { to: to.server(), id, event });
         }
         if let Sent::InFlight { message: (id, due), copy } = &sent {
             self.journal.note_message(|| self.network.message(*id).cloned());

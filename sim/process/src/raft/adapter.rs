@@ -218,7 +218,7 @@ impl<R: Raft> Adapter for RaftAdapter<R> {
     }
 
     fn declare(_program: &str, declaration: &mut Declaration) {
-        declaration.is_plain_raft = true;
+        declaration.integration = crate::Integration::Raft;
         // A value that the Raft sets replaces either default.
         let mut other = declaration.clone();
         other.semantics.configuration = InForce::WhenApplied;

@@ -103,8 +103,7 @@ impl Stored {
         let kept = self.last_unchanged(now, if is_new_term { 0 } else { progress.commit });
         let has_new_log = kept < self.last_index().max(now.last_index());
         if has_new_log && kept < progress.compacted {
-            Abort::CommittedRemoved { index: LogIndex(kept + 1), committed: LogIndex(progress.applied) }
-                .raise();
+            Abort::committed_removed(LogIndex(kept + 1), LogIndex(progress.applied)).raise();
         }
         let entries = has_new_log.then(|| self.replace_after(kept, now, progress.commit));
         if hard_state.is_none() && installed.is_none() && entries.is_none() {
@@ -121,7 +120,7 @@ impl Stored {
     fn follow_snapshot(&mut self, now: &State<'_>, progress: Progress) -> Option<crate::StoredSnapshot> {
         let last = now.base();
         let Some(shown) = now.snapshot.as_ref().filter(|_| self.base.index <= last.index) else {
-            Abort::StaleSnapshot { last, applied: LogIndex(progress.applied) }.raise();
+            Abort::stale_snapshot(last, LogIndex(progress.applied)).raise();
         };
         let snapshot = snapshot::unpack(shown);
         let is_compaction = last.index.0 <= progress.applied.min(self.last_index());

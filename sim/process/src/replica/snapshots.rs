@@ -619,7 +619,7 @@ impl<A: Adapter, S: StateMachine> Running<A, S> {
         let applied =
             self.snapshots.installing.back().map_or(self.applied, |installing| installing.last).index;
         if last.index < applied {
-            Abort::StaleSnapshot { last, applied }.raise();
+            Abort::stale_snapshot(last, applied).raise();
         }
         write.entries.get_or_insert(LogSlice::empty(last));
         self.backlog.clear();

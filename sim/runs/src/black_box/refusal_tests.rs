@@ -129,7 +129,7 @@ fn a_refused_write_that_takes_effect_is_found() {
     ];
     for steps in wrong {
         for recorder in recorders() {
-            let found = play_with(&*recorder, &put(), steps).map(|wrong| (wrong.rule, wrong.server));
+            let found = play_with(&*recorder, &put(), steps).map(|wrong| (wrong.rule.name, wrong.server));
             assert_eq!(found, Some(("refusal-final", node(1))), "{steps:?}");
         }
     }
@@ -166,5 +166,5 @@ fn a_refusal_is_not_blamed_for_a_lost_write() {
 #[test]
 fn an_entry_without_an_id_breaks_a_rule_of_its_own() {
     let wrong = play(&put(), &[Ask(1), AppendWithoutId, Refuse(1), Ask(2), Commit]).unwrap();
-    assert_eq!(wrong.rule, "refused-not-committed");
+    assert_eq!(wrong.rule.name, "refused-not-committed");
 }

@@ -481,7 +481,7 @@ impl Player {
     }
 
     fn expect_rule(&mut self, rule: &str, condition: &Condition) -> Played {
-        rules::find(rule).map_err(Failure::Step)?;
+        let rule = rules::find(rule).map_err(Failure::Step)?;
         let Err(instead) = self.evaluate(condition) else { return Ok(()) };
         // A condition that cannot be decided says nothing about the rule.
         if let Instead::Unjudged(why) = instead {
@@ -492,7 +492,7 @@ impl Player {
         if self.cluster.breaks(rule, &message) {
             return self.expect(condition);
         }
-        let words = format!("This breaks the rule {rule}: {instead}.");
+        let words = format!("This breaks the rule {}: {instead}.", rule.name);
         self.heading(What::Remark { words });
         Ok(())
     }

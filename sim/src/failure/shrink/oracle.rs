@@ -232,7 +232,7 @@ impl<'s, 'a> Oracle<'s, 'a> {
     }
 
     fn has_program(&self) -> bool {
-        (self.subject)().programs.iter().any(|program| program.declaration().is_program)
+        (self.subject)().programs.iter().any(|program| program.declaration().is_program())
     }
 
     /// Whether the servers run on this thread, and can be copied. Their events take little time.

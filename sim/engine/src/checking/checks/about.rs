@@ -84,6 +84,9 @@ pub struct About {
     /// The panic that caused the violation, if its source location is known.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub panic: Option<Box<Panicked>>,
+    /// Whether the evidence rules out the correct designs for whose sake the rule only warns.
+    #[serde(skip)]
+    pub is_certain: bool,
     /// Whether an external implementation detected the violation itself and exited. If so, `clause`
     /// contains the entire invariant.
     #[serde(skip_serializing_if = "std::ops::Not::not")]

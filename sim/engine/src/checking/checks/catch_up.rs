@@ -11,7 +11,7 @@ use wavetank_process::{
 };
 
 use super::{BuiltIn, Fact, FactKind, Finding, ObservedServer, Unhashed};
-use crate::checking::names;
+use crate::checking::{names, rules};
 
 /// Checks that a leader sends entries or a snapshot, not just heartbeats, to a member that responds
 /// but is missing entries. If the leader has discarded those entries and does not have a snapshot
@@ -129,7 +129,7 @@ impl CatchUp {
             leader.id
         ))
         .at([held])
-        .breaks("laggard-served")
+        .breaks(rules::LAGGARD_SERVED)
     }
 
     /// A server receives a reply, perhaps of an earlier term.
@@ -137,7 +137,7 @@ impl CatchUp {
         let Description { term, promise, .. } = *reply;
         let is_old = |shown: &Observation| shown.role == Role::Leader && term < shown.term;
         // If a timer is due, the leader may act for another reason.
-        if !server.is_timer_due && server.observation.as_ref().is_some_and(is_old) {
+        if !server.is_timer_due() && server.observation.as_ref().is_some_and(is_old) {
             let input = server.inputs + 1;
             self.outdated = Some(Outdated { leader: server.id, from, term, promise, input });
         }
@@ -163,12 +163,14 @@ impl CatchUp {
         .with([reply.from])
         .in_terms([reply.term])
         .at([now.commit])
-        .breaks("old-reply-ignored")
+        .breaks(rules::OLD_REPLY_IGNORED)
     }
 
     /// A server sends entries, or asks for a reply to them.
     fn check_append(&self, server: &ObservedServer, to: NodeId) -> Finding {
-        let reply = self.present_reply(server).filter(|reply| reply.from == to && server.steps_down_as_etcd);
+        let reply = self
+            .present_reply(server)
+            .filter(|reply| reply.from == to && server.semantics.steps_down_as_etcd);
         let Some(reply) = reply else { return Finding::Unconcerned };
         Finding::violated(format!(
             "{} sent entries to {to} in response to a stale reply from its earlier term {}: {to} may have \
@@ -176,11 +178,17 @@ impl CatchUp {
             server.id, reply.term
         ))
         .in_terms([reply.term])
-        .breaks("old-reply-ignored")
+        .breaks(rules::OLD_REPLY_IGNORED)
     }
 
-    /// A server sends a part of a snapshot.
-    fn check_chunk(&mut self, server: &ObservedServer, to: NodeId, cluster: &[ObservedServer]) -> Finding {
+    /// A server sends a snapshot, or a part of one, in a message of this kind.
+    fn check_chunk(
+        &mut self,
+        server: &ObservedServer,
+        to: NodeId,
+        kind: MessageKind,
+        cluster: &[ObservedServer],
+    ) -> Finding {
         let pair = (server.id, to);
         let leads = server.observation.is_some_and(|shown| shown.role == Role::Leader);
         let begin = server.written().map(|log| log.base.index).filter(|_| leads);
@@ -208,7 +216,8 @@ impl CatchUp {
             server.id
         ))
         .at([applied])
-        .breaks("snapshot-needed")
+        .breaks(rules::SNAPSHOT_NEEDED)
+        .failing_if(kind == MessageKind::SnapshotChunk)
     }
 
     /// Counts a message on this link, if one of its ends sends the other needless snapshots.
@@ -269,11 +278,11 @@ impl BuiltIn for CatchUp {
                 self.note_sent((server.id, *to), kind);
                 match kind {
                     MessageKind::AppendEntries => self.check_append(server, *to),
-                    _ if kind.has_snapshot() => self.check_chunk(server, *to, cluster),
+                    _ if kind.has_snapshot() => self.check_chunk(server, *to, kind, cluster),
                     _ => Finding::Unconcerned,
                 }
             }
-            Fact::Observed { before, now } if !server.steps_down_as_etcd => {
+            Fact::Observed { before, now } if !server.semantics.steps_down_as_etcd => {
                 self.check_commit(server, before, now)
             }
             _ => Finding::Unconcerned,
@@ -290,10 +299,7 @@ mod tests {
 
     use super::*;
     use crate::{
-        checking::{
-            checks::testing::{change, cluster, compacted, node, observation, reconfigured},
-            rules::Consequence,
-        },
+        checking::checks::testing::{change, cluster, compacted, node, observation, reconfigured},
         environment::time::Span,
     };
 
@@ -349,7 +355,7 @@ mod tests {
                         index 3 and the leader's ends at 5";
         assert_eq!(
             exchange(&mut check, &cluster, "Heartbeat", 1),
-            Finding::violated(expected).at([LogIndex(3)]).breaks("laggard-served")
+            Finding::violated(expected).at([LogIndex(3)]).breaks(rules::LAGGARD_SERVED)
         );
     }
 
@@ -390,7 +396,7 @@ mod tests {
     fn reacts(term: u64, is_timer_due: bool, inputs: u64) -> Finding {
         let (mut check, mut cluster) = (CatchUp::default(), lagging(5));
         let reply = Description { term: Term(term), ..message("AppendEntriesReply") };
-        cluster[0].is_timer_due = is_timer_due;
+        cluster[0].deadline = is_timer_due.then_some(cluster[0].clock);
         check.check(&Fact::Received { from: node(2), message: &reply }, 0, &cluster);
         cluster[0].inputs += inputs;
         check.check(&Fact::Sent { to: node(2), message: &message("AppendEntries") }, 0, &cluster)
@@ -450,18 +456,14 @@ mod tests {
 
     #[test]
     fn a_raft_that_sends_its_own_snapshots_without_end_gets_a_warning() {
-        let mut server = cluster(1).remove(0);
-        let Finding::Violated(details) = snapshots("InstallSnapshot", 3, server.election_timeout, None)
-        else {
-            panic!("the rule does not apply");
+        let timeout = cluster(1)[0].election_timeout;
+        let is_certain = |kind| match snapshots(kind, 3, timeout, None) {
+            Finding::Violated(details) => details.about.is_certain,
+            other => panic!("{other:?}"),
         };
-        let rule = details.about.rule.expect("it breaks a rule");
-        assert_eq!(server.consequence(&rule, |_| None), Consequence::Warning);
-        server.sends_chunks = true;
-        assert_eq!(server.consequence(&rule, |_| None), Consequence::Failure);
-        server.sends_chunks = false;
-        std::sync::Arc::make_mut(&mut server.declared).enforces.insert(rule.clone());
-        assert_eq!(server.consequence(&rule, |_| None), Consequence::Failure);
+        assert_eq!(rules::SNAPSHOT_NEEDED.level, rules::Level::Warns);
+        assert!(!is_certain("InstallSnapshot"));
+        assert!(is_certain("SnapshotChunk"));
     }
 
     #[test]

@@ -10,11 +10,11 @@ use wavetank_process::{
     raft_core::{LogIndex, NodeId},
 };
 
-use super::{BuiltIn, Fact, FactKind, Finding, ObservedServer};
+use super::{BuiltIn, Fact, FactKind, Finding, ObservedServer, advice};
 use crate::checking::{
     audit::AuditEntry,
     members::{Members, listed},
-    names,
+    names, rules,
 };
 
 /// Checks that the latest committed entry, and every entry before it, is durable on a majority of
@@ -70,15 +70,18 @@ impl CommitDurability {
         if counted_by.iter().any(is_quorum) {
             return Finding::Holds;
         }
-        let rule =
-            if replaced.iter().any(is_quorum) { "committed-by-new-members" } else { "committed-on-majority" };
+        let rule = if replaced.iter().any(is_quorum) {
+            rules::COMMITTED_BY_NEW_MEMBERS
+        } else {
+            rules::COMMITTED_ON_MAJORITY
+        };
         let mut sums =
             counted_by.iter().map(|members| members.sum(|id| holders.contains(&id))).collect::<Vec<_>>();
         sums.dedup();
         let wrong_declaration = cluster
             .iter()
             .find_map(|server| Some((server, server.observation.filter(|_| server.id == *by)?)))
-            .map(|(server, now)| server.wrong_declaration(&now, |id| holders.contains(&id)))
+            .map(|(server, now)| advice::for_missing_quorum(server, &now, |id| holders.contains(&id)))
             .unwrap_or_default();
         let held = match &holders[..] {
             [] => "not durable on any server".to_owned(),
@@ -92,7 +95,7 @@ impl CommitDurability {
         .with(holders.iter().copied().chain([*by]))
         .at([*index])
         .breaks(rule)
-        .with_remedy(committer.and_then(ObservedServer::remedy_for_early_use))
+        .with_remedy(committer.and_then(advice::for_early_use))
     }
 
     /// Records what a server knows to be committed, and counts its copies if no server knew this before.
@@ -266,7 +269,7 @@ mod tests {
             Finding::violated(
                 "entry 2@2, which n1 considers committed, is durable on n1: that is only 1 of the 3 voters n1 n2 n3"
             )
-            .breaks("committed-on-majority")
+            .breaks(rules::COMMITTED_ON_MAJORITY)
             .with([cluster[0].id])
             .at([LogIndex(2)])
         );

@@ -5,25 +5,51 @@
 //! and still be overwritten by a later leader. It takes a long sequence of failures to actually
 //! lose data, but this check detects the incorrect commit immediately.
 
-use wavetank_process::{Observation, Role};
+use wavetank_process::{
+    Role,
+    raft_core::{LogIndex, NodeId, Term},
+};
 
-use super::{BuiltIn, Fact, FactKind, Finding, ObservedServer, Transition};
-use crate::checking::names;
+use super::{BuiltIn, Fact, FactKind, Finding, ObservedServer, Transition, Unhashed};
+use crate::{
+    checking::{names, rules},
+    environment::per_server::position,
+};
 
 /// Checks that the entry at a leader's new commit index is from the leader's current term.
-#[derive(Clone, Debug, Hash)]
-pub struct CommitTerm;
+#[derive(Clone, Debug, Default, Hash)]
+pub struct CommitTerm {
+    /// By a server's position: the highest commit index that a leader had reached when the server received a message
+    /// from it. This only excuses the commit of an entry that is committed already, which is harmless.
+    learned: Unhashed<Vec<LogIndex>>,
+}
 
-/// Whether a leader may be showing a commit index that it has learnt from an earlier leader.
+impl CommitTerm {
+    /// The server at `receiver` gets a message of this term. The commit index of a deposed leader is still true, and
+    /// openraft adopts it.
+    fn note_message(&mut self, receiver: usize, from: NodeId, term: Term, cluster: &[ObservedServer]) {
+        let Some(sender) = cluster.get(position(from)) else { return };
+        if self.learned.0.is_empty() {
+            self.learned.0 = vec![LogIndex(0); cluster.len()];
+        }
+        let learned = &mut self.learned.0[receiver];
+        if *learned < sender.highest_commit && sender.led.contains(&term) {
+            *learned = sender.highest_commit;
+        }
+    }
+}
+
+/// Whether a leader may be showing a commit index that it has `learned` from an earlier leader.
 ///
 /// That leader's message may arrive after the election. Some implementations also show a commit
 /// index only once the entries are durable. A lone voter can lead before that, but it can have been
 /// a follower only if there are other servers.
-fn may_have_inherited(server: &ObservedServer, now: &Observation, cluster: &[ObservedServer]) -> bool {
-    now.commit <= server.leader_commit || (server.members().is_only_voter(server.id) && 1 < cluster.len())
+fn may_have_inherited(Transition { server, now, cluster, .. }: Transition<'_>, learned: LogIndex) -> bool {
+    now.commit <= learned || (server.members().is_only_voter(server.id) && 1 < cluster.len())
 }
 
-fn evaluate(Transition { server, before, now, cluster }: Transition<'_>) -> Finding {
+fn evaluate(transition: Transition<'_>, learned: LogIndex) -> Finding {
+    let Transition { server, before, now, .. } = transition;
     let leads = before.role == Role::Leader && now.role == Role::Leader && before.term == now.term;
     if !leads || now.commit <= before.commit {
         return Finding::Unconcerned;
@@ -32,7 +58,7 @@ fn evaluate(Transition { server, before, now, cluster }: Transition<'_>) -> Find
     let Some(committed) = entry(now.commit) else { return Finding::Unconcerned };
     if committed.term != now.term {
         let is_founding = server.declared.setup.founding_entry && now.commit.0 == 1;
-        if is_founding || may_have_inherited(server, now, cluster) {
+        if is_founding || may_have_inherited(transition, learned) {
             return Finding::Trivial;
         }
         return Finding::violated(format!(
@@ -41,7 +67,7 @@ fn evaluate(Transition { server, before, now, cluster }: Transition<'_>) -> Find
             server.id, now.term, now.commit, committed.term
         ))
         .at([now.commit])
-        .breaks("own-term-committed");
+        .breaks(rules::OWN_TERM_COMMITTED);
     }
     // If an entry of this term was already committed, the check could not have failed.
     if entry(before.commit).is_some_and(|entry| entry.term == now.term) {
@@ -55,12 +81,18 @@ impl BuiltIn for CommitTerm {
     const NAME: &str = names::COMMIT_TERM;
     const INVARIANT: &str = "a leader only commits entries by counting replicas if they are from its current \
         term (paper, §5.4.2, Figure 8).";
-    const WANTS: &[FactKind] = &[FactKind::Changed];
+    const WANTS: &[FactKind] = &[FactKind::Changed, FactKind::Received];
 
     fn check(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) -> Finding {
-        let server = &cluster[position];
         match fact {
-            Fact::Observed { before, now } => evaluate(Transition { server, before, now, cluster }),
+            Fact::Received { from, message } => {
+                self.note_message(position, *from, message.term, cluster);
+                Finding::Unconcerned
+            }
+            Fact::Observed { before, now } => {
+                let learned = self.learned.0.get(position).copied().unwrap_or_default();
+                evaluate(Transition { server: &cluster[position], before, now, cluster }, learned)
+            }
             _ => Finding::Unconcerned,
         }
     }
@@ -68,16 +100,16 @@ impl BuiltIn for CommitTerm {
 
 #[cfg(test)]
 mod tests {
-    use wavetank_process::raft_core::LogIndex;
+    use wavetank_process::Observation;
 
     use super::*;
-    use crate::checking::checks::testing::{cluster, durable, observation};
+    use crate::checking::checks::testing::{acknowledgement, cluster, durable, node, observation};
 
     fn moved(role: Role, from: u64, to: u64) -> Finding {
         let mut cluster = cluster(3);
         durable(&mut cluster[0], 4, None, &[1, 2, 4, 4]);
         let at = |commit| Observation { commit: LogIndex(commit), ..observation(role, 4) };
-        CommitTerm.check(&Fact::Observed { before: &at(from), now: &at(to) }, 0, &cluster)
+        CommitTerm::default().check(&Fact::Observed { before: &at(from), now: &at(to) }, 0, &cluster)
     }
 
     #[test]
@@ -92,7 +124,7 @@ mod tests {
                     .to_owned()
             )
             .at([LogIndex(2)])
-            .breaks("own-term-committed")
+            .breaks(rules::OWN_TERM_COMMITTED)
         );
     }
 
@@ -102,18 +134,21 @@ mod tests {
         durable(&mut cluster[0], 2, None, &[1]);
         let at = |commit| Observation { commit: LogIndex(commit), ..observation(Role::Leader, 2) };
         let fact = Fact::Observed { before: &at(0), now: &at(1) };
-        assert!(matches!(CommitTerm.check(&fact, 0, &cluster), Finding::Violated(_)));
+        assert!(matches!(CommitTerm::default().check(&fact, 0, &cluster), Finding::Violated(_)));
         std::sync::Arc::make_mut(&mut cluster[0].declared).setup.founding_entry = true;
-        assert_eq!(CommitTerm.check(&fact, 0, &cluster), Finding::Trivial);
+        assert_eq!(CommitTerm::default().check(&fact, 0, &cluster), Finding::Trivial);
     }
 
     #[test]
     fn a_leader_may_show_late_what_an_earlier_leader_has_committed() {
         let mut cluster = cluster(3);
         durable(&mut cluster[0], 4, None, &[1, 2, 2, 4]);
-        cluster[0].leader_commit = LogIndex(2);
+        cluster[1].led.insert(Term(2));
+        cluster[1].highest_commit = LogIndex(2);
+        let mut check = CommitTerm::default();
+        check.check(&Fact::Received { from: node(2), message: &acknowledgement(2, 1) }, 0, &cluster);
         let at = |commit| Observation { commit: LogIndex(commit), ..observation(Role::Leader, 4) };
-        let moved = |to| CommitTerm.check(&Fact::Observed { before: &at(1), now: &at(to) }, 0, &cluster);
+        let mut moved = |to| check.check(&Fact::Observed { before: &at(1), now: &at(to) }, 0, &cluster);
         assert_eq!(moved(2), Finding::Trivial);
         assert!(matches!(moved(3), Finding::Violated(_)));
     }

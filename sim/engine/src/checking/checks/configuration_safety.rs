@@ -15,11 +15,12 @@ use wavetank_process::{
 };
 
 use super::{
-    BuiltIn, Configurations, Fact, FactKind, Finding, ObservedServer, Transition, Unhashed, most_serious,
+    BuiltIn, Fact, FactKind, Finding, ObservedServer, Transition, Unhashed, advice,
+    configurations::Configurations, most_serious,
 };
 use crate::checking::{
     members::{Members, Servers},
-    names,
+    names, rules,
 };
 
 /// Checks three invariants:
@@ -136,13 +137,7 @@ fn check_members_in_force(server: &ObservedServer, now: &Observation) -> Finding
     }
     let (since, members) = &all[first];
     let mut message = wrong_members(server, &Members::from(reported), &format!("{end} {must}"), members);
-    if server.has_default_design() && all.last().is_some_and(|(_, latest)| latest.are(reported)) {
-        message += "\nhint: if this Raft uses a new configuration as soon as it is appended to the log, \
-                    declare that in `Semantics::configuration`";
-    }
-    if server.has_default_of_paper() && server.members_at(now.applied).are(reported) {
-        message += super::observed::APPLIES_CHANGES_LATER;
-    }
+    message += advice::for_wrong_members(server, now, |members| members.are(reported));
     Finding::violated(message)
         .of_kind("members-in-force-wrong")
         .at(Some(*since).filter(|since| LogIndex(0) < *since))
@@ -189,7 +184,7 @@ fn check_new_changes(Transition { server, before, now, cluster }: Transition<'_>
                 server.id
             ))
             .at(all[committed + 1..=place].iter().map(|(uncommitted, _)| *uncommitted))
-            .breaks("one-change-at-a-time");
+            .breaks(rules::ONE_CHANGE_AT_A_TIME);
         }
         finding = Finding::Holds;
     }
@@ -385,7 +380,7 @@ mod tests {
                  1, so the configuration (n1 n2 n3) from index 0 may still be in effect"
             )
             .at([LogIndex(2), LogIndex(4)])
-            .breaks("one-change-at-a-time")
+            .breaks(rules::ONE_CHANGE_AT_A_TIME)
         );
     }
 

@@ -13,7 +13,7 @@ use wavetank_process::{
     raft_core::{NodeId, Term},
 };
 
-use super::{BuiltIn, Fact, FactKind, Finding, ObservedServer, Transition};
+use super::{BuiltIn, Fact, FactKind, Finding, ObservedServer, Transition, Unhashed, advice};
 use crate::checking::{members::listed, names};
 
 /// Checks that a new leader received votes in its term from a majority of its configuration. A
@@ -29,6 +29,8 @@ pub struct ElectionQuorum {
     late: LiteMap<(NodeId, NodeId), Term>,
     /// The last term in which each server was seen to lead.
     led: LiteMap<NodeId, Term>,
+    /// Whether any server has sent a message that is marked as a vote. Only advice depends on it.
+    has_marked_vote: Unhashed<bool>,
 }
 
 impl ElectionQuorum {
@@ -109,27 +111,15 @@ impl ElectionQuorum {
         let is_unmarked = |id: NodeId| cluster.iter().any(|server| server.id == id && shows_vote(server));
         let lacks_marks = configurations()
             .any(|members| members.is_quorum(|id| voted(id) || is_unmarked(id)))
-            && cluster.iter().all(|server| !server.has_marked_vote);
+            && !self.has_marked_vote.0;
         Finding::violated(format!(
             "{} became leader of {} with {votes}: that is {sum}{cause}{}",
             leader.id,
             now.term,
-            leader.wrong_declaration(now, may_have_voted)
+            advice::for_missing_quorum(leader, now, may_have_voted)
         ))
         .with(voters)
-        .with_remedy(lacks_marks.then(|| how_to_mark_votes(leader)))
-    }
-}
-
-fn how_to_mark_votes(server: &ObservedServer) -> &'static str {
-    if server.declared.is_plain_raft {
-        "a majority has voted, but no message is marked as a vote. Call `Label::vote` for a reply that grants one"
-    } else if server.declared.is_program {
-        "a majority has voted, but no message is marked as a vote. Add `votes_for` (in Go: `VotesFor`) to a reply \
-         that grants one"
-    } else {
-        "a majority has voted, but no message is marked as a vote. Describe a reply that grants one with \
-         `Promise::VOTE_FOR_RECEIVER`, or with `votes_for` in a `Tag`"
+        .with_remedy(lacks_marks.then(|| advice::for_unmarked_votes(leader)))
     }
 }
 
@@ -137,7 +127,8 @@ impl BuiltIn for ElectionQuorum {
     const NAME: &str = names::ELECTION_QUORUM;
     const INVARIANT: &str = "the leader of a term received votes from a majority in that term (paper, §5.2). \
         A vote only counts if the message names the candidate in `votes_for` (`Promise::Vote` in Rust).";
-    const WANTS: &[FactKind] = &[FactKind::Changed, FactKind::Received];
+    const WANTS: &[FactKind] = &[FactKind::Changed, FactKind::Received, FactKind::Sent];
+    const WANTS_ALL_SENT: bool = false;
 
     fn check(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) -> Finding {
         let id = cluster[position].id;
@@ -145,6 +136,9 @@ impl BuiltIn for ElectionQuorum {
             Fact::Received { from, message } => {
                 self.note_vote(*from, id, message);
                 self.note_late(*from, &cluster[position], message, cluster);
+            }
+            Fact::Sent { to, message } => {
+                self.has_marked_vote.0 |= message.promise == Promise::Vote { candidate: *to }
             }
             Fact::Observed { before, now }
                 if now.role == Role::Leader && self.led.insert(id, now.term) != Some(now.term) =>
@@ -250,7 +244,7 @@ mod tests {
         assert!(matches!(elected(&[4, 6], 2), Finding::Violated(_)), "of the incoming half only");
     }
 
-    fn cluster_of_five() -> crate::checking::checks::Configurations {
+    fn cluster_of_five() -> crate::checking::checks::configurations::Configurations {
         cluster(5).remove(0).configurations
     }
 }

@@ -14,7 +14,7 @@ use wavetank_process::{
 use super::{About, Answer, BuiltIn, Fact, FactKind, Finding, ObservedServer};
 use crate::checking::{
     members::{Members, listed},
-    names,
+    names, rules,
 };
 
 /// Checks two rules for every response, to both reads and writes:
@@ -54,7 +54,7 @@ impl BuiltIn for FreshAnswers {
                 server.id, answer.now.applied
             ))
             .at([committed])
-            .breaks("answer-current"),
+            .breaks(rules::ANSWER_CURRENT),
         };
         finding.about(|about| About { sent: Some(format!("{} answers {client}", server.id)), ..about })
     }
@@ -86,17 +86,16 @@ fn check_confirmation(answer: &Answer<'_>, server: &ObservedServer, cluster: &[O
         return Finding::Holds;
     }
     let has_heard_lately = is_majority(answer.has_heard_lately, answer, server, cluster);
-    if has_heard_lately && server.has_leases {
+    if has_heard_lately && answer.has_leases {
         return Finding::Holds;
     }
     // Unless the implementation says that it confirms each answer, it may have a lease of its own.
     // So an answer that no lease explains breaks a rule of its own.
-    let confirms = server.semantics.confirms_answers || server.declared.enforces.contains("answer-confirmed");
-    // A deviation for a lease does not allow an answer that no lease explains.
-    let confirms = confirms && !server.semantics.deviations.contains_key("answer-confirmed");
-    let rule = if confirms || has_heard_lately { "answer-confirmed" } else { "answer-recent" };
+    // A deviation for a lease does not allow it.
+    let confirms = server.stance(rules::ANSWER_CONFIRMED).is_demanded();
+    let rule = if confirms || has_heard_lately { rules::ANSWER_CONFIRMED } else { rules::ANSWER_RECENT };
     let client = answer.id.client;
-    let (since, has_heard) = match has_heard_lately || (confirms && !server.has_leases) {
+    let (since, has_heard) = match has_heard_lately || (confirms && !answer.has_leases) {
         true => (format!("since {client} sent the request"), answer.has_heard),
         false => (format!("since one election timeout before {client}'s request"), answer.has_heard_lately),
     };
@@ -172,7 +171,7 @@ mod tests {
         committed: u64,
         has_leases: bool,
     ) -> Finding {
-        (cluster[0].has_leases, cluster[0].semantics.confirms_answers) = (has_leases, true);
+        cluster[0].semantics.confirms_answers = true;
         let now = Observation { applied: LogIndex(5), ..observation(Role::Leader, 2) };
         let answer = Answer {
             id: RequestId { client: ClientId(1), sequence: 1 },
@@ -183,6 +182,7 @@ mod tests {
             members: &[Arc::new(cluster[0].members().clone())],
             has_heard: &|server: NodeId| server.number() == 1 || heard.contains(&server.number()),
             has_heard_lately: &|_| true,
+            has_leases,
             now: &now,
         };
         FreshAnswers.check(&Fact::Answered(&answer), 0, &cluster)

@@ -10,7 +10,7 @@ use wavetank_process::{
 };
 
 use super::{BuiltIn, Clause, Fact, FactKind, Finding, ObservedServer, leader_of};
-use crate::checking::names;
+use crate::checking::{names, rules};
 
 /// Checks that terms, commit indexes and applied indexes never decrease, and that a server never
 /// overwrites an entry that it knows is committed (§3.6.2). A server must also keep its vote until
@@ -103,7 +103,9 @@ impl BuiltIn for Monotonic {
                 match lost_vote(before, now, cluster) {
                     None if monotonic_values(before) == monotonic_values(now) => Finding::Trivial,
                     None => Finding::Holds,
-                    Some(what) => Finding::violated(format!("{}: {what}", server.id)).breaks("vote-kept"),
+                    Some(what) => {
+                        Finding::violated(format!("{}: {what}", server.id)).breaks(rules::VOTE_KEPT)
+                    }
                 }
             }
             Fact::Persisted => self.durable_term(server),
@@ -145,7 +147,7 @@ fn kept_committed(server: &ObservedServer, kept: LogIndex) -> Finding {
             before.commit
         ))
         .at([kept.next()])
-        .breaks("committed-kept"),
+        .breaks(rules::COMMITTED_KEPT),
         Some(_) => Finding::Holds,
         None => Finding::Unconcerned,
     }
@@ -286,7 +288,7 @@ mod tests {
             replaced(4),
             Finding::violated("n1 overwrote its log starting at index 5, although its commit index was 5")
                 .at([LogIndex(5)])
-                .breaks("committed-kept")
+                .breaks(rules::COMMITTED_KEPT)
         );
     }
 

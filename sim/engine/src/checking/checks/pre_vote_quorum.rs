@@ -5,21 +5,20 @@
 //! A violation does not lose data. It only causes a healthy leader to be deposed unnecessarily from
 //! time to time, which no other check would detect.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, mem};
 
 use litemap::LiteMap;
-
 use wavetank_process::{
     Description, MessageKind, Role,
     raft_core::{EntryId, NodeId, Term},
 };
 
 use super::{
-    BuiltIn, Fact, FactKind, Finding, ObservedServer, Transition, Unhashed,
-    vote_request::{VoteRequest, misnamed_refusal},
+    BuiltIn, Fact, FactKind, Finding, ObservedServer, Transition, Unhashed, advice, has_inferred_messages,
+    vote_request::VoteRequest,
 };
 use crate::{
-    checking::{audit::DurableState, members::listed, names},
+    checking::{audit::DurableState, members::listed, names, rules},
     environment::order::inserted,
 };
 
@@ -38,90 +37,124 @@ use crate::{
 /// candidate's (§3.6.1). Breaking this rule only produces a warning unless the rule is enforced.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct PreVoteQuorum {
-    /// The pre-vote of each server, by the server's position.
-    pre_votes: Vec<PreVote>,
+    /// By the server's position.
+    processes: Vec<Process>,
     /// For each server that has asked for pre-votes, the latest entry that a request can have named.
     /// A crash does not lower this, because old requests may still arrive.
     named_entries: LiteMap<NodeId, EntryId>,
-    /// Whether granted answers name the term that would be entered. This is certain once a server
-    /// has named a later term than its own.
+    /// Whether grants name the term that would be entered. This is certain once a server has replied with a later term
+    /// than its own.
     grants_name_next_term: bool,
 }
 
-/// The pre-vote of one server.
+/// What is known of a running process. A crash replaces all of it.
+#[derive(Clone, Debug, Default, Hash)]
+struct Process {
+    pre_vote: PreVote,
+    /// The term of a leader that has told it to take over, until it leaves that term. It may first wait for the
+    /// leader's entries, and begin a pre-vote meanwhile.
+    transfer: Option<Term>,
+    event: Event,
+    /// The last request of another server.
+    request: Unhashed<Option<VoteRequest>>,
+}
+
+/// The last pre-vote that a server has begun.
 #[derive(Clone, Debug, Default, Hash)]
 struct PreVote {
     /// The term that the server would enter.
     term: Term,
-    /// Whether a request was seen to leave. If not, the answers are unknown too.
-    seen: bool,
-    /// The term of a leader that has told this server to take over, until the server leaves that term. The
-    /// server may first wait for the leader's entries, and begin a pre-vote meanwhile.
-    transfer: Option<Term>,
-    /// The voters that have answered since they were last asked, each with the latest term that it
-    /// named.
+    /// Whether an election must rest on `answers`. It need not before a request has left, or after `TimeoutNow`.
+    is_binding: bool,
+    /// The voters that have answered since they were last asked, each with the latest term that it named.
     answers: LiteMap<NodeId, Term>,
-    /// The voter whose reply is being handled. Its answer stays valid if a request leaves in the
-    /// same event: the process may have sent the request before it handled the reply.
-    present: Option<NodeId>,
-    /// Whether a write has become durable in this event. A request that leaves now may have waited
-    /// for this write, and the pre-vote may have begun long before.
-    released: bool,
-    /// The latest term that this server has named in its own answers in this event.
-    named: Term,
-    /// Whether a request has left in this event.
-    has_asked: bool,
-    /// The last request of another server. It matters only until its event is over.
-    request: Unhashed<Option<VoteRequest>>,
 }
 
-impl PreVote {
+/// What has happened to a process since it was last observed. The next observation takes all of it.
+#[derive(Clone, Debug, Default, Hash)]
+struct Event {
+    /// The voter whose reply it is handling.
+    replying: Option<NodeId>,
+    /// Whether a write has become durable.
+    has_persisted: bool,
+    /// Whether it has sent a request.
+    has_asked: bool,
+    /// The latest term in the replies that it has sent.
+    replied_in: Term,
+}
+
+impl Process {
+    /// It asks a voter for a pre-vote in this term.
     #[cold]
-    fn asks(&mut self, to: NodeId, term: Term, is_inferred: bool) {
-        // An inferred request may be any message of a pre-candidate.
-        if !self.released && !is_inferred {
-            // Voters that did not answer may be asked again. The answers of the others still count.
-            let begins = term != self.term;
-            self.answers.retain(|from, _| self.present == Some(*from) || !(begins || *from == to));
+    fn note_request(&mut self, to: NodeId, term: Term, is_inferred: bool) {
+        // A request that has waited for a write may be older than the answers. An inferred one may be any message.
+        if !self.event.has_persisted && !is_inferred {
+            // A new pre-vote voids all answers, and a repeated request only its receiver's.
+            let is_new_pre_vote = term != self.pre_vote.term;
+            let is_void = |voter| is_new_pre_vote || voter == to;
+            // The reply that is being handled may be newer than this request.
+            let replying = self.event.replying;
+            self.pre_vote.answers.retain(|&voter, _| !is_void(voter) || replying == Some(voter));
         }
-        self.term = term;
-        self.seen = true;
-        self.has_asked = true;
+        self.pre_vote.term = term;
+        self.pre_vote.is_binding = true;
+        self.event.has_asked = true;
     }
 
+    /// It gets a voter's answer, which names this term.
     #[cold]
-    fn hears(&mut self, from: NodeId, term: Term) {
-        let latest = self.answers.entry(from).or_default();
+    fn note_answer(&mut self, voter: NodeId, term: Term) {
+        let latest = self.pre_vote.answers.entry(voter).or_default();
         *latest = term.max(*latest);
-        self.present = Some(from);
+        self.event.replying = Some(voter);
     }
 
-    fn evaluate(&self, transition: Transition<'_>, grants_name_next_term: bool) -> Finding {
-        let Transition { before, now, .. } = transition;
-        let stands = matches!(now.role, Role::Candidate | Role::Leader) && before.term < now.term;
-        if before.role != Role::PreCandidate || !stands {
-            return Finding::Unconcerned;
+    /// The leader of this term may have told it to take over, for which it needs no pre-vote (§3.10).
+    fn note_transfer(&mut self, term: Term) {
+        self.transfer = self.transfer.max(Some(term));
+    }
+
+    fn note_received(
+        &mut self,
+        server: &ObservedServer,
+        from: NodeId,
+        message: &Description,
+        cluster: &[ObservedServer],
+    ) {
+        self.request.0 = VoteRequest::arriving(server, from, message);
+        if message.is_named(MessageKind::RequestPreVoteReply) {
+            self.note_answer(from, message.term);
+        } else if message.is_named(MessageKind::TimeoutNow) {
+            self.pre_vote.is_binding = false;
+            self.note_transfer(message.term);
         }
-        self.count(transition, grants_name_next_term)
+        // A message with an inferred description may be a grant, or a leader's order to campaign.
+        if let Some(asking) = server.observation.as_ref().filter(|shown| shown.role == Role::PreCandidate)
+            && has_inferred_messages(from, cluster)
+        {
+            self.note_answer(from, Term(asking.term.0 + 1));
+            if message.known_kind().is_of_leader() {
+                self.note_transfer(message.term);
+            }
+        }
     }
 
-    /// The server has ended its pre-vote with an election.
+    /// It has ended its pre-vote with an election.
     #[cold]
-    fn count(&self, transition: Transition<'_>, grants_name_next_term: bool) -> Finding {
+    fn check_election(&self, transition: Transition<'_>, grants_name_next_term: bool) -> Finding {
         let Transition { server, before, now, .. } = transition;
-        // An operator's request may skip the pre-vote that is in progress.
-        if !self.seen || self.term != now.term || self.transfer.is_some() || server.handles_campaign_request {
+        let PreVote { term, is_binding, answers } = &self.pre_vote;
+        let is_ordered = self.transfer.is_some() || server.handles_campaign_request();
+        if !is_binding || *term != now.term || is_ordered {
             return Finding::Unconcerned;
         }
-        let counts = |named: Term| !grants_name_next_term || named == self.term;
-        let agrees =
-            |id: NodeId| id == server.id || self.answers.get(&id).is_some_and(|named| counts(*named));
-        let mut configurations = server.in_force(before, now);
-        if configurations.any(|members| members.is_quorum(agrees)) {
+        let may_be_grant = |named: &Term| !grants_name_next_term || named == term;
+        let agrees = |id: NodeId| id == server.id || answers.get(&id).is_some_and(may_be_grant);
+        if server.in_force(before, now).any(|members| members.is_quorum(agrees)) {
             return Finding::Holds;
         }
-        let answers = self.answers.keys().copied().filter(|id| agrees(*id));
-        let granting = inserted::<_, BTreeSet<_>>(answers.chain([server.id]));
+        let granting =
+            inserted::<_, BTreeSet<_>>(answers.keys().copied().filter(|id| agrees(*id)).chain([server.id]));
         let sum = server.in_force(before, now).next().map(|members| members.sum(agrees)).unwrap_or_default();
         Finding::violated(format!(
             "{} started an election in {} without a majority: its last pre-vote could only have been \
@@ -129,59 +162,13 @@ impl PreVote {
             server.id,
             now.term,
             listed(&granting),
-            server.wrong_declaration(now, agrees)
+            advice::for_missing_quorum(server, now, agrees)
         ))
-        .breaks("pre-vote-majority")
+        .breaks(rules::PRE_VOTE_MAJORITY)
     }
 }
 
 impl PreVoteQuorum {
-    fn note(&mut self, fact: &Fact<'_>, position: usize, server: &ObservedServer) {
-        if self.pre_votes.len() <= position {
-            self.pre_votes.resize_with(position + 1, PreVote::default);
-        }
-        let pre_vote = &mut self.pre_votes[position];
-        match fact {
-            Fact::Received { from, message } if message.is_named(MessageKind::RequestPreVoteReply) => {
-                pre_vote.hears(*from, message.term);
-            }
-            // A server that is told to take over campaigns without a pre-vote (§3.10).
-            Fact::Received { message, .. } if message.is_named(MessageKind::TimeoutNow) => {
-                pre_vote.seen = false;
-                pre_vote.transfer = pre_vote.transfer.max(Some(message.term));
-            }
-            Fact::Sent { to, message } if message.is_named(MessageKind::RequestPreVote) => {
-                pre_vote.asks(*to, message.term, server.has_inferred_messages);
-            }
-            Fact::Sent { message, .. } if message.is_named(MessageKind::RequestPreVoteReply) => {
-                pre_vote.named = pre_vote.named.max(message.term);
-            }
-            Fact::Persisted => pre_vote.released = true,
-            Fact::Crashed => *pre_vote = PreVote::default(),
-            _ => (),
-        }
-    }
-
-    /// A message with an inferred description may be an answer to a pre-vote, or a leader's order to campaign.
-    fn note_inferred(
-        &mut self,
-        position: usize,
-        from: NodeId,
-        message: &Description,
-        cluster: &[ObservedServer],
-    ) {
-        let asking = cluster[position].observation.filter(|shown| shown.role == Role::PreCandidate);
-        if let Some(shown) = asking
-            && super::has_inferred_messages(from, cluster)
-        {
-            let pre_vote = &mut self.pre_votes[position];
-            pre_vote.hears(from, Term(shown.term.0 + 1));
-            if message.known_kind().is_of_leader() {
-                pre_vote.transfer = pre_vote.transfer.max(Some(message.term));
-            }
-        }
-    }
-
     /// Records that a request from this server may carry `last` as its last entry.
     #[cold]
     fn note_log(&mut self, server: NodeId, last: EntryId) {
@@ -189,17 +176,29 @@ impl PreVoteQuorum {
         *named = last.max(*named);
     }
 
+    /// A server asks for a pre-vote.
+    #[cold]
+    fn note_request(&mut self, position: usize, server: &ObservedServer, to: NodeId, term: Term) {
+        self.processes[position].note_request(to, term, server.has_inferred_messages);
+        // The request can arrive before its sender is observed again, which may block on its disk or crash.
+        let in_memory = server.observation.map(|shown| shown.last);
+        if let Some(last) = in_memory.or_else(|| server.written().map(DurableState::last)) {
+            self.note_log(server.id, last);
+        }
+    }
+
     /// A server answers a request for a pre-vote.
     #[cold]
     fn check_reply(
-        &self,
+        &mut self,
         position: usize,
         voter: &ObservedServer,
         to: NodeId,
         reply: &Description,
     ) -> Finding {
-        let request = self.pre_votes[position].request.0;
-        if !request.is_some_and(|request| request.is_granted(voter, to, reply)) {
+        let Process { event, request, .. } = &mut self.processes[position];
+        event.replied_in = event.replied_in.max(reply.term);
+        if !request.0.is_some_and(|request| request.is_granted(voter, to, reply)) {
             return Finding::Unconcerned;
         }
         let (Some(shown), Some(&named)) = (voter.observation, self.named_entries.get(&to)) else {
@@ -214,10 +213,35 @@ impl PreVoteQuorum {
             "{} granted a pre-vote to {to}, although its own log ends at {own} and {to}'s log ended at \
              {named} or earlier{}",
             voter.id,
-            misnamed_refusal(voter, reply)
+            advice::for_misnamed_refusal(voter, reply)
         ))
         .at([own.index])
-        .breaks("pre-vote-log-compared")
+        .breaks(rules::PRE_VOTE_LOG_COMPARED)
+    }
+
+    /// A server is observed, which ends its event.
+    fn end_event(&mut self, position: usize, transition: Transition<'_>) -> Finding {
+        let Transition { server, before, now, .. } = transition;
+        let event = mem::take(&mut self.processes[position].event);
+        self.grants_name_next_term |= now.term < event.replied_in;
+        // The request of a pre-candidate may wait for a write, and leave in a later event.
+        if event.has_asked || now.role == Role::PreCandidate {
+            self.note_log(server.id, before.last.max(now.last));
+        }
+
+        let process = &mut self.processes[position];
+        let mut finding = Finding::Unconcerned;
+        if before.role == Role::PreCandidate && now.role != Role::PreCandidate {
+            if now.role != Role::Follower && before.term < now.term {
+                finding = process.check_election(transition, self.grants_name_next_term);
+            }
+            // Inferred requests void no answers, so the end of the pre-vote has to.
+            if server.has_inferred_messages {
+                process.pre_vote.answers.clear();
+            }
+        }
+        process.transfer.take_if(|term| *term < now.term);
+        finding
     }
 }
 
@@ -239,47 +263,30 @@ impl BuiltIn for PreVoteQuorum {
 
     fn check(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) -> Finding {
         let server = &cluster[position];
-        self.note(fact, position, server);
-        let (before, now) = match fact {
-            Fact::Observed { before, now } => (before, now),
-            // A process may already send requests while it starts.
-            Fact::Recovered { now, .. } => (now, now),
-            // A request can arrive before its sender is observed again: the sender may block on its disk
-            // in the same event, or crash.
-            Fact::Sent { message, .. } if message.is_named(MessageKind::RequestPreVote) => {
-                let in_memory = server.observation.map(|shown| shown.last);
-                if let Some(last) = in_memory.or_else(|| server.written().map(DurableState::last)) {
-                    self.note_log(server.id, last);
-                }
-                return Finding::Unconcerned;
+        if self.processes.len() <= position {
+            self.processes.resize_with(position + 1, Process::default);
+        }
+        let process = &mut self.processes[position];
+        match *fact {
+            Fact::Observed { before, now } => {
+                return self.end_event(position, Transition { server, before, now, cluster });
             }
-            Fact::Received { from, message } => {
-                self.note_inferred(position, *from, message, cluster);
-                self.pre_votes[position].request.0 = VoteRequest::arriving(server, *from, message);
-                return Finding::Unconcerned;
+            // A process may already send requests while it starts.
+            Fact::Recovered { now, .. } => {
+                return self.end_event(position, Transition { server, before: now, now, cluster });
             }
             Fact::Sent { to, message } if message.is_named(MessageKind::RequestPreVoteReply) => {
-                return self.check_reply(position, server, *to, message);
+                return self.check_reply(position, server, to, message);
             }
-            _ => return Finding::Unconcerned,
-        };
-        // The request of a pre-candidate may wait for a write, and leave in a later event.
-        if self.pre_votes[position].has_asked || now.role == Role::PreCandidate {
-            self.note_log(server.id, before.last.max(now.last));
+            Fact::Sent { to, message } if message.is_named(MessageKind::RequestPreVote) => {
+                self.note_request(position, server, to, message.term);
+            }
+            Fact::Received { from, message } => process.note_received(server, from, message, cluster),
+            Fact::Persisted => process.event.has_persisted = true,
+            Fact::Crashed => *process = Process::default(),
+            _ => (),
         }
-        let pre_vote = &mut self.pre_votes[position];
-        self.grants_name_next_term |= now.term < pre_vote.named;
-        let transition = Transition { server, before, now, cluster };
-        let finding = pre_vote.evaluate(transition, self.grants_name_next_term);
-        // The event is over.
-        (pre_vote.present, pre_vote.released, pre_vote.named) = (None, false, Term(0));
-        pre_vote.has_asked = false;
-        if before.role == Role::PreCandidate && now.role != Role::PreCandidate && server.has_inferred_messages
-        {
-            pre_vote.answers.clear();
-        }
-        pre_vote.transfer = pre_vote.transfer.filter(|term| now.term <= *term);
-        finding
+        Finding::Unconcerned
     }
 }
 
@@ -287,12 +294,12 @@ impl BuiltIn for PreVoteQuorum {
 mod tests {
     use std::sync::Arc;
 
-    use wavetank_process::{Observation, Promise};
+    use wavetank_process::{Integration, Observation, Promise};
 
     use super::*;
     use crate::checking::{
         checks::{
-            Configurations,
+            configurations::Configurations,
             testing::{cluster, durable, node, observation},
         },
         members::Members,
@@ -303,23 +310,23 @@ mod tests {
     }
 
     /// What happens to n1 of five, one event after the other.
-    enum Event {
+    enum Happening {
         Asks,
         AsksAgain(u64),
         Hears(u64),
         Writes,
         IsToldToTakeOver(u64),
     }
-    use Event::{Asks, AsksAgain, Hears, IsToldToTakeOver, Writes};
+    use Happening::{Asks, AsksAgain, Hears, IsToldToTakeOver, Writes};
 
     /// The finding when n1 campaigns after these events, in a cluster in which granted answers name
     /// the term that would be entered.
-    fn stands(events: &[Event]) -> Finding {
+    fn stands(events: &[Happening]) -> Finding {
         campaigns(events, 7, true)
     }
 
     /// Like `stands`, with answers that name the term `named`.
-    fn campaigns(events: &[Event], named: u64, grants_name_next_term: bool) -> Finding {
+    fn campaigns(events: &[Happening], named: u64, grants_name_next_term: bool) -> Finding {
         let mut check = PreVoteQuorum { grants_name_next_term, ..PreVoteQuorum::default() };
         let cluster = cluster(5);
         let before = observation(Role::PreCandidate, 6);
@@ -364,7 +371,7 @@ mod tests {
                  granted by n1 n3, which is only 2 of the 5 voters n1 n2 n3 n4 n5"
                     .to_owned()
             )
-            .breaks("pre-vote-majority")
+            .breaks(rules::PRE_VOTE_MAJORITY)
         );
         assert!(matches!(stands(&[Asks, Hears(2), Hears(2)]), Finding::Violated(_)), "n2 twice");
         assert!(
@@ -435,7 +442,7 @@ mod tests {
                  earlier"
             )
             .at([EntryId::new(3, 2).index])
-            .breaks("pre-vote-log-compared")
+            .breaks(rules::PRE_VOTE_LOG_COMPARED)
         );
         assert!(matches!(grants(&[EntryId::new(3, 1)]), Finding::Violated(_)));
         assert_eq!(grants(&[EntryId::new(3, 2)]), Finding::Holds);
@@ -484,7 +491,7 @@ mod tests {
         assert_eq!(replies(with_voter(), &behind, 6, 0), Finding::Unconcerned, "it may be a refusal");
 
         let mut programs = with_voter();
-        Arc::make_mut(&mut programs[1].declared).is_program = true;
+        Arc::make_mut(&mut programs[1].declared).integration = Integration::Program;
         let Finding::Violated(details) = replies(programs, &behind, 6, 0) else { panic!("it is granted") };
         assert!(details.message.contains("hint: if this reply is a rejection"), "{details:?}");
     }

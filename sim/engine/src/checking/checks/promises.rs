@@ -12,8 +12,8 @@ use wavetank_process::{
     raft_core::{LogIndex, NodeId, Term},
 };
 
-use super::{BuiltIn, Clause, Fact, FactKind, Finding, ObservedServer, leader_of};
-use crate::checking::{audit::DurableState, names};
+use super::{BuiltIn, Clause, Fact, FactKind, Finding, ObservedServer, advice, leader_of};
+use crate::checking::{audit::DurableState, names, rules};
 
 /// Checks that a server only sends a vote or an acknowledgement once it would survive a power loss.
 /// The acknowledged entries must also match the leader's log, unless the leader [compares the logs
@@ -81,7 +81,7 @@ impl BuiltIn for Promises {
             };
             let kind = if acknowledged.is_some() { "entries" } else { "term-or-vote" };
             let finding = Finding::violated(finding).of_kind(kind).at(acknowledged);
-            finding.breaks("written-before-sent").with_remedy(server.remedy_for_early_message())
+            finding.breaks(rules::WRITTEN_BEFORE_SENT).with_remedy(advice::for_early_message(server))
         })
     }
 }
@@ -162,8 +162,8 @@ mod tests {
             )
             .of_kind("entries")
             .at([LogIndex(2)])
-            .breaks("written-before-sent")
-            .with_remedy(cluster(3)[0].remedy_for_early_message())
+            .breaks(rules::WRITTEN_BEFORE_SENT)
+            .with_remedy(advice::for_early_message(&cluster(3)[0]))
         );
         assert!(matches!(sent(&acknowledgement, (2, None, &[1, 3])), Finding::Violated(_)));
         assert_eq!(

@@ -8,6 +8,9 @@ use crate::checking::{
     names,
 };
 
+/// The kind of a violation by a server that has recovered less than its disk holds.
+pub(crate) const STATE_LOST: &str = "state-lost";
+
 /// Checks that the term, vote and log entries of a recovered process match the state that an
 /// auditor reads from its disk, and that its state machine starts from the snapshot on disk. If the
 /// process does not expose its log, only the last entry is compared.
@@ -40,12 +43,11 @@ impl BuiltIn for Recovery {
             let written = disk.log.iter().map(|entry| entry.term).collect();
             let (id, recovered, on_disk) =
                 (server.id, told(recovered, in_memory), told(on_disk, Some(written)));
-            let or_else = if server.has_disk_fault { ", or refuse to start" } else { "" };
             return Finding::violated(format!(
                 "{id} recovered {recovered}, but its disk contains {on_disk}: it must recover all of this \
-                 state{or_else}"
+                 state"
             ))
-            .of_kind("state-lost")
+            .of_kind(STATE_LOST)
             .in_terms([disk.term]);
         }
         let covered = disk.snapshot.as_ref().map_or(LogIndex(0), |snapshot| snapshot.last.index);

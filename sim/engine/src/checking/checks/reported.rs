@@ -11,6 +11,8 @@ mod log;
 mod breach;
 mod configuration;
 mod member;
+mod past;
+mod states;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -20,13 +22,21 @@ use wavetank_process::{
     service::{RaftFact, ReportedEntry, ReportedMembers, ReportedPromise},
 };
 
-pub(crate) use self::{breach::Loss, member::Moment};
+pub(crate) use self::{
+    breach::Loss,
+    member::Moment,
+    states::{Disagreement, ReportedStates},
+};
 use self::{configuration::Configuration, member::Member};
 use super::{
     BuiltIn, ElectionSafety, Fact, Finding, LeaderCompleteness, LogMatching, ObservedServer,
     StateMachineSafety,
 };
-use crate::checking::{members::Members, names};
+use crate::checking::{
+    members::Members,
+    names,
+    rules::{self, Rule},
+};
 
 /// A member may take this many election timeouts to apply a membership change that it has reported as committed.
 const TIMEOUTS_TO_APPLY: u32 = 2;
@@ -36,7 +46,7 @@ const TIMEOUTS_TO_APPLY: u32 = 2;
 pub struct Property {
     pub check: &'static str,
     /// The rule that allows a service to break it.
-    pub rule: Option<&'static str>,
+    pub rule: Option<&'static Rule>,
     /// Counts the facts that could have disproved it.
     pub counter: &'static str,
     pub claim: &'static str,
@@ -57,13 +67,13 @@ properties! {
     LOGS_MATCH: LOG_MATCHING, None, "facts_entries", "log matching", "no two members reported the same entry";
     LEADER_COMPLETE: LEADER_COMPLETENESS, None, "facts_successors", "leader completeness", "no election followed a commit";
     COMMITS_AGREE: STATE_MACHINE_SAFETY, None, "facts_commits", "equal commits", "no two members committed one index";
-    SYNCED: PROMISES, Some("written-before-sent"), "facts_promises", "syncs before promises", "no promise arrived from a disk";
-    PROMISE_KEPT: PROMISES, Some("promise-kept"), "facts_restarts", "promises across restarts", "no restart followed a promise";
-    TERM_KEPT: MONOTONIC, Some("term-kept"), "facts_terms", "terms never fall", "no term changed";
-    VOTE_KEPT: MONOTONIC, Some("vote-kept"), "facts_votes", "votes are kept", "no promised vote arrived";
-    COMMITTED_KEPT: MONOTONIC, Some("committed-kept"), "facts_removals", "committed entries are kept", "no entry was removed";
-    CONTIGUOUS: MONOTONIC, Some("log-contiguous"), "facts_appends", "logs without gaps", "no entry was appended";
-    MEMBERS_AGREE: MEMBERSHIP, Some("members-agree"), "facts_members", "equal configurations", "no two servers reported their members for one index";
+    SYNCED: PROMISES, Some(rules::WRITTEN_BEFORE_SENT), "facts_promises", "syncs before promises", "no promise arrived from a disk";
+    PROMISE_KEPT: PROMISES, Some(rules::PROMISE_KEPT), "facts_restarts", "promises across restarts", "no restart followed a promise";
+    TERM_KEPT: MONOTONIC, Some(rules::TERM_KEPT), "facts_terms", "terms never fall", "no term changed";
+    VOTE_KEPT: MONOTONIC, Some(rules::VOTE_KEPT), "facts_votes", "votes are kept", "no promised vote arrived";
+    COMMITTED_KEPT: MONOTONIC, Some(rules::COMMITTED_KEPT), "facts_removals", "committed entries are kept", "no entry was removed";
+    CONTIGUOUS: MONOTONIC, Some(rules::LOG_CONTIGUOUS), "facts_appends", "logs without gaps", "no entry was appended";
+    MEMBERS_AGREE: MEMBERSHIP, Some(rules::MEMBERS_AGREE), "facts_members", "equal configurations", "no two servers reported their members for one index";
 }
 
 /// What the checks have concluded from one fact.
@@ -107,9 +117,9 @@ pub(crate) struct Group {
     configurations: BTreeMap<LogIndex, (Arc<ReportedMembers>, NodeId)>,
     /// Collects the conclusions from the fact that is being checked.
     conclusions: Conclusions,
-    pub(crate) is_exempt: bool,
+    is_exempt: bool,
     /// The checks keep a record for every index up to this one.
-    pub(crate) highest_index: LogIndex,
+    highest_index: LogIndex,
 }
 
 impl Group {
@@ -126,6 +136,28 @@ impl Group {
             _ => return None,
         }
         Some(std::mem::take(&mut self.conclusions))
+    }
+
+    /// Whether its members are no longer compared.
+    pub(crate) fn is_exempt(&self) -> bool {
+        self.is_exempt
+    }
+
+    pub(crate) fn highest_index(&self) -> LogIndex {
+        self.highest_index
+    }
+
+    /// Returns for how many new indexes the checks will have to keep a record.
+    pub(crate) fn note_indexes(&mut self, fact: &RaftFact) -> u64 {
+        let before = self.highest_index;
+        self.highest_index = before.max(fact.indexes().1);
+        self.highest_index.0 - before.0
+    }
+
+    /// This server reports a fact that cannot be trusted.
+    pub(crate) fn note_untrusted(&mut self, server: NodeId) {
+        self.is_exempt = true;
+        self.excuse(server);
     }
 
     /// The process of this server has ended.

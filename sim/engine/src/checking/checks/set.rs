@@ -1,15 +1,18 @@
 //! The set of checks used in a run.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, mem, sync::Arc};
 
-use wavetank_process::{MessageKind, Promise, StateHasher};
+use wavetank_process::{MessageKind, Promise, StateHasher, raft_core::NodeId};
 
 use super::{
-    Check, CheckCounters, Fact, FactKind, Finding, ObservedServer, RuleWarning, ViolationDetails, Warnings,
-    built_in,
+    About, Check, CheckCounters, Fact, FactKind, Finding, ObservedServer, RuleWarning, ViolationDetails,
+    Warnings, built_in,
 };
 use crate::{
-    checking::{design::Design, rules::Consequence},
+    checking::{
+        design::Design,
+        rules::{self, Consequence, Rule},
+    },
     environment::order::inserted,
 };
 
@@ -17,8 +20,15 @@ use crate::{
 pub(crate) struct Found {
     pub(crate) check: &'static str,
     pub(crate) details: Box<ViolationDetails>,
-    /// Whether it only gives a warning, which the run does not have yet.
-    pub(crate) is_warning: bool,
+    /// The broken rule, if it only gives a warning.
+    pub(crate) warning: Option<&'static Rule>,
+}
+
+impl Found {
+    /// A violation that fails the run.
+    pub(in crate::checking) fn violation(check: &'static str, message: String, about: About) -> Self {
+        Self { check, details: Box::new(ViolationDetails { message, about }), warning: None }
+    }
 }
 
 /// The checks of one run and their counters.
@@ -50,8 +60,8 @@ struct Tolerated {
 
 impl Tolerated {
     /// Says what follows from a broken rule, and counts it if it is allowed.
-    fn note(&mut self, rule: &str, server: &ObservedServer) -> Consequence {
-        let consequence = server.consequence(rule, &*self.design);
+    fn note(&mut self, rule: &'static Rule, server: &ObservedServer) -> Consequence {
+        let consequence = server.stance(rule).consequence(&*self.design);
         if let Consequence::Allowed(deviation) = consequence {
             *self.allowed.entry(deviation.to_owned()).or_default() += 1;
         }
@@ -64,16 +74,22 @@ impl Tolerated {
     fn count(
         &mut self,
         check: &dyn Check,
-        details: Box<ViolationDetails>,
+        mut details: Box<ViolationDetails>,
         counters: &mut CheckCounters,
         server: &ObservedServer,
     ) -> Option<Found> {
-        let rule = details.about.rule.as_deref();
+        // A user's check may name a rule of its own.
+        let rule = details.about.rule.as_deref().and_then(|name| rules::find(name).ok());
         let consequence = rule.map_or(Consequence::Failure, |rule| self.note(rule, server));
         counters.count(consequence != Consequence::Inapplicable);
-        let is_warning =
-            consequence == Consequence::Warning && rule.is_some_and(|rule| !self.warnings.has(rule));
-        (is_warning || consequence == Consequence::Failure).then(|| found(check, details, is_warning))
+        let is_certain = mem::take(&mut details.about.is_certain);
+        let warning = match consequence {
+            Consequence::Failure => None,
+            Consequence::Warning if is_certain => None,
+            Consequence::Warning => Some(rule.filter(|rule| !self.warnings.has(rule.name))?),
+            Consequence::Allowed(_) | Consequence::Inapplicable => return None,
+        };
+        Some(found(check, details, warning))
     }
 }
 
@@ -117,7 +133,7 @@ impl CheckSet {
 
     /// Shows a fact to every check that wants it. Returns the first violation. When a check finds a
     /// violation, `excuses` says whether violations of this check do not count at present.
-    pub(crate) fn check(
+    pub(in crate::checking) fn check(
         &mut self,
         fact: &Fact<'_>,
         server: usize,
@@ -126,7 +142,7 @@ impl CheckSet {
     ) -> Option<Found> {
         let mut first = None;
         let wanted_by = match fact.kind() {
-            FactKind::Unchanged if !cluster[server].log_changed => &self.wanted.when_idle,
+            FactKind::Unchanged if !cluster[server].has_log_changed() => &self.wanted.when_idle,
             FactKind::Sent if !is_vote_or_pre_vote(fact) => &self.wanted.all_sent,
             kind => &self.wanted.by_kind[kind as usize],
         };
@@ -142,18 +158,22 @@ impl CheckSet {
                 && !excuses(check.name())
                 && let Some(found) = self.tolerated.count(&**check, details, counters, &cluster[server])
             {
-                keep_first(&mut first, found, fact);
+                keep_first(&mut first, found, fact, cluster[server].id);
             }
         }
         first
     }
 
     /// A server has broken a rule that the simulator itself checks. Returns what follows.
-    pub(crate) fn breaks(&mut self, rule: &str, server: &ObservedServer) -> Consequence {
+    pub(in crate::checking) fn breaks(
+        &mut self,
+        rule: &'static Rule,
+        server: &ObservedServer,
+    ) -> Consequence {
         self.tolerated.note(rule, server)
     }
 
-    pub(crate) fn warn(&mut self, warning: RuleWarning) {
+    pub(in crate::checking) fn warn(&mut self, warning: RuleWarning) {
         self.tolerated.warnings.push(warning);
     }
 
@@ -181,19 +201,19 @@ fn is_vote_or_pre_vote(fact: &Fact<'_>) -> bool {
 /// Keeps the first violation, or else the first warning, and adds what its fact is about.
 #[cold]
 #[inline(never)]
-fn keep_first(first: &mut Option<Found>, mut found: Found, fact: &Fact<'_>) {
-    found.details.about = found.details.about.servers(fact.peer()).terms(fact.terms());
+fn keep_first(first: &mut Option<Found>, mut found: Found, fact: &Fact<'_>, server: NodeId) {
+    found.details.about = found.details.about.servers([server]).servers(fact.peer()).terms(fact.terms());
     found.details.about.client = fact.client().or(found.details.about.client);
-    if first.as_ref().is_none_or(|first| first.is_warning && !found.is_warning) {
+    if first.as_ref().is_none_or(|first| first.warning.is_some() && found.warning.is_none()) {
         *first = Some(found);
     }
 }
 
 /// A violation, with the name and the invariant of its check.
-fn found(check: &dyn Check, mut details: Box<ViolationDetails>, is_warning: bool) -> Found {
+fn found(check: &dyn Check, mut details: Box<ViolationDetails>, warning: Option<&'static Rule>) -> Found {
     let name = check.name();
     // Reports know the invariants of built-in checks only.
     let own = check.invariant().filter(|_| built_in().iter().all(|other| other.name() != name));
     details.message.extend(own.map(|invariant| format!("\ninvariant: {invariant}")));
-    Found { check: name, details, is_warning }
+    Found { check: name, details, warning }
 }

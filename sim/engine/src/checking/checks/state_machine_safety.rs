@@ -160,7 +160,7 @@ impl BuiltIn for StateMachineSafety {
 
     fn check(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) -> Finding {
         let server = &cluster[position];
-        let opened = matches!(fact, Fact::Recovered { .. }) && server.keeps_state;
+        let opened = matches!(fact, Fact::Recovered { .. }) && server.declared.keeps_state;
         let now = match fact {
             Fact::Recovered { now, .. } => {
                 self.compared.insert(server.id, LogIndex(0));

@@ -20,11 +20,10 @@ use wavetank_process::{
 };
 
 use super::{
-    BuiltIn, Fact, FactKind, Finding, ObservedServer, Transition, Unhashed,
-    vote_request::{VoteRequest, misnamed_refusal},
+    BuiltIn, Fact, FactKind, Finding, ObservedServer, Transition, Unhashed, advice, vote_request::VoteRequest,
 };
 use crate::{
-    checking::{members::Members, names},
+    checking::{members::Members, names, rules},
     environment::time::Span,
 };
 
@@ -51,27 +50,19 @@ use crate::{
 /// its leader.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct StepDown {
-    /// What each leader has heard, by the leader's position.
+    /// By the server's position.
     leaders: Vec<Leader>,
-    /// What each follower has heard, by the follower's position.
     followers: Vec<Follower>,
     /// For each server that a message has told to campaign, the latest term in which one did. A crash
     /// does not clear this, because the server's requests may still arrive.
     told_in: LiteMap<NodeId, Term>,
 }
 
-/// What a follower has heard.
+/// The reasons that a follower may have to campaign, or to support a candidate.
 #[derive(Clone, Debug, Default, Hash)]
 struct Follower {
-    /// The latest term in which the follower has heard from a leader.
-    term: Term,
-    /// What the follower's clock showed the last two times that it heard from that leader, the last
-    /// time first.
-    heard: [LocalTime; 2],
     /// What the follower's clock showed when a leader last told the follower to take over.
     told: LocalTime,
-    /// What its clock showed when it first heard from that leader.
-    heard_since: Unhashed<LocalTime>,
     /// What its clock showed at the last message that was neither entries nor a heartbeat.
     other_message: Unhashed<LocalTime>,
     /// Whether it has ever shown which server it follows.
@@ -80,12 +71,9 @@ struct Follower {
     request: Unhashed<Option<VoteRequest>>,
 }
 
-/// What a leader has heard.
+/// How a leader's members have changed.
 #[derive(Clone, Debug, Default, Hash)]
 struct Leader {
-    /// For each follower, what the leader's clock showed when the last two replies of this follower
-    /// arrived.
-    heard: LiteMap<NodeId, [LocalTime; 2]>,
     /// What the leader's clock showed when its leadership began, or when its members last changed.
     since: LocalTime,
     /// The last members that the leader knew, and (below) what its clock showed when new members
@@ -116,26 +104,17 @@ fn hears_late(server: &ObservedServer) -> bool {
 }
 
 impl Follower {
-    /// A message of the leader of this term arrives.
-    fn note_leader(&mut self, term: Term, now: LocalTime) {
-        if self.term < term {
-            (self.term, self.heard) = (term, [now, LocalTime(0)]);
-            self.heard_since.0 = now;
-        } else if self.term == term && self.heard[0] != now {
-            self.heard = [now, self.heard[0]];
-        }
-    }
-
     /// A follower campaigns. Its timer may have expired before it handled the message of this
     /// event.
     fn check_campaign(&self, Transition { server, before, now, cluster }: Transition<'_>) -> Finding {
         let lately = ago(server, server.election_timeout / 2);
         let is_told = lately < self.told || server.was_asked_to_campaign();
-        let has_had_leader = self.term != Term(0);
+        let heard = server.contacts.leader();
+        let has_had_leader = heard.term != Term(0);
         if hears_late(server) || is_told || !has_had_leader {
             return Finding::Unconcerned;
         }
-        let since = if server.steps_down_as_etcd {
+        let since = if server.semantics.steps_down_as_etcd {
             lately
         } else {
             // Any other message may be the order to take over. A server may also take over by
@@ -147,7 +126,7 @@ impl Follower {
             }
             // The target of a transfer may wait until it has caught up, however long that takes.
             let transfers = |other: &ObservedServer| Some(before.term) <= other.transfer_requested_in;
-            if self.heard_since.0 < self.told || cluster.iter().any(transfers) {
+            if heard.first < self.told || cluster.iter().any(transfers) {
                 return Finding::Unconcerned;
             }
             // It may have timed out before the message arrived, and show the election only now.
@@ -156,8 +135,7 @@ impl Follower {
             }
             ago(server, just_now(server))
         };
-        let is_recent = |at: &LocalTime| since < *at && *at < server.clock;
-        if self.term != before.term || !self.heard.iter().any(is_recent) {
+        if heard.term != before.term || !heard.times.has_between(since, server.clock) {
             return Finding::Holds;
         }
         let leader = before.leader.map(|leader| format!(" {leader},")).unwrap_or_default();
@@ -167,7 +145,7 @@ impl Follower {
         ))
         .with(before.leader)
         .in_terms([before.term])
-        .breaks("heard-leader-followed")
+        .breaks(rules::HEARD_LEADER_FOLLOWED)
     }
 }
 
@@ -191,22 +169,11 @@ impl Leader {
         self.members = Some(Arc::clone(members));
     }
 
-    /// A reply of this term arrives.
-    fn note_reply(&mut self, server: &ObservedServer, from: NodeId, term: Term) {
-        let is_current = server.observation.is_some_and(|shown| shown.term == term);
-        if is_current && !server.discards_reply {
-            let times = self.heard.entry(from).or_default();
-            if times[0] != server.clock {
-                *times = [server.clock, times[0]];
-            }
-        }
-    }
-
-    /// Whether a follower has been heard, or was added, after `since` and before now.
-    fn has_heard(&self, id: NodeId, since: LocalTime, now: LocalTime) -> bool {
-        let is_recent = |at: &LocalTime| since < *at && *at < now;
-        self.heard.get(&id).is_some_and(|times| times.iter().any(is_recent))
-            || self.added.get(&id).is_some_and(is_recent)
+    /// Whether a follower has replied, or was added, after `since` and before now.
+    fn has_heard(&self, leader: &ObservedServer, follower: NodeId, since: LocalTime) -> bool {
+        let replies = leader.contacts.follower(follower).and_then(|contact| contact.replies);
+        replies.is_some_and(|replies| replies.has_between(since, leader.clock))
+            || self.added.get(&follower).is_some_and(|added| since < *added && *added < leader.clock)
     }
 }
 
@@ -223,7 +190,7 @@ impl StepDown {
             return Finding::Unconcerned;
         }
         let timeout = server.election_timeout;
-        let since = if server.steps_down_as_etcd {
+        let since = if server.semantics.steps_down_as_etcd {
             ago(server, Span(timeout.0 - timeout.0 / MARGIN))
         } else {
             // Some leaders step down as soon as they transfer, or because of new members.
@@ -235,7 +202,7 @@ impl StepDown {
             ago(server, just_now(server))
         };
         // A reply that arrives in this event is too late.
-        let heard = |id: NodeId| id == server.id || leader.has_heard(id, since, server.clock);
+        let heard = |id: NodeId| id == server.id || leader.has_heard(server, id, since);
         // Its disk may hang. Only the process knows which answers it still waits for.
         let may_hang = before.applied < before.commit;
         if may_hang || !configurations().all(|members| members.is_quorum(heard)) {
@@ -249,13 +216,13 @@ impl StepDown {
             "{} stepped down as leader of {}, although it had just heard from a quorum of {members}",
             server.id, now.term
         ))
-        .breaks("leadership-kept")
+        .breaks(rules::LEADERSHIP_KEPT)
     }
 }
 
 /// Servers that protect a leader from candidates.
 impl StepDown {
-    /// A message arrives. It may be a request for a vote, an order to campaign, or a sign of life.
+    /// A message arrives. It may be a request for a vote, or an order to campaign.
     fn note_message(
         &mut self,
         position: usize,
@@ -267,7 +234,7 @@ impl StepDown {
         follower.request.0 = VoteRequest::arriving(server, from, message);
         let may_be_order = match kind {
             MessageKind::TimeoutNow => true,
-            MessageKind::TransferLeader | MessageKind::Other => !server.steps_down_as_etcd,
+            MessageKind::TransferLeader | MessageKind::Other => !server.semantics.steps_down_as_etcd,
             _ => false,
         };
         if may_be_order {
@@ -276,20 +243,10 @@ impl StepDown {
             let told_in = self.told_in.entry(server.id).or_default();
             *told_in = own.max(message.term).max(*told_in);
         }
-        if !server.steps_down_as_etcd {
-            if !kind.is_of_leader() {
-                follower.other_message.0 = server.clock;
-            }
-            // The process may have decided before it blocked, and show that only afterwards.
-            if server.waits_for_disk && kind != MessageKind::TimeoutNow {
-                return;
-            }
+        if !server.semantics.steps_down_as_etcd && !kind.is_of_leader() {
+            follower.other_message.0 = server.clock;
         }
-        if kind.is_reply_to_leader() {
-            self.leaders[position].note_reply(server, from, message.term);
-        } else if kind.is_of_leader() {
-            follower.note_leader(message.term, server.clock);
-        } else if kind == MessageKind::TimeoutNow {
+        if kind == MessageKind::TimeoutNow {
             follower.told = server.clock;
         }
     }
@@ -301,10 +258,11 @@ impl StepDown {
         let is_told =
             self.told_in.get(&candidate).is_some_and(|told_in| term.0 <= told_in.0.saturating_add(1));
         let is_ordered =
-            |server: &ObservedServer| server.id == candidate && server.campaign_requested_at.is_some();
+            |server: &ObservedServer| server.id == candidate && server.campaign_request.is_some();
         // Its order may be a part of any message.
         let transfers = |server: &ObservedServer| {
-            !server.steps_down_as_etcd && server.transfer_requested_in.is_some_and(|told_in| term <= told_in)
+            !server.semantics.steps_down_as_etcd
+                && server.transfer_requested_in.is_some_and(|told_in| term <= told_in)
         };
         is_told || cluster.iter().any(|server| is_ordered(server) || transfers(server))
     }
@@ -313,12 +271,11 @@ impl StepDown {
     /// itself.
     fn protected_leader(
         &self,
-        position: usize,
+        server: &ObservedServer,
         shown: &Observation,
         candidate: NodeId,
         cluster: &[ObservedServer],
     ) -> Option<NodeId> {
-        let server = &cluster[position];
         // A server that was told to forget its leader shows none.
         let leader = if shown.role == Role::Leader { server.id } else { shown.leader? };
         let members = server.members();
@@ -327,16 +284,17 @@ impl StepDown {
         if !server.checks_quorum || hears_late(server) || is_leaving {
             return None;
         }
-        let lately = if server.steps_down_as_etcd { server.election_timeout / 2 } else { just_now(server) };
+        let lately =
+            if server.semantics.steps_down_as_etcd { server.election_timeout / 2 } else { just_now(server) };
         let is_recent = |at: LocalTime| server.clock < at.after(lately.0);
         let is_heard = match shown.role {
             Role::Follower => {
-                let follower = &self.followers[position];
-                follower.term == shown.term && is_recent(follower.heard[0])
+                let heard = server.contacts.leader();
+                heard.term == shown.term && is_recent(heard.times.last)
             }
             Role::Leader => {
-                let heard = &self.leaders[position].heard;
-                let has_replied = |id: NodeId| heard.get(&id).is_some_and(|times| is_recent(times[0]));
+                let replies = |id: NodeId| server.contacts.follower(id)?.replies;
+                let has_replied = |id: NodeId| replies(id).is_some_and(|replies| is_recent(replies.last));
                 // With a disk that hangs, it may step down before it handles the request.
                 let may_hang = shown.applied < shown.commit;
                 !may_hang && members.is_quorum(|id| id == server.id || has_replied(id))
@@ -358,18 +316,18 @@ impl StepDown {
         let request = self.followers[position].request.0;
         let is_granted = request.is_some_and(|request| request.is_granted(server, to, reply));
         let Some(shown) = server.observation.filter(|_| is_granted) else { return Finding::Unconcerned };
-        let Some(leader) = self.protected_leader(position, &shown, to, cluster) else {
+        let Some(leader) = self.protected_leader(server, &shown, to, cluster) else {
             return Finding::Unconcerned;
         };
         Finding::violated(format!(
             "{} granted a pre-vote to {to}, although {}{}",
             server.id,
             has_just_heard(server, leader, shown.term),
-            misnamed_refusal(server, reply)
+            advice::for_misnamed_refusal(server, reply)
         ))
         .with([leader])
         .in_terms([shown.term])
-        .breaks("pre-vote-withheld")
+        .breaks(rules::PRE_VOTE_WITHHELD)
     }
 
     /// A server has entered a later term, perhaps at the request of a candidate.
@@ -381,7 +339,7 @@ impl StepDown {
         let Some(VoteRequest { candidate, .. }) = self.followers[position].request.0.filter(is_obeyed) else {
             return Finding::Unconcerned;
         };
-        let Some(leader) = self.protected_leader(position, before, candidate, cluster) else {
+        let Some(leader) = self.protected_leader(server, before, candidate, cluster) else {
             return Finding::Unconcerned;
         };
         Finding::violated(format!(
@@ -393,7 +351,7 @@ impl StepDown {
         ))
         .with([candidate, leader])
         .in_terms([before.term])
-        .breaks("vote-request-ignored")
+        .breaks(rules::VOTE_REQUEST_IGNORED)
     }
 }
 

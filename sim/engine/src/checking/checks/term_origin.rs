@@ -12,7 +12,7 @@ use wavetank_process::{
 };
 
 use super::{BuiltIn, Fact, FactKind, Finding, ObservedServer};
-use crate::checking::names;
+use crate::checking::{names, rules};
 
 /// Checks that a server only enters a term if it campaigns in that term or another server already
 /// has. A term recovered from disk is accepted without checking.
@@ -37,7 +37,7 @@ impl TermOrigin {
             return Finding::Holds;
         }
         Finding::violated(format!("{id} entered {}, but no server had campaigned in that term", now.term))
-            .breaks("term-by-election")
+            .breaks(rules::TERM_BY_ELECTION)
     }
 }
 
@@ -95,7 +95,7 @@ mod tests {
         assert_eq!(
             enters(&mut check, 1, 5, None),
             Finding::violated("n2 entered t5, but no server had campaigned in that term".to_owned())
-                .breaks("term-by-election")
+                .breaks(rules::TERM_BY_ELECTION)
         );
         assert!(matches!(enters(&mut check, 1, 6, Some(3)), Finding::Violated(_)), "n3 did not");
     }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use wavetank_process::{
-    Description, Observation, Promise, Role,
+    Description, Observation, Promise, Role, Semantics,
     raft_core::{ConfChange, EntryId, LogIndex, MemberChange, NodeId, Term},
 };
 
@@ -52,7 +52,7 @@ pub(crate) fn cluster(size: u64) -> Vec<ObservedServer> {
     let founding = Arc::new(Members::founding((1..=size).map(node), []));
     let server = |number| ObservedServer {
         election_timeout: Span::from_millis(100),
-        steps_down_as_etcd: true,
+        semantics: Semantics { steps_down_as_etcd: true, ..Semantics::default() },
         written: scripted(DurableState::default()),
         durable: scripted(DurableState::default()),
         ..ObservedServer::new(node(number), &founding)

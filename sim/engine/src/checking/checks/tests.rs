@@ -49,7 +49,7 @@ fn a_check_can_do_without_idle_servers() {
     }
     let (mut servers, state) = (cluster(1), observation(Role::Follower, 1));
     for (idle_servers, log_changed) in [(false, false), (false, true), (true, false), (true, true)] {
-        servers[0].log_changed = log_changed;
+        servers[0].log_changes = u64::from(log_changed);
         let mut checks = CheckSet::new(vec![Box::new(Sees { idle_servers })], Arc::new(|_| None));
         let found = checks.check(&Fact::Observed { before: &state, now: &state }, 0, &servers, &|_| false);
         assert_eq!(found.is_some(), idle_servers || log_changed);

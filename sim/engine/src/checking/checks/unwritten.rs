@@ -5,11 +5,9 @@
 //! because only an acknowledgement promises that an entry is durable. The completed log is used for
 //! members, and never for durability.
 
-use wavetank_process::{
-    Process,
-    raft_core::{EntryId, LogIndex, Payload},
-};
+use wavetank_process::raft_core::{EntryId, LogIndex, Payload};
 
+use super::Inspector;
 use crate::checking::audit::DurableState;
 
 /// The index up to which a written log certainly agrees with the log in memory, which ends with `last`.
@@ -20,9 +18,9 @@ fn agreed(written: &DurableState, last: EntryId) -> LogIndex {
 
 /// Returns the snapshot of a written log with the changes of the log in memory, and without entries. Returns
 /// `None` if both logs have the same changes up to the index `to`, or if the process does not show them.
-pub(crate) fn with_unwritten_changes(
+pub(super) fn with_unwritten_changes(
     written: &DurableState,
-    process: &dyn Process,
+    process: &dyn Inspector,
     last: EntryId,
     to: LogIndex,
 ) -> Option<DurableState> {

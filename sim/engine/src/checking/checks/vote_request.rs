@@ -43,8 +43,7 @@ impl VoteRequest {
         if !self.is_pre_vote || !self.is_present(voter) || to != self.candidate {
             return false;
         }
-        // The pipe demands another name for refusals.
-        if voter.declared.is_program {
+        if voter.declared.visible().refused_pre_votes {
             return true;
         }
         // With etcd's rules, a refusal has the same name, and the voter's own term. A lone voter may
@@ -52,12 +51,4 @@ impl VoteRequest {
         let names_later_term = voter.observation.is_some_and(|shown| shown.term < reply.term);
         names_later_term && !voter.members().is_only_voter(voter.id)
     }
-}
-
-/// A hint for the message of a violation, if only its name says that a reply grants a pre-vote.
-pub(super) fn misnamed_refusal(voter: &ObservedServer, reply: &Description) -> &'static str {
-    if voter.observation.is_some_and(|shown| shown.term < reply.term) {
-        return "";
-    }
-    "\nhint: if this reply is a rejection, give it a `type` other than `RequestPreVoteReply`"
 }

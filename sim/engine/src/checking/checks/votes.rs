@@ -9,7 +9,7 @@ use wavetank_process::{
 };
 
 use super::{BuiltIn, Fact, FactKind, Finding, ObservedServer, leader_of};
-use crate::checking::names;
+use crate::checking::{names, rules};
 
 /// Checks that a server sends at most one vote per term, and that the vote survives crashes. There
 /// is one exception: some implementations record the leader of the term as their vote, and then
@@ -39,7 +39,7 @@ impl Votes {
                 server.id, left.term
             ))
             .in_terms([term])
-            .breaks("vote-durable");
+            .breaks(rules::VOTE_DURABLE);
         }
         Finding::Holds
     }

@@ -4,7 +4,10 @@
 use wavetank_process::{Observation, Role, raft_core::LogIndex};
 
 use super::{Broken, Progress, Step};
-use crate::checking::checks::{About, ObservedServer};
+use crate::checking::{
+    checks::{About, ObservedServer},
+    rules,
+};
 
 impl Progress {
     /// Notes how far a leader may have committed. Some implementations show a commit index only once their writes
@@ -52,7 +55,7 @@ impl Progress {
             now.commit
         );
         let about = About::default().indexes([now.commit]).terms([*led]);
-        self.broken.push(Broken { rule: "committed-by-leader", message, about });
+        self.broken.push(Broken { rule: rules::COMMITTED_BY_LEADER, message, about });
     }
 
     /// Whether no server is known to have committed this index.

@@ -3,7 +3,7 @@
 use wavetank_process::{Description, MessageKind, Observation, Promise};
 
 use super::{Broken, Progress, Step, obligations::Duty};
-use crate::checking::checks::About;
+use crate::checking::{checks::About, rules};
 
 /// Whether a server may restart its election timer when it gets this message: it may come from a leader.
 fn may_restart_timer_by_receiving(message: &Description) -> bool {
@@ -28,7 +28,7 @@ impl Progress {
         let must_campaign =
             0 < now.last.index.0 && step.server.members().votes(id) && step.has_settled_members();
         let has_restarted = watched.has_canvassed
-            || watched.message.as_ref().is_some_and(|(_, message)| may_restart_timer_by_receiving(message))
+            || watched.message.as_ref().is_some_and(|it| may_restart_timer_by_receiving(&it.message))
             || before.is_none_or(|before| before.vote != now.vote);
         let is_campaign = |duty: &Duty| matches!(duty, Duty::Campaign);
         match (self.obligations.has(step.position, is_campaign), must_campaign) {
@@ -51,7 +51,7 @@ pub(super) fn silent_voter(step: &Step<'_>, silent: &Observation) -> Broken {
         silent.term,
         step.server.members()
     );
-    Broken { rule: "voter-campaigns", message, about: About::default() }
+    Broken { rule: rules::VOTER_CAMPAIGNS, message, about: About::default() }
 }
 
 /// Describes a follower that has just begun a campaign, unless it is a voter. A server that was removed or
@@ -75,5 +75,5 @@ pub(super) fn check_candidate(step: &Step<'_>, before: &Observation) -> Option<B
         now.term,
         server.members()
     );
-    Some(Broken { rule: "only-voters-campaign", message, about: About::default() })
+    Some(Broken { rule: rules::ONLY_VOTERS_CAMPAIGN, message, about: About::default() })
 }

@@ -12,25 +12,22 @@ use wavetank_process::{
 };
 
 use super::{
-    Broken, Progress, Step, Watched,
-    obligations::{DEAF_TIMEOUTS, Duty, Late, Moment},
+    Broken, Incoming, Progress, Step, Watched,
+    obligations::{DEAF_TIMEOUTS, Duty, Late},
 };
 use crate::checking::{
     audit::DurableState,
-    checks::{About, ObservedServer, has_inferred_messages},
+    checks::{About, Moment, ObservedServer, has_inferred_messages},
     members::{Members, listed},
+    rules::{self, Rule},
 };
 
 /// How many half election timeouts an [`Office`] looks back. A remote call may time out only after ten timeouts.
 const HALVES_KEPT: usize = 24;
 
-/// The rule for a commit that is missing. If it is enforced by its name, a late commit breaks it too.
-const COMMITTED: &str = "acknowledged-committed";
-
 /// What a leader has learned in its term.
 #[derive(Clone)]
 pub(super) struct Office {
-    began: LocalTime,
     /// Whether a reply has had a later term.
     is_superseded: bool,
     /// An entry of its term, usually the first.
@@ -59,10 +56,6 @@ pub(super) struct Follower {
     acknowledged: LogIndex,
     /// The last input that was a rejection, or a reply that the leader may not have read.
     doubtful: Option<u64>,
-    /// The last message that shows that the server can be reached.
-    heard: Moment,
-    /// The last such message that followed a silence of half an election timeout.
-    silence_end: Option<LocalTime>,
     /// Whether it has replied in the present round.
     pub(super) has_replied: bool,
     /// The match index that the leader has last reported, and in which event.
@@ -72,7 +65,6 @@ pub(super) struct Follower {
 impl Office {
     pub(super) fn new(step: &Step<'_>, now: Moment) -> Self {
         Self {
-            began: now.clock,
             is_learner: is_learner(step.server),
             is_superseded: false,
             own_entry: None,
@@ -90,7 +82,7 @@ impl Office {
     pub(super) fn note_sent(&mut self, message: &Description, leader: &ObservedServer) {
         // Most Rafts send `AppendEntries` without entries instead.
         let is_heartbeat = message.is_named(MessageKind::Heartbeat)
-            || !leader.steps_down_as_etcd && message.is_named(MessageKind::AppendEntries);
+            || !leader.semantics.steps_down_as_etcd && message.is_named(MessageKind::AppendEntries);
         self.has_sent_heartbeat |= is_heartbeat || message.is_named(MessageKind::AppendEntries);
         if is_heartbeat {
             if self.last_heartbeat.after(leader.election_timeout.0 / 2) <= leader.clock {
@@ -113,20 +105,13 @@ impl Office {
         self.last_heartbeat.after(step.server.election_timeout.0 / 2)
     }
 
-    fn note_received(&mut self, from: NodeId, message: &Description, step: &Step<'_>, now: Moment) {
-        let follower = self.followers.entry(from).or_default();
-        let is_current = message.term == step.now.term && !step.server.discards_reply;
-        let is_reply = is_current && message.known_kind().is_reply_to_leader();
+    fn note_received(&mut self, incoming: &Incoming, step: &Step<'_>, now: Moment) {
+        let Incoming { from, message, is_discarded } = incoming;
+        let follower = self.followers.entry(*from).or_default();
+        let is_reply =
+            message.term == step.now.term && !is_discarded && message.known_kind().is_reply_to_leader();
         follower.has_replied |= is_reply;
         self.is_superseded |= is_later_reply(message, step.now.term);
-        // Other designs may count any message.
-        if is_reply || !step.server.steps_down_as_etcd {
-            let since = follower.heard.clock.max(self.began);
-            if since.after(step.server.election_timeout.0 / 2) < now.clock {
-                follower.silence_end = Some(now.clock);
-            }
-            follower.heard = now;
-        }
         match message.promise {
             Promise::Holds { index } if is_reply && self.foreign_entry < index => {
                 follower.acknowledged = follower.acknowledged.max(index);
@@ -134,6 +119,27 @@ impl Office {
             _ if message.is_named(MessageKind::AppendEntriesReply) => follower.doubtful = Some(now.inputs),
             _ => (),
         }
+        // The timer may have ended the call before the process read this reply.
+        if step.server.is_timer_due() {
+            follower.doubtful = Some(now.inputs);
+        }
+    }
+
+    /// The leader has other members, and starts afresh with each of them.
+    fn change_members(&mut self, step: &Step<'_>, before: &Observation) {
+        self.members = Arc::clone(step.server.shared_members());
+        self.is_learner = is_learner(step.server);
+        // A server may be removed and added again in one event.
+        let stays = |other| step.server.in_force(before, step.now).all(|members| members.contains(other));
+        for (other, follower) in self.followers.iter_mut() {
+            let reported = if stays(*other) { follower.reported } else { Default::default() };
+            *follower = Follower { reported, ..Follower::default() };
+        }
+    }
+
+    /// The lowest index that the leader may commit next, which must be of its own term.
+    fn next_to_commit(&self, step: &Step<'_>) -> Option<LogIndex> {
+        Some(self.own_entry?.max(step.now.commit.next()))
     }
 
     fn note_time(&mut self, step: &Step<'_>, now: Moment) {
@@ -148,7 +154,7 @@ impl Office {
 
     /// The next entry that the leader can commit, if it has not.
     fn uncommitted(&self, step: &Step<'_>) -> Option<LogIndex> {
-        let index = self.own_entry?.max(step.now.commit.next());
+        let index = self.next_to_commit(step)?;
         // Some leaders commit only what they have stored themselves.
         let stored = step.server.durable().map_or(step.now.last, |log| log.last());
         let holds =
@@ -165,8 +171,7 @@ impl Office {
         if !step.has_settled_members() {
             return true;
         }
-        let Some(own_entry) = self.own_entry else { return false };
-        let index = own_entry.max(step.now.commit.next());
+        let Some(index) = self.next_to_commit(step) else { return false };
         let may_hold = |follower: &Follower| {
             // Some adapters do not describe what a reply acknowledges.
             let is_unknown = follower.acknowledged == LogIndex(0) && follower.doubtful.is_some();
@@ -174,6 +179,22 @@ impl Office {
         };
         let agrees = |id| id == step.server.id || self.followers.get(&id).is_some_and(may_hold);
         self.members.is_commit_quorum(step.server.declared.setup.commit_quorum, agrees)
+    }
+
+    /// The rule that the leader breaks by staying without a quorum. The narrow one is only for a leader with frequent
+    /// heartbeats. Known failures have either name.
+    fn rule_for_deafness(&self, step: &Step<'_>) -> &'static Rule {
+        let narrow = step.server.stance(rules::DEAF_LEADER_STEPS_DOWN);
+        let wide = step.server.stance(rules::ISOLATED_LEADER_STEPS_DOWN);
+        let deafness = step.server.election_timeout * DEAF_TIMEOUTS;
+        let has_beaten =
+            self.beats_since.after(deafness.0) < step.clock && step.clock < self.beats_until(step);
+        let prefers_wide = wide.is_enforced && !narrow.has_stricter_form;
+        if narrow.is_enforced || has_beaten && !prefers_wide {
+            rules::DEAF_LEADER_STEPS_DOWN
+        } else {
+            rules::ISOLATED_LEADER_STEPS_DOWN
+        }
     }
 
     /// Whether a report is consistent, and has the same match index as the last one.
@@ -207,12 +228,13 @@ impl Office {
         let (before, event) = self.followers.get(&to).map(|follower| follower.reported).unwrap_or_default();
         let (rule, wrong) = match next {
             Some(next) if next <= matched => (
-                "next-above-match",
+                rules::NEXT_ABOVE_MATCH,
                 format!("a next index of {next}, which is not above its match index {matched}"),
             ),
-            _ if matched < before => {
-                ("match-kept", format!("a match index of {matched}, but it was {before} at event {event}"))
-            }
+            _ if matched < before => (
+                rules::MATCH_KEPT,
+                format!("a match index of {matched}, but it was {before} at event {event}"),
+            ),
             _ if before < matched => {
                 self.followers.entry(to).or_default().reported = (matched, step.event);
                 return None;
@@ -259,15 +281,9 @@ impl Progress {
             office.own_entry.get_or_insert(now.last.index);
         }
         office.note_time(step, watched.moment);
-        if let Some((from, message)) = &watched.message {
-            office.note_received(*from, message, step, watched.moment);
-            // The timer may have ended the call before the process read this reply.
-            if watched.deadline.is_some_and(|deadline| deadline <= step.server.clock) {
-                office.followers.entry(*from).or_default().doubtful = Some(watched.moment.inputs);
-            }
-        }
-        let is_timer_due = watched.deadline.is_some_and(|deadline| deadline <= step.server.clock);
-        if is_timer_due && watched.message.is_none() && office.has_sent_heartbeat {
+        if let Some(incoming) = &watched.message {
+            office.note_received(incoming, step, watched.moment);
+        } else if step.server.is_timer_due() && office.has_sent_heartbeat {
             let commits =
                 self.obligations.of_server(step.position).filter(|it| matches!(it.duty, Duty::Commit(..)));
             commits.for_each(|commit| commit.rounds += 1);
@@ -276,21 +292,14 @@ impl Progress {
         self.obligations
             .fulfil(step.position, |duty| matches!(duty, Duty::Commit(index, _) if *index <= now.commit));
         let members = step.server.shared_members();
-        // A server that is removed and added again starts afresh, and both may happen in one event.
         if !Arc::ptr_eq(members, &office.members) {
-            office.members = Arc::clone(members);
-            let stays = |other| step.server.in_force(before, now).all(|members| members.contains(other));
-            for (other, follower) in office.followers.iter_mut() {
-                let reported = if stays(*other) { follower.reported } else { Default::default() };
-                *follower = Follower { reported, ..Follower::default() };
-            }
+            office.change_members(step, before);
             self.obligations.excuse(step.position, |duty| {
                 matches!(duty, Duty::Commit(..) | Duty::StepDown | Duty::Resign)
             });
-            office.is_learner = is_learner(step.server);
         }
         if office.is_learner
-            && !step.may_lead_without_vote
+            && !step.may_lead_without_vote()
             && step.has_settled_members()
             && !self.obligations.has(step.position, |duty| matches!(duty, Duty::Resign))
         {
@@ -317,13 +326,12 @@ impl Progress {
     /// Whether this server leads, and may have a reason to step down although replies arrive. A leader with remote
     /// calls discards a reply that comes late, or after an earlier call has failed. Some leaders step down for a later
     /// term without entering it.
-    pub(crate) fn may_step_down(&self, position: usize, server: &ObservedServer) -> bool {
+    pub(in crate::checking) fn may_step_down(&self, position: usize, server: &ObservedServer) -> bool {
         let Watched { office: Some(office), shown: Some(shown), message, .. } = &self.servers[position]
         else {
             return false;
         };
-        if office.is_superseded
-            || message.as_ref().is_some_and(|(_, message)| is_later_reply(message, shown.term))
+        if office.is_superseded || message.as_ref().is_some_and(|it| is_later_reply(&it.message, shown.term))
         {
             return true;
         }
@@ -333,7 +341,7 @@ impl Progress {
         let is_recent = |time: LocalTime| server.clock < time.after(server.election_timeout.0 * 2);
         let is_undisturbed = |other: NodeId| {
             let was_silent =
-                office.followers.get(&other).and_then(|it| it.silence_end).is_some_and(is_recent);
+                server.contacts.follower(other).and_then(|it| it.silence_end).is_some_and(is_recent);
             !was_silent
                 && self.transit.has_delivered([server.id, other], &(long_ago.messages..lately.messages))
         };
@@ -343,20 +351,17 @@ impl Progress {
     /// Describes a leader that has not heard from a quorum since `began`. If it has, its obligation begins again
     /// at that contact. To find this out after each message would be slow.
     pub(super) fn deaf_leader(&mut self, step: &Step<'_>, began: Moment) -> Option<Broken> {
-        const NARROW_RULE: &str = "deaf-leader-steps-down";
-        const WIDE_RULE: &str = "isolated-leader-steps-down";
         let (server, id) = (step.server, step.server.id);
         let Some(office) = &self.servers[step.position].office else { return None };
         let is_contact = |moment: &Moment| {
-            let is_heard = |other| {
-                other == id || office.followers.get(&other).is_some_and(|it| moment.inputs <= it.heard.inputs)
-            };
+            let last_heard = |other| server.contacts.follower(other).map(|it| it.sign_of_life.inputs);
+            let is_heard = |other| other == id || Some(moment.inputs) <= last_heard(other);
             began.inputs < moment.inputs
                 && office.members.is_commit_quorum(server.declared.setup.commit_quorum, is_heard)
         };
+        let signs_of_life = server.contacts.followers().iter().map(|it| it.sign_of_life);
         // A lone voter is always in contact with itself.
-        let moments =
-            office.followers.values().map(|it| it.heard).chain([self.servers[step.position].moment]);
+        let moments = signs_of_life.chain([self.servers[step.position].moment]);
         let contact = moments.filter(is_contact).max_by_key(|moment| moment.inputs);
         // It stays in force either way, since a leader that breaks the wide rule may break the narrow one later.
         self.obligations.excuse(step.position, |duty| matches!(duty, Duty::StepDown));
@@ -364,14 +369,8 @@ impl Progress {
         if contact.is_some() {
             return None;
         }
-        // Known failures have either name, which depends on the leader's heartbeats.
-        let has_beaten = office.beats_since.after((server.election_timeout * DEAF_TIMEOUTS).0) < step.clock
-            && step.clock < office.beats_until(step);
-        let enforces = |rule| server.declared.enforces.contains(rule);
-        let is_narrow =
-            enforces(NARROW_RULE) || has_beaten && (server.steps_down_as_etcd || !enforces(WIDE_RULE));
         Some(Broken {
-            rule: if is_narrow { NARROW_RULE } else { WIDE_RULE },
+            rule: office.rule_for_deafness(step),
             message: format!(
                 "{id} is still the leader of {}, although it has not heard from a majority of {} for \
                  {DEAF_TIMEOUTS} election timeouts",
@@ -401,10 +400,11 @@ impl Progress {
         }
         // An inferred acknowledgement does not prove that the leader knows of the entry.
         let is_certain = !step.cluster.iter().any(|server| server.has_inferred_messages);
-        if step.server.declared.enforces.contains(COMMITTED) && is_certain {
-            return Some(uncommitted(COMMITTED, step, index, &holders));
+        // If the rule for a missing commit is enforced by its name, a late one breaks it too.
+        if step.server.stance(rules::ACKNOWLEDGED_COMMITTED).is_enforced && is_certain {
+            return Some(uncommitted(rules::ACKNOWLEDGED_COMMITTED, step, index, &holders));
         }
-        let broken = uncommitted("commit-prompt", step, index, &holders);
+        let broken = uncommitted(rules::COMMIT_PROMPT, step, index, &holders);
         // The leader may yet commit at a heartbeat.
         let late = Late { holders, messages: long_ago.messages..self.transit.sent() };
         for commit in
@@ -430,7 +430,7 @@ impl Progress {
         };
         let holders = BTreeSet::from_iter(late.holders.iter().copied().filter(is_undisturbed));
         let is_owed = office.members.is_quorum(|other| holders.contains(&other));
-        is_owed.then(|| uncommitted(COMMITTED, step, index, &holders))
+        is_owed.then(|| uncommitted(rules::ACKNOWLEDGED_COMMITTED, step, index, &holders))
     }
 }
 
@@ -445,14 +445,14 @@ pub(super) fn leading_learner(step: &Step<'_>) -> Broken {
     let remedy = "if the library leaves it to the application to stop such a leader, declare \
                   `removed_leader_stays` in `semantics`";
     Broken {
-        rule: "learner-steps-down",
+        rule: rules::LEARNER_STEPS_DOWN,
         message,
         about: About { remedy: Some(remedy.into()), ..About::default() },
     }
 }
 
 /// Describes a leader that has not committed an entry, although these servers hold it.
-fn uncommitted(rule: &'static str, step: &Step<'_>, index: LogIndex, holders: &BTreeSet<NodeId>) -> Broken {
+fn uncommitted(rule: &'static Rule, step: &Step<'_>, index: LogIndex, holders: &BTreeSet<NodeId>) -> Broken {
     let message = format!(
         "{}, the leader of {}, has not committed its entry at index {index}, although it knows that {} hold it, \
          which is a majority of {}",

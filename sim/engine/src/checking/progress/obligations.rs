@@ -5,14 +5,16 @@
 
 use std::{collections::BTreeSet, ops::Range};
 
-use wavetank_process::{
-    Integration::{GoLibrary, Server, Tokio},
-    LocalTime,
-    raft_core::{LogIndex, NodeId},
-};
+use wavetank_process::raft_core::{LogIndex, NodeId};
 
 use super::{Step, requests::Request};
-use crate::{checking::checks::CheckCounters, environment::time::Span};
+use crate::{
+    checking::{
+        checks::{CheckCounters, Moment},
+        servers::Settings,
+    },
+    environment::time::Span,
+};
 
 /// The most election timeouts for which a leader may continue without a quorum. It checks its quorum
 /// once in an election timeout, which may be random and up to twice as long. So it may take four
@@ -47,19 +49,6 @@ const STARVED_TIMEOUTS: u64 = 10;
 
 /// The election timeouts in which a leader with remote calls repeats one, and gets its reply.
 const TIMEOUTS_TO_RETRY: u64 = 2;
-
-/// A moment in the life of a process.
-#[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Moment {
-    pub(super) event: u64,
-    pub(super) clock: LocalTime,
-    /// For how long nothing has kept the process from acting.
-    pub(super) awake: Span,
-    /// How many inputs the server has handled.
-    pub(super) inputs: u64,
-    /// How many messages all servers have sent.
-    pub(super) messages: u64,
-}
 
 /// What was known when a commit became late.
 #[derive(Clone)]
@@ -100,18 +89,18 @@ pub(super) struct Obligation {
 impl Obligation {
     /// Returns whether the server has had enough opportunity.
     pub(super) fn is_overdue(&self, step: &Step<'_>, now: &Moment) -> bool {
-        let timeout = step.server.election_timeout;
+        let Settings { tick, heartbeat, election_timeout: timeout, .. } = *step.settings;
         let waited = now.awake.saturating_sub(self.began.awake);
         let has_had_input = self.began.inputs < now.inputs;
         match self.duty {
             // Many Rafts commit in another task, or at their next tick.
-            Duty::Commit(_, None) => step.is_idle && has_had_input && step.tick < waited,
+            Duty::Commit(_, None) => step.is_idle && has_had_input && tick < waited,
             // Heartbeats are counted, since a leader may have its own interval.
             Duty::Commit(_, Some(_)) => {
                 let has_beaten = HEARTBEATS_TO_COMMIT <= self.rounds || timeout * STARVED_TIMEOUTS < waited;
-                // A leader may abandon its calls at any time, and then needs the time for a retry.
-                let has_calls = matches!(step.server.declared.integration, GoLibrary | Tokio | Server);
-                let least = if has_calls { timeout * TIMEOUTS_TO_RETRY } else { step.heartbeat + step.tick };
+                // A leader that may have abandoned a call without reading its reply needs the time for a retry.
+                let has_read_replies = step.server.declared.visible().handled_messages;
+                let least = if has_read_replies { heartbeat + tick } else { timeout * TIMEOUTS_TO_RETRY };
                 step.is_idle && has_beaten && least < waited
             }
             Duty::Answer(_) => {
@@ -119,7 +108,7 @@ impl Obligation {
                 let held = if has_transferred { ROUNDS_OF_TRANSFER } else { 0 };
                 step.is_idle && ROUNDS_TO_ANSWER + held <= self.rounds
             }
-            Duty::Campaign => timeout * SILENT_TIMEOUTS + step.tick * LATE_TICKS < waited,
+            Duty::Campaign => timeout * SILENT_TIMEOUTS + tick * LATE_TICKS < waited,
             Duty::StepDown => timeout * DEAF_TIMEOUTS < waited,
             Duty::Resign => timeout * DEMOTED_TIMEOUTS < waited,
         }

@@ -12,9 +12,12 @@ use wavetank_process::{ClientId, Description, MessageKind, RequestId, raft_core:
 
 use super::{
     Broken, Progress, Step, Watched,
-    obligations::{Duty, Moment, Obligation},
+    obligations::{Duty, Obligation},
 };
-use crate::checking::checks::{About, ObservedServer};
+use crate::checking::{
+    checks::{About, Moment, ObservedServer},
+    rules,
+};
 
 /// A client's request to one server.
 #[derive(Clone)]
@@ -41,7 +44,7 @@ impl Request {
             id.client, id.sequence
         );
         let about = About { client: Some(id.client), operations: [id].into(), ..About::default() };
-        Broken { rule: "leaderless-answers", message, about }
+        Broken { rule: rules::LEADERLESS_ANSWERS, message, about }
     }
 
     /// Describes this request as one that was not answered in time.
@@ -61,13 +64,13 @@ impl Request {
         );
         let about =
             About { client: Some(id.client), operations: [id].into(), ..About::default() }.servers([server]);
-        Broken { rule: "stable-leader-answers", message, about }
+        Broken { rule: rules::STABLE_LEADER_ANSWERS, message, about }
     }
 }
 
 impl Progress {
     /// The server at `position` is about to handle a request.
-    pub(crate) fn note_request(
+    pub(in crate::checking) fn note_request(
         &mut self,
         (id, bytes): (RequestId, &Bytes),
         event: u64,
@@ -139,7 +142,7 @@ impl Progress {
     }
 
     /// A server answers or refuses a request.
-    pub(crate) fn note_reply(&mut self, server: NodeId, position: usize, id: RequestId) {
+    pub(in crate::checking) fn note_reply(&mut self, server: NodeId, position: usize, id: RequestId) {
         let watched = &mut self.servers[position];
         watched.release_request_of(id.client);
         watched.request.take_if(|request| request.id == id);
@@ -147,7 +150,11 @@ impl Progress {
     }
 
     /// If a leader still owes this client an answer, says since when.
-    pub(crate) fn open_request(&self, client: ClientId, cluster: &[ObservedServer]) -> Option<String> {
+    pub(in crate::checking) fn open_request(
+        &self,
+        client: ClientId,
+        cluster: &[ObservedServer],
+    ) -> Option<String> {
         let is_of_client =
             |it: &&Obligation| it.duty.request().is_some_and(|request| request.id.client == client);
         let obligation = self.obligations.iter().filter(is_of_client).min_by_key(|it| it.began.event)?;
@@ -161,7 +168,7 @@ impl Progress {
         let watched = &self.servers[step.position];
         let Some(office) = &watched.office else { return };
         let (round, last) = office.round;
-        let length = (step.server.election_timeout / 2).max(step.heartbeat);
+        let length = (step.server.election_timeout / 2).max(step.settings.heartbeat);
         let has_replied =
             |other| other == id || office.followers.get(&other).is_some_and(|it| it.has_replied);
         if watched.moment.awake < round.awake + length || !members.is_quorum(has_replied) {

@@ -6,8 +6,11 @@ use wavetank_process::{
     raft_core::{NodeId, Term},
 };
 
-use super::{Broken, Progress, Step, obligations::Moment};
-use crate::checking::checks::{About, ObservedServer};
+use super::{Broken, Progress, Step};
+use crate::checking::{
+    checks::{About, Moment, ObservedServer},
+    rules,
+};
 
 /// A server that has been told to take over, and has not started an election yet.
 #[derive(Clone, Copy)]
@@ -72,7 +75,7 @@ impl Progress {
                 began.event
             );
             let about = About::default().servers([leader]);
-            self.broken.push(Broken { rule: "successor-campaigns", message, about });
+            self.broken.push(Broken { rule: rules::SUCCESSOR_CAMPAIGNS, message, about });
         }
     }
 }

@@ -17,7 +17,7 @@ use crate::{
             About, Finding, ObservedServer, ViolationDetails,
             reported::{Group, Property, Reporter},
         },
-        names,
+        names, rules,
     },
     cluster::{event::What, world::World},
 };
@@ -53,19 +53,15 @@ pub(super) fn take(
         reported: Box::new(reported.clone()),
     });
     // An index that a snapshot skips costs as much memory as a fact.
-    let highest = group.highest_index.max(fact.indexes().1);
-    let new_indexes = highest.0 - group.highest_index.0;
-    group.highest_index = highest;
-    world.service.work.facts += new_indexes.max(1);
-    budget::enforce(world, || format!("{server} reports facts up to index {highest}"));
-    let was_exempt = group.is_exempt;
+    world.service.work.facts += group.note_indexes(fact).max(1);
+    budget::enforce(world, || format!("{server} reports facts up to index {}", group.highest_index()));
+    let was_exempt = group.is_exempt();
     if world.service.is_damaged(server) || world.is_over() {
-        group.is_exempt = true;
-        group.excuse(server);
+        group.note_untrusted(server);
     } else {
         check(reported, uptime, &mut group, service, server, world);
     }
-    if group.is_exempt && !was_exempt && !world.is_over() {
+    if group.is_exempt() && !was_exempt && !world.is_over() {
         world.statistics.count(service_branches::GROUP_EXEMPT);
     }
     world.service.facts.groups.insert(name, group);
@@ -96,16 +92,13 @@ fn check(
     world: &mut World,
 ) {
     let moment = world.service.facts.writes.entry(server).or_default().now(world.journal.shown_events());
-    let deviations = &world.observed[server].semantics.deviations;
     let reporter = Reporter {
         server,
         moment,
         uptime,
         election_timeout: Duration::from_nanos(service.election_timeout),
         in_memory: service.in_memory,
-        may_lose_state: ["written-before-sent", "promise-kept"]
-            .iter()
-            .any(|rule| deviations.contains_key(*rule)),
+        may_lose_state: world.observed[server].stance(rules::PROMISE_KEPT).deviation.is_some(),
         lack: &|id, change| world.service.facts.writes.get(&id)?.lack(change),
     };
     let Some(conclusions) = group.check(fact, &reporter) else {
@@ -114,7 +107,7 @@ fn check(
     // The sender may be a server that reports no facts, such as the other version of an upgrade.
     let is_silent =
         |other: &ObservedServer| 0 < other.inputs && !world.service.facts.writes.contains_key(&other.id);
-    if conclusions.has_unknown_promise && !group.is_exempt && !world.observed.iter().any(is_silent) {
+    if conclusions.has_unknown_promise && !group.is_exempt() && !world.observed.iter().any(is_silent) {
         findings::note_lack(Lack::doubt(UNKNOWN_PROMISE), world);
     }
     for (property, finding) in conclusions.findings {
@@ -139,7 +132,7 @@ fn violate(
     }
     let ViolationDetails { message, about } = details;
     let message = if name.is_empty() { message } else { format!("{message} (group {name:?})") };
-    let about = About { rule: property.rule.map(str::to_owned), state: group.state(), ..about };
+    let about = About { rule: property.rule.map(|rule| rule.name.to_owned()), state: group.state(), ..about };
     world.violate(property.check, message, about.servers([server]));
 }
 

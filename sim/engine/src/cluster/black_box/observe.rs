@@ -34,7 +34,8 @@ pub(super) fn observe(
             for (name, value) in service.settings_with(&world.options.settings) {
                 world.statistics.increment(Counter::Setting { name, value });
             }
-            if world.service.roster.may_damage(server.id()) && world.founding.contains(server.id()) {
+            if world.service.roster.may_damage(server.id()) && world.observed.founding().contains(server.id())
+            {
                 world.statistics.count(service_branches::HAS_MINORITY);
             }
             if world.options.final_loss.is_some() {
@@ -88,11 +89,11 @@ pub(super) fn observe(
                 facts::note_power_loss(server.id(), world);
             }
             world.service.outages.since.insert(server.id(), world.now());
-            world.service.statuses.pasts.switched_off(server.id(), has_lost_power);
+            world.service.statuses.states.note_switch_off(server.id(), has_lost_power);
             world.service.setup = world.service.setup.failed_on(server.id(), world);
         }
         Activity::Reached(service_branches::SNAPSHOT_RESTORED) => {
-            world.service.statuses.pasts.restored(server.id());
+            world.service.statuses.states.note_restore(server.id());
         }
         // Before the first write, all servers may exit until they find each other.
         Activity::Reached(service_branches::EXPECTED_EXIT)

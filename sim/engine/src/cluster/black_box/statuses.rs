@@ -1,7 +1,5 @@
 //! Follows the statuses that the servers of a service report, and compares their states.
 
-use std::collections::BTreeSet;
-
 use wavetank_process::{
     Observation, Role,
     raft_core::{EntryId, LogIndex, NodeId},
@@ -11,16 +9,12 @@ use wavetank_process::{
 
 use crate::{
     checking::{
-        checks::{About, STATES_DIFFER, states_differ},
+        checks::{About, STATES_DIFFER, reported::Disagreement, states_differ},
+        facts::InternalFact,
         members::listed,
         names,
     },
-    cluster::{
-        backdrop::Detail,
-        black_box_state::{ReportedState, Statuses, past::Past},
-        server::SimulatedServer,
-        world::World,
-    },
+    cluster::{backdrop::Detail, server::SimulatedServer, world::World},
 };
 
 /// Returns a status in the form that the conditions of scenarios read.
@@ -38,7 +32,8 @@ fn observation(Status { is_leader, applied, state }: Status) -> Observation {
 pub(super) fn record(status: Status, server: &SimulatedServer, world: &mut World) {
     let id = server.id();
     let now = observation(status);
-    let before = world.observed[id].observe(now);
+    let before = world.observed[id].observation;
+    world.tell(id, InternalFact::Shows(&now));
     if before == Some(now) {
         return;
     }
@@ -58,8 +53,7 @@ pub(super) fn record(status: Status, server: &SimulatedServer, world: &mut World
     world.statistics.count(service_branches::STATE_REPORTED);
     world.contents.take_difference();
     // The status already contains the state as text, so this is cheap enough to do without a trace.
-    let is_known =
-        world.service.statuses.states.get(&status.applied).is_some_and(|first| first.digest == digest);
+    let is_known = world.service.statuses.states.is_known(status.applied, digest);
     if !is_known && world.contents.has_room() {
         let contents = server.inspect(|process| Some(process.contents()));
         world.contents.note(id, status.applied, contents.unwrap_or_default());
@@ -70,44 +64,24 @@ pub(super) fn record(status: Status, server: &SimulatedServer, world: &mut World
 }
 
 fn compare(index: LogIndex, digest: u128, server: NodeId, world: &mut World) {
-    // Count whether the state changes at all. Comparing states that never change would prove nothing.
-    let has_changed =
-        world.service.statuses.states.first().is_some_and(|(_, oldest)| oldest.digest != digest);
-    if has_changed {
+    let states = &mut world.service.statuses.states;
+    if states.is_changed(digest) {
         world.statistics.count(service_branches::STATE_CHANGED);
     }
-    let Statuses { states, pasts, comparisons, .. } = &mut world.service.statuses;
-    let first = states.entry(index).or_insert(ReportedState {
-        digest,
-        server,
-        agreeing: BTreeSet::new(),
-        past: pasts.of(server),
-    });
-    comparisons.evaluations += 1;
-    comparisons.non_trivial += u64::from(has_changed && first.server != server);
-    if first.digest == digest {
-        first.agreeing.insert(server);
-        if first.server != server {
-            first.past = Past::default();
-            pasts.clear(server);
-            if world.observed[first.server].observation.is_some_and(|now| now.machine_digest == digest) {
-                pasts.clear(first.server);
-            }
-        }
+    let Some(Disagreement { first, agreeing, symptom }) =
+        states.check(server, index, digest, &world.observed)
+    else {
         return;
-    }
-    let symptom = Some(first.past.or(pasts.of(server)).name().into());
-    let mut message = states_differ(first.server, server, index);
+    };
+    let mut message = states_differ(first, server, index);
     message.extend(world.contents.take_difference().map(|difference| format!(": {difference}")));
-    let mut blamed = vec![first.server, server];
-    let first = first.clone();
+    let mut blamed = vec![first, server];
     let members = world.view.members(world);
-    let agreeing = members.iter().filter(|member| first.agreeing.contains(member)).count();
-    if members.len().max(2) < 2 * agreeing && !first.agreeing.contains(&server) {
-        message +=
-            &format!("\n{server} differs from what a majority ({}) has reported", listed(&first.agreeing));
+    let agreeing_members = members.iter().filter(|member| agreeing.contains(member)).count();
+    if members.len().max(2) < 2 * agreeing_members && !agreeing.contains(&server) {
+        message += &format!("\n{server} differs from what a majority ({}) has reported", listed(&agreeing));
         blamed = vec![server];
     }
-    let about = About { kind: Some(STATES_DIFFER.into()), symptom, ..About::default() };
+    let about = About { kind: Some(STATES_DIFFER.into()), symptom: Some(symptom.into()), ..About::default() };
     world.violate(names::STATE_MACHINE_SAFETY, message, about.servers(blamed).indexes([index]));
 }

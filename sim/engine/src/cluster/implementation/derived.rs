@@ -133,22 +133,6 @@ impl Implementation for Derived {
         self.versions[0].audit()
     }
 
-    fn handles_disk_errors(&self) -> bool {
-        self.versions.iter().all(|version| version.handles_disk_errors())
-    }
-
-    fn keeps_state(&self) -> bool {
-        self.versions.iter().all(|version| version.keeps_state())
-    }
-
-    fn hears_of_failed_syncs(&self) -> bool {
-        self.versions.iter().all(|version| version.hears_of_failed_syncs())
-    }
-
-    fn takes_requests(&self) -> bool {
-        self.versions.iter().all(|version| version.takes_requests())
-    }
-
     fn offers(&self, capability: Capability) -> bool {
         match capability {
             Capability::MembershipChanges
@@ -189,6 +173,10 @@ impl Implementation for Derived {
             (self.amend)(&mut declaration);
             if let Some(new) = self.versions.get(1).map(|new| new.declaration()) {
                 declaration.members_change &= new.members_change;
+                declaration.handles_disk_errors &= new.handles_disk_errors;
+                declaration.hears_of_failed_syncs &= new.hears_of_failed_syncs;
+                declaration.keeps_state &= new.keeps_state;
+                declaration.takes_requests &= new.takes_requests;
                 declaration.endures.retain(|fault| new.endures.contains(fault));
                 declaration.options.retain(|option| new.options.contains(option));
             }

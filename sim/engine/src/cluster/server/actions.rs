@@ -1,12 +1,12 @@
 //! Applies actions that affect a single server, such as starting and stopping it.
 
-use std::{collections::BTreeMap, iter, mem};
+use std::{collections::BTreeMap, iter, mem, sync::Arc};
 
 use wavetank_process::{Input, Output, branches, disk::FileName, fs::disk::TOP, service::Instruction};
 
 use super::{Incarnation, SimulatedServer, Status, disk_requests::BLOCKING, incarnation::BlockedInput};
 use crate::{
-    checking::checks::Fact,
+    checking::facts::{Installation, InternalFact},
     cluster::{
         action::{Action, Applied, Effect, Impossible, possible},
         event::{Loss, UNDONE, What},
@@ -82,7 +82,7 @@ impl SimulatedServer {
             Action::Busy { ticks, .. } => {
                 let most = world.options.raft.tuning.max_busy_ticks;
                 let most =
-                    most.filter(|_| !self.software.program().keeps_state()).ok_or(Impossible::NeverBusy)?;
+                    most.filter(|_| !self.software.declared().keeps_state).ok_or(Impossible::NeverBusy)?;
                 possible((1..=most).contains(&ticks), Impossible::BusyFor { most })?;
                 self.demanded_busy_ticks = ticks;
             }
@@ -105,12 +105,20 @@ impl SimulatedServer {
         self.ensure_off(world)?;
         self.software.install(version)?;
         // From now on, this version determines how the disk is read.
-        let observed = &mut world.observed[self.id];
-        (observed.written, observed.durable) = (self.software.auditor(), self.software.auditor());
-        observed.declare(self.software.declared());
-        observed.allow(&world.options.allow);
+        self.tell_installation(world);
         self.audit_afresh(world);
         Ok(())
+    }
+
+    pub(in crate::cluster) fn tell_installation(&self, world: &mut World) {
+        let options = Arc::clone(&world.options);
+        let installation = Installation {
+            declared: self.software.declared(),
+            allowed: &options.allow,
+            written: self.software.auditor(),
+            durable: self.software.auditor(),
+        };
+        world.tell(self.id, InternalFact::Installed(installation));
     }
 
     /// Puts files on the disk before the first start.
@@ -138,7 +146,7 @@ impl SimulatedServer {
 
     /// Starts the server.
     pub(in crate::cluster) fn boot(&mut self, world: &mut World) {
-        world.observed[self.id].hears = true;
+        world.tell(self.id, InternalFact::Started);
         self.orphaned_sockets = None;
         self.disk.begin_process();
         self.incarnation = Some(Incarnation::start(self.disk.process_files(), || self.software.start()));
@@ -194,7 +202,7 @@ impl SimulatedServer {
             self.orphan_sockets();
         }
         let mut ended = self.incarnation.take().ok_or(Impossible::DownAlready)?;
-        world.observed[self.id].hears = false;
+        world.tell(self.id, InternalFact::SwitchedOff);
         // What destructors of the process write has no effect: the next process gets its files from
         // the disk.
         _ = ended.sandbox.end_process();
@@ -202,7 +210,6 @@ impl SimulatedServer {
         if has_lost_power && let Some(root) = self.disk.attributes.get_mut(&TOP) {
             root.boot_seed = None;
         }
-        world.answers.forget_given(self.id);
         for InFlight { id, from, payload, .. } in world.network.end_connections(self.id) {
             world.note_lost(
                 id.event,
@@ -212,7 +219,7 @@ impl SimulatedServer {
                 Some(self.software.program()),
             );
         }
-        if ended.waits_for_file_operation() && self.software.program().keeps_state() {
+        if ended.waits_for_file_operation() && self.software.declared().keeps_state {
             world.statistics.count(branches::STATE_INTERRUPTED);
         }
         self.file_history.interrupted = ended.operation_in_progress();
@@ -230,6 +237,6 @@ impl SimulatedServer {
         }
         self.send_last_messages(world);
         self.audit_afresh(world);
-        self.check(world, &Fact::Crashed);
+        self.tell(world, InternalFact::Crashed);
     }
 }

@@ -1,4 +1,4 @@
-//! Reads a server's disk whenever it changes, and passes the result to the checks.
+//! Shows a server's files to the checks whenever they change.
 
 use std::collections::BTreeMap;
 
@@ -6,22 +6,17 @@ use wavetank_process::{
     Process,
     disk::{FileName, Request},
     fs::disk::Operation,
-    raft_core::LogIndex,
 };
 
 use super::SimulatedServer;
 use crate::{
     checking::{
-        audit::{Advance, Images},
-        checks::{About, Fact},
-        names,
+        audit::Images,
+        facts::{FileWrite, InternalFact},
     },
     cluster::{event::What, world::World},
     environment::disk::{self, SectorDisk},
 };
-
-/// The symptom of a server that could not start from its disk.
-pub(in crate::cluster) const START_FAILS: &str = "start-fails";
 
 /// The files that a process has written, one of them just now.
 struct Written<'a>(&'a BTreeMap<FileName, Vec<u8>>, &'a FileName);
@@ -81,47 +76,26 @@ impl SimulatedServer {
     /// checks see the new state.
     pub(super) fn audit_write(&mut self, world: &mut World, request: &Request) {
         if let Request::Write { file, offset, bytes } = request
-            && let Some(written) = &mut world.observed[self.id].written
-            && written.reads(file)
+            && world.observed[self.id].reads(file)
         {
             disk::overwrite(self.written_images.entry(file.clone()).or_default(), *offset, bytes);
-            let advance = written.advance(&Written(&self.written_images, file));
-            let is_unreadable = written.is_unreadable(file, *offset, bytes);
-            let flaw = is_unreadable.then(|| written.flaw(bytes)).flatten();
-            let legible = written.state().last();
-            self.check_written(world, &advance);
-            if is_unreadable {
-                let flaw = flaw.map(|flaw| format!(", because {flaw}")).unwrap_or_default();
-                let message = format!(
-                    "{} wrote a record to `{}` that cannot be read back{flaw}: a restart would only recover \
-                     the log up to {legible}",
-                    self.id,
-                    file.as_str()
-                );
-                self.violate_recovery(world, "record-unreadable", None, message);
-            }
+            let write =
+                FileWrite { file, offset: *offset, bytes, files: &Written(&self.written_images, file) };
+            self.tell(world, InternalFact::Writes(&write));
         }
     }
 
     /// Reads the files again after blocking code has changed them.
     pub(super) fn audit_written(&mut self, world: &mut World) {
         // The files of a database are not its log.
-        if !self.software.program().keeps_state()
-            && let Some(written) = &mut world.observed[self.id].written
+        if !self.software.declared().keeps_state
             && let Some(incarnation) = &self.incarnation
         {
-            let images = Cached(&self.disk, self.process());
-            let advance = incarnation.sandbox.enter(|| written.advance(&images));
-            self.check_written(world, &advance);
-        }
-    }
-
-    /// Tells the checks that a log was written.
-    fn check_written(&self, world: &mut World, advance: &Advance) {
-        if 0 < advance.frames {
-            world.observed[self.id].log_changed = true;
-            let kept = advance.truncated_to.and_then(LogIndex::previous);
-            self.check(world, &Fact::Wrote { kept });
+            let files = Cached(&self.disk, self.process());
+            incarnation.sandbox.enter(|| world.pass(self.id, InternalFact::ChangedFiles(&files), Some(self)));
+            if world.checker.has_findings() {
+                self.record_findings(world);
+            }
         }
     }
 
@@ -130,72 +104,44 @@ impl SimulatedServer {
     pub(super) fn check_interruption(&mut self, world: &mut World, operation: &Operation) {
         let deletes = self.disk.deletes(operation);
         let follows_deletion = std::mem::replace(&mut self.running().has_just_deleted, deletes);
-        if !deletes && !follows_deletion {
-            return;
-        }
-        let Some(written) = &world.observed[self.id].written else { return };
-        if let Err(reason) = written.try_start(&Cached(&self.disk, None)) {
-            let (_, _, words) = self.disk.describe_operation(operation);
-            self.check_legibility(world, Some(&reason), &format!("were killed before it {words}"));
-        }
-    }
-
-    /// Reports a violation if the server could not start from its disk. A server must be able to
-    /// start at any time.
-    fn check_legibility(&self, world: &mut World, illegible: Option<&str>, happened: &str) {
-        if let Some(reason) = illegible {
-            let message = format!("if {} {happened}, it would fail to start: {reason}", self.id);
-            self.violate_recovery(world, START_FAILS, Some(reason), message);
+        if deletes || follows_deletion {
+            let next_operation = &|| {
+                let (_, _, words) = self.disk.describe_operation(operation);
+                words
+            };
+            world.tell(
+                self.id,
+                InternalFact::MayBeKilled { files: &Cached(&self.disk, None), next_operation },
+            );
         }
     }
 
-    pub(super) fn violate_recovery(
-        &self,
-        world: &mut World,
-        symptom: &str,
-        error: Option<&str>,
-        message: String,
-    ) {
-        let about = About { symptom: Some(symptom.into()), error: error.map(Box::from), ..About::default() };
-        world.violate(names::RECOVERY, message, about.servers([self.id]));
-    }
-
-    /// More of the server's state has become durable.
+    /// A sync has ended, so more of the server's state may be durable.
     pub(super) fn audit_durable(&mut self, world: &mut World) {
-        let Some(durable) = &mut world.observed[self.id].durable else { return };
-        let former_end = durable.state().last().index;
-        let advance = durable.advance(&Durable(&self.disk, self.disk.synced()));
-        if let Some(words) = durable.unsupported().map(str::to_owned) {
-            return self.violate(world, names::UNSUPPORTED, words);
-        }
-        let state = durable.state();
-        let (server, term, vote, base, last) = (self.id, state.term, state.vote, state.base, state.last());
-        self.check_legibility(world, advance.illegible.as_deref(), "lost power now");
-        if advance.frames == 0 {
-            return;
-        }
+        let server = self.id;
+        let Some(former_end) = world.observed[server].durable().map(|log| log.last().index) else { return };
+        let former_changes = world.observed[server].log_changes;
+        world.tell(server, InternalFact::Synced(&Durable(&self.disk, self.disk.synced())));
+        let observed = &world.observed[server];
+        let Some(log) = observed.durable().filter(|_| observed.log_changes != former_changes) else { return };
+        let (term, vote, base, last) = (log.term, log.vote, log.base, log.last());
         world.statistics.tally.installed_snapshots += u64::from(former_end < base.index);
         world.note(None, || What::Durable { server, term, vote, base, last });
         self.trace_durable_log(world);
-        world.observed[self.id].log_changed = true;
-        self.check(world, &Fact::Persisted);
+        self.tell(world, InternalFact::Persisted);
     }
 
     /// Reads the disk from the beginning. What was read before a crash is no longer valid.
     pub(super) fn audit_afresh(&mut self, world: &mut World) {
-        let observed = &mut world.observed[self.id];
-        observed.observation = None;
-        let mut advance = Advance::default();
-        if let Some(written) = &mut observed.written {
-            self.written_images = self.disk.cached_images_with(&|file| written.reads(file));
-            *written = written.fresh().into();
-            advance = written.advance(&Cached(&self.disk, None));
-        }
-        if let Some(durable) = &mut observed.durable {
-            *durable = durable.fresh().into();
-            durable.advance(&Durable(&self.disk, None));
-        }
+        let observed = &world.observed[self.id];
+        self.written_images = self.disk.cached_images_with(&|file| observed.reads(file));
+        let reset = InternalFact::DiskReset {
+            cached: &Cached(&self.disk, None),
+            durable: &Durable(&self.disk, None),
+        };
+        world.pass(self.id, reset, None);
+        // The trace shows the log before a violation that concerns it.
         self.trace_durable_log(world);
-        self.check_legibility(world, advance.illegible.as_deref(), "were booted now");
+        world.record_findings();
     }
 }

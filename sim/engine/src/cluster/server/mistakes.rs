@@ -15,7 +15,7 @@ use wavetank_process::{OperatorMistake, raft_core::NodeId};
 
 use super::{SimulatedServer, software::Founders};
 use crate::{
-    checking::{checks::ObservedServer, names},
+    checking::facts::InternalFact,
     cluster::{
         Cluster,
         action::{Impossible, WrongStart, possible},
@@ -89,7 +89,7 @@ impl Cluster {
         let is_allowed = kind == OperatorMistake::EmptyDisk
             && server.software.declared().setup.allows_empty_rejoin
             && !world.latest_members().contains(id);
-        world.checker.note_mistake(id, kind, is_allowed);
+        world.tell(id, InternalFact::Mistaken { kind, is_allowed });
         server.audit_afresh(world);
         Ok(())
     }
@@ -116,33 +116,8 @@ impl SimulatedServer {
             self.disk_copies.origin = None;
             self.software.set_founders(founders);
         }
-        world.checker.note_correction(self.id);
+        world.tell(self.id, InternalFact::Corrected);
         self.audit_afresh(world);
         Ok(())
-    }
-
-    /// The server takes part: it promises something, leads, or answers a client. This is a
-    /// violation if its implementation declares that it notices the mistake with which the server
-    /// was started.
-    pub(super) fn take_part(&self, world: &mut World) {
-        let Some(mistakes) = world.checker.note_participation(self.id) else { return };
-        let ObservedServer { id, semantics, .. } = &world.observed[self.id];
-        if let Some(mistake) = mistakes.intersection(&semantics.notices).next() {
-            let message = format!(
-                "{id} was started with {} and participated in the cluster. Its implementation declares that \
-                 it detects this error, so it must refuse to serve",
-                words(*mistake)
-            );
-            self.violate(world, names::OPERATOR_MISTAKE, message);
-        }
-    }
-}
-
-fn words(mistake: OperatorMistake) -> &'static str {
-    match mistake {
-        OperatorMistake::EmptyDisk => "an empty disk",
-        OperatorMistake::OldDisk => "an older copy of its disk",
-        OperatorMistake::OtherDisk => "another server's disk",
-        OperatorMistake::OtherFounders => "the wrong initial members",
     }
 }

@@ -7,12 +7,9 @@ use wavetank_process::{Description, Input, raft_core::NodeId};
 
 use super::SimulatedServer;
 use crate::{
-    checking::checks::Fact,
+    checking::facts::{InternalFact, Receipt},
     cluster::world::World,
-    environment::{
-        choices::{Choices, Site, labels},
-        time::Span,
-    },
+    environment::choices::{Choices, Site, labels},
 };
 
 #[derive(Clone, Default)]
@@ -67,7 +64,7 @@ impl SimulatedServer {
                 _ => None,
             };
             if let Some((from, message)) = described {
-                self.check_arrival(world, from, &message, &input);
+                self.tell_receipt(world, from, &message, &input);
             }
             self.handle(world, input);
         }
@@ -75,27 +72,22 @@ impl SimulatedServer {
     }
 
     /// Shows the checks a message that the process is about to handle.
-    pub(in crate::cluster) fn check_arrival(
+    pub(in crate::cluster) fn tell_receipt(
         &self,
         world: &mut World,
         from: NodeId,
         message: &Description,
         input: &Input,
     ) {
-        let observed = &mut world.observed[self.id];
-        observed.clock = self.clock.read(world.scheduler.now());
-        observed.waits_for_disk = self.next_request().is_some();
-        let is_reply = message.known_kind().is_reply_to_leader();
-        observed.discards_reply = is_reply
-            && matches!(input, Input::Message { bytes, .. } if self.process().is_some_and(|it| it.discards(bytes)));
-        let is_old = observed.observation.is_some_and(|shown| message.term < shown.term);
-        observed.is_timer_due = is_old && self.until_timer(world.scheduler.now()) == Some(Span::ZERO);
-        // The commit index of a deposed leader is still true, and openraft adopts it.
-        let leader = world.observed.of(from).filter(|sender| sender.led.contains(&message.term));
-        if let Some(commit) = leader.map(|leader| leader.highest_commit) {
-            let known = &mut world.observed[self.id].leader_commit;
-            *known = commit.max(*known);
-        }
-        self.check(world, &Fact::Received { from, message });
+        let is_discarded = match input {
+            Input::Message { bytes, .. } if message.known_kind().is_reply_to_leader() => {
+                self.process().is_some_and(|process| process.discards(bytes))
+            }
+            _ => false,
+        };
+        let clock = self.clock.read(world.now());
+        let receipt =
+            Receipt { from, message, clock, waits_for_disk: self.next_request().is_some(), is_discarded };
+        self.tell(world, InternalFact::Receives(&receipt));
     }
 }

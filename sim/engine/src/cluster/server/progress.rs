@@ -1,22 +1,17 @@
-//! Passes each step of a Raft to the [check of progress](crate::checking::progress), and reports what it finds.
+//! Tells the checks when a Raft has finished a step, and whether anything hinders it.
 
-use wavetank_process::{LocalTime, Observation, Role, raft_core::Term};
+use wavetank_process::{LocalTime, Observation, Role};
 
 use super::SimulatedServer;
 use crate::{
-    checking::{
-        checks::About,
-        progress::{Broken, Step},
-        rules,
-    },
-    cluster::{position, world::World},
+    checking::facts::{InternalFact, Rest},
+    cluster::world::World,
 };
 
 impl SimulatedServer {
-    /// Checks the obligations of a process that has just been observed.
-    pub(in crate::cluster) fn check_progress(&self, world: &mut World, deadline: Option<LocalTime>) {
-        let Some(Observation { role, term, commit, applied, .. }) = world.observed[self.id].observation
-        else {
+    /// The process has just been observed, and wants to run again at `deadline`.
+    pub(in crate::cluster) fn tell_rest(&self, world: &mut World, deadline: Option<LocalTime>) {
+        let Some(Observation { role, commit, applied, .. }) = world.observed[self.id].observation else {
             return;
         };
         let Some(incarnation) = &self.incarnation else { return };
@@ -34,39 +29,13 @@ impl SimulatedServer {
         // They may come from a hash map, and the first violation ends the run.
         followers.sort_unstable_by_key(|follower| follower.to);
         let clock = self.clock.read(world.now());
-        let server = &world.observed[self.id];
-        let step = Step {
-            server,
-            position: position(self.id),
-            cluster: &world.observed,
-            now: server.observation.as_ref().expect("it has just been read"),
-            event: world.journal.shown_events(),
+        let rest = Rest {
             clock,
             deadline,
             is_idle: !is_waiting && !has_fault,
             may_be_late: self.may_be_late(clock),
-            may_lead_without_vote: server.semantics.removed_leader_stays
-                || world.options.raft.tuning.removed_leader_stays,
             followers: &followers,
-            tick: world.options.tick,
-            heartbeat: world.options.tick * world.options.raft.heartbeat_ticks,
-            recorder: &*world.recorder,
         };
-        if let Some(broken) = world.checker.progress.check(&step) {
-            self.report_broken(world, broken, term);
-        }
-    }
-
-    #[cold]
-    fn report_broken(&self, world: &mut World, broken: Vec<Broken>, term: Term) {
-        for Broken { rule, message, about } in broken {
-            let found = rules::find(rule).expect("it is one of the rules");
-            let check = found.check;
-            if !world.checker.excuses(check) && world.breaks(rule, self.id, &message) {
-                let about =
-                    About { rule: Some(rule.to_owned()), clause: Some(found.as_clause().into()), ..about };
-                world.violate(check, message, about.servers([self.id]).terms([term]));
-            }
-        }
+        world.tell(self.id, InternalFact::Rests(&rest));
     }
 }

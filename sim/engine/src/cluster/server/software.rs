@@ -5,12 +5,7 @@ use std::{ops::RangeInclusive, rc::Rc, sync::Arc};
 use wavetank_process::{Boot, Declaration, Process, raft_core::NodeId};
 
 use crate::{
-    checking::{
-        audit::Auditor,
-        checks::{ObservedServer, SharedAuditor},
-        invariants,
-        members::Members,
-    },
+    checking::{audit::Auditor, checks::SharedAuditor, invariants},
     cluster::{
         ClusterOptions,
         action::{Impossible, possible},
@@ -97,26 +92,6 @@ impl Software {
 
     pub(super) fn set_founders(&mut self, founders: Founders) {
         (self.boot.voters, self.boot.learners) = founders;
-    }
-
-    /// The state of this server for the checks.
-    pub(in crate::cluster) fn observed_server(
-        &self,
-        founding: &Arc<Members>,
-        options: &ClusterOptions,
-    ) -> ObservedServer {
-        let mut observed = ObservedServer {
-            election_timeout: self.tick * self.boot.options.election_timeout_ticks,
-            has_leases: self.boot.options.tuning.lease_margin_ticks.is_some(),
-            checks_quorum: self.boot.options.check_quorum,
-            keeps_state: self.current.keeps_state(),
-            written: self.auditor(),
-            durable: self.auditor(),
-            ..ObservedServer::new(self.boot.id, founding)
-        };
-        observed.declare(&self.declared);
-        observed.allow(&options.allow);
-        observed
     }
 
     /// The auditor that reads the disk for the checks.

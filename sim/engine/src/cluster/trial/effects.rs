@@ -27,8 +27,7 @@ impl Feature {
 
     /// Whether an implementation accepts the requests for this feature again and again, without any effect.
     pub fn is_ignored_by(self, subject: Subject<'_>, like: &ClusterOptions) -> bool {
-        // The log of a subprocess is a copy, which does not show what its Raft has discarded.
-        let shows_compaction = !subject.programs[0].declaration().is_program;
+        let shows_compaction = subject.programs[0].declaration().visible().compaction;
         let Some(mut trial) = Trial::boot(subject, like, RaftOptions::default()) else { return false };
         let is_ignored = match self {
             Self::Snapshots if shows_compaction => trial.ignores_compactions(),

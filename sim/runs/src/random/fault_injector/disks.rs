@@ -51,7 +51,7 @@ pub(super) const DAMAGED: Proof = Proof::Growth(|_, disk| disk.damaged);
 /// failing read the server restarts. For a failing write-back by the operating system, the server
 /// restarts too: the next process does not get this error.
 pub(super) fn fail(turn: &mut Turn<'_>, server: NodeId, _: Phase) -> Option<Strike> {
-    let handles_all = turn.cluster.server(server).software.program().handles_disk_errors();
+    let handles_all = turn.cluster.server(server).software.program().declaration().handles_disk_errors;
     let operations: &[_] = match handles_all {
         true => &[DiskOperation::Write, DiskOperation::Sync, DiskOperation::Read, DiskOperation::WriteBack],
         false => &[DiskOperation::Sync, DiskOperation::WriteBack],

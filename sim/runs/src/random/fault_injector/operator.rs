@@ -262,6 +262,6 @@ fn removed_leader(cluster: &Cluster) -> Option<NodeId> {
     let members = leader.members();
     // The protocol does not require that a program's leader steps down when it is removed.
     let may_stay =
-        || cluster.removed_leader_stays() || leader.declared.is_program && !members.contains(leader.id);
+        || cluster.removed_leader_stays() || leader.declared.is_program() && !members.contains(leader.id);
     (!members.votes(leader.id) && may_stay()).then_some(leader.id)
 }

@@ -3,7 +3,10 @@
 use std::collections::BTreeMap;
 
 use wavetank_engine::{
-    checking::checks::{About, Violation, reported::MEMBERS_AGREE},
+    checking::{
+        checks::{About, Violation},
+        rules,
+    },
     cluster::event::{Event, What},
 };
 use wavetank_process::{Role, raft_core::NodeId, service::RaftFact};
@@ -40,7 +43,9 @@ pub(super) fn events(violation: &Violation, trace: &[Event]) -> Vec<usize> {
     let states = latest(STATES, &|server, fact| match fact {
         RaftFact::State { role: Role::Leader, .. } => true,
         RaftFact::Started { .. } | RaftFact::State { .. } | RaftFact::Deleted {} => servers.contains(&server),
-        RaftFact::Members(_) => rule.as_deref() == MEMBERS_AGREE.rule && servers.contains(&server),
+        RaftFact::Members(_) => {
+            rule.as_deref() == Some(rules::MEMBERS_AGREE.name) && servers.contains(&server)
+        }
         _ => false,
     });
     let entries = latest(ENTRIES, &|server, fact| match fact {
@@ -64,7 +69,7 @@ pub(super) fn events(violation: &Violation, trace: &[Event]) -> Vec<usize> {
 
 /// Returns the last file operations of a server that has not synced in time.
 fn senders_files(violation: &Violation, trace: &[Event]) -> Vec<usize> {
-    if violation.about.rule.as_deref() != Some("written-before-sent") {
+    if violation.about.rule.as_deref() != Some(rules::WRITTEN_BEFORE_SENT.name) {
         return Vec::new();
     }
     let receiver = trace.last().map(|event| event.what.about().servers).unwrap_or_default();

@@ -53,7 +53,7 @@ impl Bench {
             let fact = GroupFact::parse(&format!("{{{fields}}}")).unwrap().fact;
             for (property, finding) in self.group.check(&fact, &reporter).unwrap().findings {
                 if let Finding::Violated(details) = finding {
-                    self.found.push((property.rule.unwrap_or(property.check), details.about));
+                    self.found.push((property.rule.map_or(property.check, |rule| rule.name), details.about));
                 }
             }
         }
@@ -281,6 +281,6 @@ fn a_gap_breaks_only_its_own_rule() {
 
 #[test]
 fn a_service_may_allow_exactly_the_rules_that_are_checked() {
-    let rules = Vec::from_iter(PROPERTIES.iter().filter_map(|property| property.rule));
+    let rules = Vec::from_iter(PROPERTIES.iter().filter_map(|property| Some(property.rule?.name)));
     assert_eq!(rules, wavetank_process::service::FACT_RULES);
 }

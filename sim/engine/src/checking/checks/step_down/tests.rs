@@ -3,21 +3,44 @@
 use wavetank_process::raft_core::LogIndex;
 
 use super::*;
-use crate::checking::checks::testing::{acknowledgement, cluster, node, observation};
+use crate::checking::{
+    checker::note_contact,
+    checks::{
+        CampaignRequest,
+        testing::{acknowledgement, cluster, node, observation},
+    },
+    facts::Receipt,
+    progress::Progress,
+};
+
+/// The server at `position` gets a message, which it may discard.
+fn receive(
+    check: &mut StepDown,
+    cluster: &mut [ObservedServer],
+    position: usize,
+    (from, message): (u64, &Description),
+    is_discarded: bool,
+) {
+    let (from, clock) = (node(from), cluster[position].clock);
+    let receipt = Receipt { from, message, clock, waits_for_disk: false, is_discarded };
+    let progress = Progress::of(cluster.len());
+    note_contact(&mut cluster[position], &receipt, &progress, 0);
+    check.check(&Fact::Received { from, message }, position, cluster);
+}
 
 /// The finding when n1, one of three servers, steps down in t3 at 100 ms, and has heard from n2
 /// at `heard_at` ms, in `term`.
 fn gives_up(heard_at: u64, term: u64) -> Finding {
-    gives_up_in(cluster(3), heard_at, term)
+    gives_up_after(heard_at, term, false)
 }
 
-fn gives_up_in(mut cluster: Vec<ObservedServer>, heard_at: u64, term: u64) -> Finding {
-    let mut check = StepDown::default();
+fn gives_up_after(heard_at: u64, term: u64, is_discarded: bool) -> Finding {
+    let (mut check, mut cluster) = (StepDown::default(), cluster(3));
     let leads = observation(Role::Leader, 3);
     cluster[0].observation = Some(leads);
     cluster[0].clock = LocalTime(heard_at * 1_000_000);
     let message = acknowledgement(term, 1);
-    check.check(&Fact::Received { from: node(2), message: &message }, 0, &cluster);
+    receive(&mut check, &mut cluster, 0, (2, &message), is_discarded);
     cluster[0].clock = LocalTime(100_000_000);
     let now = Observation { term: Term(3), ..observation(Role::Follower, 3) };
     check.check(&Fact::Observed { before: &leads, now: &now }, 0, &cluster)
@@ -33,9 +56,7 @@ fn a_leader_that_hears_from_a_quorum_leads_on() {
 
 #[test]
 fn a_reply_that_its_leader_discards_is_not_heard() {
-    let mut cluster = cluster(3);
-    cluster[0].discards_reply = true;
-    assert_eq!(gives_up_in(cluster, 50, 3), Finding::Trivial);
+    assert_eq!(gives_up_after(50, 3, true), Finding::Trivial);
 }
 
 #[test]
@@ -46,7 +67,7 @@ fn a_leader_whose_disk_lags_behind_may_step_down() {
         let leads = Observation { commit, applied, ..observation(Role::Leader, 3) };
         (cluster[0].observation, cluster[0].clock) = (Some(leads), LocalTime(50_000_000));
         let message = acknowledgement(3, 2);
-        check.check(&Fact::Received { from: node(2), message: &message }, 0, &cluster);
+        receive(&mut check, &mut cluster, 0, (2, &message), false);
         cluster[0].clock = LocalTime(100_000_000);
         let now = Observation { role: Role::Follower, ..leads };
         check.check(&Fact::Observed { before: &leads, now: &now }, 0, &cluster)
@@ -61,7 +82,7 @@ fn campaigns(kind: &'static str, heard_at: u64, term: u64) -> Finding {
     let (mut check, mut cluster) = (StepDown::default(), cluster(3));
     cluster[1].clock = LocalTime(heard_at * 1_000_000);
     let message = Description { kind, ..acknowledgement(term, 1) };
-    check.check(&Fact::Received { from: node(1), message: &message }, 1, &cluster);
+    receive(&mut check, &mut cluster, 1, (1, &message), false);
     cluster[1].clock = LocalTime(200_000_000);
     let (before, now) = (observation(Role::Follower, 3), observation(Role::PreCandidate, 3));
     check.check(&Fact::Observed { before: &before, now: &now }, 1, &cluster)
@@ -83,10 +104,10 @@ fn an_election_that_is_shown_late_gets_no_warning() {
         let (mut check, mut cluster) = (StepDown::default(), cluster(3));
         let follows =
             |id: Option<u64>| Observation { leader: id.map(node), ..observation(Role::Follower, 3) };
-        (cluster[1].steps_down_as_etcd, cluster[1].clock) = (false, LocalTime(195_000_000));
+        (cluster[1].semantics.steps_down_as_etcd, cluster[1].clock) = (false, LocalTime(195_000_000));
         check.check(&Fact::Observed { before: &follows(None), now: &follows(earlier) }, 1, &cluster);
         let message = Description { kind: "Heartbeat", ..acknowledgement(3, 1) };
-        check.check(&Fact::Received { from: node(1), message: &message }, 1, &cluster);
+        receive(&mut check, &mut cluster, 1, (1, &message), false);
         cluster[1].clock = LocalTime(200_000_000);
         let now = observation(Role::PreCandidate, 3);
         check.check(&Fact::Observed { before: &follows(last), now: &now }, 1, &cluster)
@@ -119,7 +140,7 @@ impl Voter {
 
     fn receives(&mut self, position: usize, from: u64, kind: &'static str, term: u64) {
         let message = Description { kind, ..acknowledgement(term, 1) };
-        self.check.check(&Fact::Received { from: node(from), message: &message }, position, &self.cluster);
+        receive(&mut self.check, &mut self.cluster, position, (from, &message), false);
         self.cluster[position].inputs += 1;
     }
 
@@ -187,7 +208,17 @@ fn leader_stickiness_is_not_required_in_doubtful_cases() {
     assert_eq!(helps(|voter| voter.show(Role::Follower, None)), FREE, "it is forgotten");
     assert_eq!(helps(|voter| voter.receives(2, 1, "TimeoutNow", 3)), FREE, "a transfer");
     assert_ne!(helps(|voter| voter.receives(2, 1, "TimeoutNow", 1)), FREE, "an old transfer");
-    assert_eq!(helps(|voter| voter.cluster[2].campaign_requested_at = Some(LocalTime(0))), FREE, "an order");
+    assert_eq!(
+        helps(
+            |voter| voter.cluster[2].campaign_request = Some(CampaignRequest { at: LocalTime(0), input: 0 })
+        ),
+        FREE,
+        "an order"
+    );
     assert_eq!(helps(|voter| voter.cluster[1].checks_quorum = false), FREE, "as in etcd");
-    assert_eq!(helps(|voter| voter.cluster[1].steps_down_as_etcd = false), FREE, "a shorter timeout");
+    assert_eq!(
+        helps(|voter| voter.cluster[1].semantics.steps_down_as_etcd = false),
+        FREE,
+        "a shorter timeout"
+    );
 }

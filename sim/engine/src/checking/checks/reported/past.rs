@@ -7,7 +7,7 @@ use litemap::LiteMap;
 use wavetank_process::raft_core::NodeId;
 
 #[derive(Clone, Copy, Default)]
-pub(in crate::cluster) struct Past {
+pub(super) struct Past {
     has_crashed: bool,
     has_lost_power: bool,
     has_restored: bool,
@@ -15,7 +15,7 @@ pub(in crate::cluster) struct Past {
 
 impl Past {
     /// Returns what has happened to either of two servers.
-    pub(in crate::cluster) fn or(self, other: Self) -> Self {
+    pub(super) fn or(self, other: Self) -> Self {
         Self {
             has_crashed: self.has_crashed || other.has_crashed,
             has_lost_power: self.has_lost_power || other.has_lost_power,
@@ -24,7 +24,7 @@ impl Past {
     }
 
     /// Files of known failures store these names, so they must not change.
-    pub(in crate::cluster) fn name(self) -> &'static str {
+    pub(super) fn name(self) -> &'static str {
         match self {
             Self { has_lost_power: true, has_restored: true, .. } => "after-snapshot-and-power-loss",
             Self { has_lost_power: true, .. } => "after-power-loss",
@@ -37,25 +37,25 @@ impl Past {
 }
 
 #[derive(Clone, Default)]
-pub(in crate::cluster) struct Pasts(LiteMap<NodeId, Past>);
+pub(super) struct Pasts(LiteMap<NodeId, Past>);
 
 impl Pasts {
-    pub(in crate::cluster) fn of(&self, server: NodeId) -> Past {
+    pub(super) fn of(&self, server: NodeId) -> Past {
         self.0.get(&server).copied().unwrap_or_default()
     }
 
-    pub(in crate::cluster) fn switched_off(&mut self, server: NodeId, has_lost_power: bool) {
+    pub(super) fn switched_off(&mut self, server: NodeId, has_lost_power: bool) {
         let past = self.0.entry(server).or_default();
         past.has_crashed = true;
         past.has_lost_power |= has_lost_power;
     }
 
-    pub(in crate::cluster) fn restored(&mut self, server: NodeId) {
+    pub(super) fn restored(&mut self, server: NodeId) {
         self.0.entry(server).or_default().has_restored = true;
     }
 
     /// Forgets the past of a server that has the same state as another server.
-    pub(in crate::cluster) fn clear(&mut self, server: NodeId) {
+    pub(super) fn clear(&mut self, server: NodeId) {
         self.0.remove(&server);
     }
 }

@@ -8,7 +8,7 @@ use wavetank_process::raft_core::NodeId;
 
 /// See the [module documentation](self).
 #[derive(Clone, Debug, Default)]
-pub(super) struct PerServer<T>(Vec<T>);
+pub(crate) struct PerServer<T>(Vec<T>);
 
 /// Returns the position that corresponds to a server ID. The server does not have to exist.
 pub fn position(server: NodeId) -> usize {
@@ -19,12 +19,12 @@ pub fn position(server: NodeId) -> usize {
 
 impl<T> PerServer<T> {
     /// The value of a server, if there is such a server.
-    pub(super) fn of(&self, server: NodeId) -> Option<&T> {
+    pub(crate) fn of(&self, server: NodeId) -> Option<&T> {
         self.0.get(position(server))
     }
 
     /// The value of the server at this position.
-    pub(super) fn at(&self, position: usize) -> &T {
+    pub(crate) fn at(&self, position: usize) -> &T {
         &self.0[position]
     }
 }

@@ -12,7 +12,7 @@ use crate::{
 
 /// The last times at which an election reached each stage.
 #[derive(Clone, Copy, Default)]
-pub(super) struct Campaigns {
+pub(crate) struct Campaigns {
     started: Option<Time>,
     had_majority: Option<Time>,
 }
@@ -39,7 +39,7 @@ impl Campaigns {
     }
 
     /// Names the furthest stage that an election has reached since this time.
-    pub(super) fn furthest_stage(self, since: Time, servers: &[ObservedServer]) -> &'static str {
+    pub(crate) fn furthest_stage(self, since: Time, servers: &[ObservedServer]) -> &'static str {
         let is_recent = |time: Option<Time>| time.is_some_and(|time| since <= time);
         let mut roles = servers.iter().filter_map(|server| Some(server.observation?.role));
         if is_recent(self.had_majority) {
