@@ -150,8 +150,8 @@ report_random_search() {
 
 # The same for the Cargo tests that have $1 in their names. The rest is a command that ends with `--`.
 report_random_tests() {
-    # Without this step, a test that does not compile would only be reported.
-    step "compiling the random runs" "${@:2}" --list "$1"
+    # A test that is missing, or that does not compile, must not merely be reported.
+    step "compiling the random runs" grep ': test$' <<< "$("${@:2}" --list "$1")"
     step "random runs" tests_named "$1" "${@:2}" && return
     [[ -z ${WAVETANK_REQUIRE_RATES:-} ]] || return 1
     report "a test with $1 in its name has failed in the random runs of third-party code"

@@ -6,6 +6,7 @@ mod template;
 mod images;
 mod imports;
 mod output;
+mod question;
 mod answer;
 mod file;
 mod link;

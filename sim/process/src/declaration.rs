@@ -208,6 +208,13 @@ impl Declaration {
         self.integration.is_program()
     }
 
+    /// Whether a server may start as a learner. The pipe's basic protocol, without membership changes, has none.
+    #[doc(hidden)] // Internal.
+    pub fn knows_learners(&self) -> bool {
+        let has_basic_protocol = self.is_program() && !self.members_change;
+        !self.setup.lacks_learners && !has_basic_protocol
+    }
+
     /// What the checks can observe of the implementation.
     #[doc(hidden)] // Internal.
     #[inline]

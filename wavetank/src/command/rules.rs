@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use clap::{Args, builder::PossibleValuesParser};
 use serde::{Deserialize, Serialize};
+use wavetank_process::Declaration;
 use wavetank_sim::{
-    checking::invariants::RULES,
+    checking::rules::{self, RULES, Stance},
     cluster::implementation::{self, Implementation},
 };
 
@@ -56,9 +57,11 @@ impl RuleFlags {
             program = implementation::deviating(program, rule, REASON)?;
         }
         for rule in &self.enforce {
-            if program.declaration().semantics.deviations.contains_key(rule) {
+            let Declaration { semantics, enforces, .. } = program.declaration();
+            if let Some(allowed) = Stance::of(rules::find(rule)?, semantics, enforces).deviation {
                 return Err(format!(
-                    "--enforce {rule} would have no effect, because that rule is also allowed: remove one of the two"
+                    "--enforce {rule} would have no effect, because {} is also allowed: remove one of the two",
+ if allowed.name == rule { "that rule" } else { allowed.name }
                 ));
             }
             program = implementation::enforcing(program, rule)?;

@@ -643,7 +643,7 @@ pub(super) fn left_out(
         // Only a question about the protection from removed servers needs CheckQuorum.
         "it requires removed servers to be shut down"
     } else if 0 < learners
-        && (declared.setup.lacks_learners || declared.is_program() && !declared.members_change)
+        && !declared.knows_learners()
     {
         "it does not support learners"
     } else if declared.setup.lacks_persistence && asks(|step| matches!(step, Step::Restart(_))) {

@@ -1,8 +1,8 @@
 //! The JSON lines of a user's client.
 
-use std::{collections::VecDeque, mem};
+use std::{collections::VecDeque, mem, time::Duration};
 
-use serde_json::{Value, json};
+use serde_json::{Value, value::RawValue};
 use wavetank_process::{
     Service,
     lack::{Lack, Weight},
@@ -11,11 +11,11 @@ use wavetank_process::{
     service::{Arguments, Call, Ending, Finding, Function, Objection, SETUP, Settings, plain_text},
 };
 
-use super::answer::{self, Reply, Statement, misplaced_value};
-use crate::{
-    declaration::RESERVED_NAMES,
-    messages::{Change, Sample, ServiceEvent, Source, State},
+use super::{
+    answer::{self, Reply, Statement, misplaced_value},
+    question::{PastCall, Question, operation},
 };
+use crate::messages::{Change, Sample, ServiceEvent, Source, State};
 
 /// The election timeouts that the client gets for a status or a membership change.
 const USUAL_TIMEOUTS: u64 = 2;
@@ -86,8 +86,8 @@ const CONTRADICTION: &str =
 pub(super) struct Client {
     election_timeout: u64,
     settings: Settings,
-    /// JSON as the client has written it, or empty.
-    setup_result: String,
+    /// JSON as the client has written it.
+    setup_result: Option<Box<RawValue>>,
     /// By their ids. A call may still record values after its answer.
     requests: Vec<Request>,
     /// The ids of those without an answer, each with the time at which it is given up.
@@ -103,34 +103,8 @@ pub(super) struct Client {
     last_error_of_status: String,
 }
 
-fn operation(arguments: &Arguments) -> String {
-    let name = arguments.name.as_str();
-    if RESERVED_NAMES.contains(&name) || arguments.is_of_operator() {
-        name.to_lowercase()
-    } else {
-        name.to_owned()
-    }
-}
-
 fn optional_text(value: &Value) -> Result<&str, &'static str> {
     value.as_str().or(value.is_null().then_some("")).ok_or("its \"value\" must be a string or null")
-}
-
-fn past_call(call: &Call) -> Value {
-    let arguments = &call.arguments;
-    let result = match call.error {
-        _ if call.is_refused => "refused",
-        Some(_) => "unknown",
-        None => "ok",
-    };
-    // The request has the result of the setup in a field of its own.
-    let value = if arguments.name == SETUP { "" } else { &arguments.value };
-    let records = call.records.iter().map(|record| json!({"time": record.time, "value": record.value}));
-    json!({
-        "op": operation(arguments), "choice": arguments.choice, "key": arguments.key, "value": value,
-        "client": arguments.client, "sequence": arguments.sequence, "server": call.server, "result": result,
-        "error": call.error, "start": call.start, "end": call.end, "records": Value::from_iter(records),
-    })
 }
 
 impl Client {
@@ -140,21 +114,21 @@ impl Client {
     }
 
     pub(super) fn keep_setup_result(&mut self, json: &str) {
-        json.clone_into(&mut self.setup_result);
+        // The text is empty if the setup has returned nothing.
+        self.setup_result = RawValue::from_string(json.to_owned()).ok();
     }
 
-    fn send(&mut self, mut line: Value, purpose: Purpose, now: u64, timeout: Option<u64>) {
+    fn send(&mut self, question: Question<'_>, purpose: Purpose, now: u64, timeout: Option<u64>) {
         let timeout = timeout.unwrap_or(USUAL_TIMEOUTS * self.election_timeout);
-        line["id"] = self.requests.len().into();
-        line["timeout"] = std::time::Duration::from_nanos(timeout).as_secs_f64().into();
-        if !self.settings.is_empty() {
-            line["settings"] = json!(self.settings);
-        }
-        let mut line = line.to_string();
-        if !self.setup_result.is_empty() {
-            line.insert_str(1, &format!("\"setup\":{},", self.setup_result));
-        }
-        self.unsent.extend_from_slice(format!("{line}\n").as_bytes());
+        let question = Question {
+            id: self.requests.len(),
+            timeout: Duration::from_nanos(timeout).as_secs_f64(),
+            settings: Some(&self.settings).filter(|settings| !settings.is_empty()),
+            setup: self.setup_result.as_deref(),
+            ..question
+        };
+        serde_json::to_writer(&mut self.unsent, &question).expect("a question is JSON");
+        self.unsent.push(b'\n');
         self.open.push((self.requests.len(), now + PATIENCE * timeout));
         self.requests.push(Request { purpose, begun: now, last_reply: None });
     }
@@ -166,21 +140,19 @@ impl Client {
     pub(super) fn call(&mut self, number: u64, arguments: &Arguments, timeout: u64, now: u64) {
         let Arguments { choice, key, value, client, sequence, .. } = arguments;
         let op = operation(arguments);
-        let mut line = json!({"op": op, "client": client, "sequence": sequence});
-        match &*op {
-            "get" | "delete" => line["key"] = json!(key),
-            "put" | "append" => {
-                line["key"] = json!(key);
-                line["value"] = json!(value);
-            }
-            _ => line["choice"] = json!(choice),
-        }
+        let call =
+            Question { op: &op, client: Some(*client), sequence: Some(*sequence), ..Question::default() };
+        let question = match &*op {
+            "get" | "delete" => Question { key: Some(key), ..call },
+            "put" | "append" => Question { key: Some(key), value: Some(value), ..call },
+            _ => Question { choice: Some(*choice), ..call },
+        };
         let returns = match &*op {
             "get" => Returns::Text,
             "setup" => Returns::Json,
             _ => Returns::Nothing,
         };
-        self.send(line, Purpose::Call(number, returns), now, Some(timeout));
+        self.send(question, Purpose::Call(number, returns), now, Some(timeout));
     }
 
     /// Asks for a membership change, unless an earlier one has no answer yet.
@@ -190,12 +162,8 @@ impl Client {
             Change::Remove => "remove_member",
         };
         if !self.has_open(|purpose| matches!(purpose, Purpose::Change(..))) {
-            self.send(
-                json!({"op": op, "member": member.number()}),
-                Purpose::Change(change, member),
-                now,
-                None,
-            );
+            let question = Question { op, member: Some(member.number()), ..Question::default() };
+            self.send(question, Purpose::Change(change, member), now, None);
         }
     }
 
@@ -203,8 +171,8 @@ impl Client {
         if let Some(setup) = history.iter().rfind(|call| call.arguments.name == SETUP) {
             self.keep_setup_result(&setup.arguments.value);
         }
-        let history = Value::from_iter(history.iter().map(past_call));
-        self.send(json!({"op": "check", "history": history}), Purpose::Check, 0, None);
+        let history = Some(history.iter().map(PastCall::from).collect());
+        self.send(Question { op: "check", history, ..Question::default() }, Purpose::Check, 0, None);
     }
 
     /// Asks for the status, and returns `true`, if that is due. A moment without syncs is worth a wait.
@@ -215,7 +183,7 @@ impl Client {
             return false;
         }
         self.next_sample = now + self.election_timeout / SAMPLES_PER_TIMEOUT;
-        self.send(json!({"op": "status"}), Purpose::Status, now, None);
+        self.send(Question { op: "status", ..Question::default() }, Purpose::Status, now, None);
         true
     }
 

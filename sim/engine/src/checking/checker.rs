@@ -44,7 +44,7 @@ pub struct Checker {
     answers: Answers,
     mistakes: Mistakes,
     campaigns: Campaigns,
-    /// What the last fact has shown, until the cluster takes it.
+    /// The findings that the cluster has not recorded yet.
     findings: Vec<Found>,
     /// The first violation, which ends the run.
     violation: Option<Violation>,
@@ -71,7 +71,7 @@ impl Checker {
                 self.note_request(id, (request, bytes), is_new, servers, now)
             }
             Arrived { from, id: message, is_up } => self.note_arrival([from, id], message, is_up, servers),
-            Receives(receipt) => self.note_receipt(id, receipt, servers, process, event),
+            Receives(receipt) => self.note_receipt(id, receipt, servers, process),
             Handles { input, clock } => self.note_input(id, input, clock, servers, event),
             RelaysTransfer(term) => requests::note_relayed_transfer(term, servers),
 
@@ -93,10 +93,10 @@ impl Checker {
             DiskReset { cached, durable } => self.reread_disk(servers.get_mut(id), cached, durable),
 
             CommitsWhileBlocked(index) => servers.get_mut(id).note_commit(index),
-            Shows(shown) => _ = servers.get_mut(id).observe(*shown),
-            Changed(shown) => self.note_change(id, shown, servers, process, now),
-            Observed(sighting) => self.check_state(id, sighting, servers, process, recorder),
-            Rests(rest) => self.check_progress(id, rest, servers, recorder, event),
+            UncheckedState(shown) => _ = servers.get_mut(id).observe(*shown),
+            StateChanged(shown) => self.note_change(id, shown, servers, process, now),
+            EventEnded(sighting) => self.check_state(id, sighting, servers, process, recorder),
+            StepFinished(rest) => self.check_progress(id, rest, servers, recorder, event),
         }
     }
 
@@ -122,19 +122,12 @@ impl Checker {
             return;
         }
         let position = position(id);
-        let may_be_late = || process.is_some_and(|process| process.may_be_late(cluster[position].clock));
-        // Unless its design is declared, a leader that steps down may have a reason that the check cannot see.
-        let may_step_down = || {
-            let leader = &cluster[position];
-            let stays_in_term = matches!(fact, Fact::Observed { before, now } if before.term == now.term);
-            stays_in_term
-                && !leader.semantics.steps_down_as_etcd
-                && self.progress.may_step_down(position, leader)
-        };
+        let server = &cluster[position];
         let is_excused = |check: &str| {
+            let may_be_late = || process.is_some_and(|process| process.may_be_late(server.clock));
             self.mistakes.excuse(check)
-                || names::is_about_time(check) && may_be_late()
-                || check == names::STEP_DOWN && may_step_down()
+                || (names::is_about_time(check) && may_be_late())
+                || (check == names::STEP_DOWN && self.progress.excuses_step_down(fact, position, server))
         };
         if let Some(found) = self.checks.check(fact, position, cluster, &is_excused) {
             self.findings.push(found);
@@ -174,7 +167,7 @@ impl Checker {
         self.violation.as_ref()
     }
 
-    /// Lets the cluster continue after a violation of such a check. Returns `true` if there was one.
+    /// Lets the cluster continue after a violation of a check that `is_meant`. Returns `true` if there was one.
     pub(crate) fn forgive(&mut self, is_meant: impl Fn(&str) -> bool) -> bool {
         self.violation.take_if(|violation| is_meant(&violation.check)).is_some()
     }
@@ -220,12 +213,12 @@ impl Checker {
         self.mistakes.excuse(check)
     }
 
-    /// A server with a mistake that was not corrected. Raft promises no recovery then.
+    /// A server with an operator error that was not corrected. Raft promises no recovery then.
     pub fn mistaken_server(&self) -> Option<NodeId> {
         self.mistakes.mistaken_server()
     }
 
-    /// Whether a server was started with a mistake, and has not taken part so far. The checks do
+    /// Whether a server was started with an operator error, and has not taken part so far. The checks do
     /// not look at such a server.
     #[inline]
     pub fn is_bystander(&self, server: NodeId) -> bool {
@@ -264,7 +257,8 @@ impl Checker {
         })
     }
 
-    /// Adds everything that the checks remember, or returns the name of a check that cannot do this.
+    /// Hashes the checks, the answers and the refusals, or returns the name of a check that cannot be hashed.
+    /// Obligations and campaigns do not tell states apart, and no state with an operator error is hashed.
     pub(crate) fn hash_state(&self, state: &mut StateHasher) -> Result<(), &'static str> {
         self.answers.hash_state(state);
         self.refusals.hash_state(state);

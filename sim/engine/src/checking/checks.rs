@@ -92,7 +92,7 @@ pub use log_matching::LogMatching;
 pub use monotonic::Monotonic;
 pub use observed::ObservedServer;
 pub use observed::{CampaignCounts, SharedAuditor};
-pub(crate) use observed::{CampaignRequest, Inspector, has_applied};
+pub(crate) use observed::{CampaignRequest, Inspector, has_applied_more};
 pub use pre_vote_quorum::PreVoteQuorum;
 pub use promises::Promises;
 pub use recovery::Recovery;

@@ -3,6 +3,13 @@
 //! The cluster tells the [`Checker`](super::checker::Checker) each of these facts about one server. The checker
 //! updates the [`ObservedServer`](super::checks::ObservedServer), and derives the public
 //! [`Fact`](super::checks::Fact)s that a [`Check`](super::checks::Check) receives.
+//!
+//! A follower that acknowledges entries causes this sequence, of which the last three end each input:
+//!
+//! ```text
+//! Arrived, Receives, Handles, Writes, ... Synced, Persisted, Handles, Sends, Departed,
+//! StateChanged (if it has), EventEnded, StepFinished
+//! ```
 
 use bytes::Bytes;
 use wavetank_process::{
@@ -19,17 +26,17 @@ use super::{
 };
 use crate::environment::{client::Recorder, network::MessageId, time::Time};
 
-/// Something that has just happened on a server, or to it. Within each group, the order is that of their occurrence.
+/// Something that has just happened on a server, or to it.
 pub(crate) enum InternalFact<'a> {
     // The life of its processes.
     /// A version of the implementation is installed: at first, and at each upgrade.
     Installed(Installation<'a>),
-    /// An operator has prepared its next start wrongly. It `is_allowed` if the implementation permits that.
+    /// An operator error affects its next start. `is_allowed`: the implementation tolerates that error.
     Mistaken {
         kind: OperatorMistake,
         is_allowed: bool,
     },
-    /// The operator has undone all mistakes.
+    /// The operator has undone all errors.
     Corrected,
     Started,
     /// The process has stopped itself.
@@ -64,7 +71,7 @@ pub(crate) enum InternalFact<'a> {
     // Outputs.
     /// The process refuses the message that it is handling.
     RefusesMessage,
-    /// It sends a message, which may lack a description. That `is_inferred` if it is a guess from its state.
+    /// It sends a message, which may lack a description. `is_inferred`: that was guessed from its state.
     Sends {
         to: NodeId,
         message: Option<&'a Description>,
@@ -75,8 +82,8 @@ pub(crate) enum InternalFact<'a> {
         id: RequestId,
         outcome: &'a Outcome,
     },
-    /// The network has taken a message in this `event` of the recording. `to` is `None` for a client, and `id` for a
-    /// message that is lost at once.
+    /// The network has taken a message in this `event` of the recording. `to` is `None` if the receiver is a
+    /// client, and `id` is `None` if the message was dropped immediately.
     Departed {
         to: Option<NodeId>,
         id: Option<MessageId>,
@@ -100,7 +107,7 @@ pub(crate) enum InternalFact<'a> {
     },
     /// A sync has ended, and these files would survive a power loss.
     Synced(&'a dyn Images),
-    /// That sync has made more of the log durable.
+    /// Follows `Synced` if more of the log has become durable.
     Persisted,
     /// The disk must be read from the beginning, since no process runs and the files may have changed.
     DiskReset {
@@ -112,13 +119,13 @@ pub(crate) enum InternalFact<'a> {
     /// The process is blocked, and has already reached this commit index.
     CommitsWhileBlocked(LogIndex),
     /// It shows a state that is recorded, but not checked: a service's status, or the state behind a violation.
-    Shows(&'a Observation),
-    /// Its state or its log has changed in this event. `Observed` follows once the trace has the change.
-    Changed(&'a Observation),
+    UncheckedState(&'a Observation),
+    /// Its state or its log has changed in this event. `EventEnded` follows once the trace has the change.
+    StateChanged(&'a Observation),
     /// Its state after an event.
-    Observed(&'a Sighting<'a>),
+    EventEnded(&'a Sighting<'a>),
     /// It has carried out everything that an input has caused.
-    Rests(&'a Rest<'a>),
+    StepFinished(&'a Rest<'a>),
 }
 
 /// See [`InternalFact::Installed`].
@@ -137,7 +144,7 @@ pub(crate) struct Receipt<'a> {
     pub(crate) message: &'a Description,
     /// The receiver's clock.
     pub(crate) clock: LocalTime,
-    /// Whether its disk has requests to answer. A process that blocks handles the message only later.
+    /// Whether disk requests are in flight. A process that blocks handles the message only later.
     pub(crate) waits_for_disk: bool,
     /// Whether the message is a reply to a leader that no longer waits for it.
     pub(crate) is_discarded: bool,
@@ -152,18 +159,18 @@ pub(crate) struct FileWrite<'a> {
     pub(crate) files: &'a dyn Images,
 }
 
-/// See [`InternalFact::Observed`].
+/// See [`InternalFact::EventEnded`].
 pub(crate) struct Sighting<'a> {
     /// `None` if this is the first state of the process.
     pub(crate) before: Option<&'a Observation>,
     pub(crate) now: &'a Observation,
-    /// Whether [`InternalFact::Changed`] has come before.
+    /// Whether [`InternalFact::StateChanged`] has come before.
     pub(crate) has_changed: bool,
     /// The log of a new process, if it shows that.
     pub(crate) recovered_log: Option<&'a LogSlice>,
 }
 
-/// See [`InternalFact::Rests`].
+/// See [`InternalFact::StepFinished`].
 pub(crate) struct Rest<'a> {
     /// The server's clock. It is ahead of the time of the input if the process has blocked.
     pub(crate) clock: LocalTime,

@@ -18,7 +18,8 @@
 //!
 //! - `commit-prompt`: one tick and one more input, once the leader has also stored the entry.
 //! - `acknowledged-committed`: two of the leader's heartbeats, or ten election timeouts if it sends none. At least
-//!   two election timeouts if it is not visible whether the leader reads a reply. If enforced, one tick.
+//!   two election timeouts if the leader may abandon a call (see `Visible::handled_messages`).
+//!   If enforced, one tick.
 //! - `stable-leader-answers`: about two election timeouts in which a quorum keeps replying, or four after a
 //!   transfer. They count from the leader's first commit in its term.
 //! - `voter-campaigns`: three election timeouts, for a voter with a non-empty log. The rule does not apply if
@@ -119,11 +120,11 @@ pub(super) struct Broken {
 
 /// A message that a process is handling.
 #[derive(Clone)]
-struct Incoming {
-    from: NodeId,
-    message: Description,
+pub(super) struct Incoming {
+    pub(super) from: NodeId,
+    pub(super) message: Description,
     /// See [`Receipt::is_discarded`].
-    is_discarded: bool,
+    pub(super) is_discarded: bool,
 }
 
 /// What is known about the running process of a server.
@@ -132,16 +133,16 @@ struct Watched {
     /// Its last step, and its state after it.
     moment: Moment,
     shown: Option<Observation>,
-    /// Until when the time after that step counts as waiting.
+    /// The time from that step up to this reading of its clock counts against its obligations.
     awake_until: LocalTime,
     /// The message or the request that it is handling.
     message: Option<Incoming>,
     request: Option<Request>,
     /// Whether it has sent something with which it may restart its election timer.
-    has_canvassed: bool,
+    may_have_restarted_timer: bool,
     /// The last term in which a leader that counts it as a voter has told it to take over.
     transfer_target_in: Option<Term>,
-    /// How many messages all servers had sent when that last happened.
+    /// How many messages all servers had sent when it got the order that has made it a `successor`.
     urged_at_message: u64,
     successor: Option<Successor>,
     held: Option<HeldRequest>,
@@ -164,7 +165,7 @@ impl Watched {
         self.awake_until = awake_until.unwrap_or_default();
         self.message = None;
         self.request = None;
-        self.has_canvassed = false;
+        self.may_have_restarted_timer = false;
     }
 }
 
@@ -194,13 +195,18 @@ impl Progress {
         self.obligations.counters()
     }
 
-    /// The moment at which the server at `position` has got its last input.
-    pub(super) fn moment(&self, position: usize, server: &ObservedServer, event: u64) -> Moment {
+    /// The message that the server at `position` has handled since its last step, unless it has refused that.
+    pub(super) fn handled_message(&self, position: usize) -> Option<&Incoming> {
+        self.servers[position].message.as_ref()
+    }
+
+    /// The moment at which the server at `position` finishes a step, when its clock shows this.
+    pub(super) fn moment(&self, position: usize, server: &ObservedServer, clock: LocalTime, event: u64) -> Moment {
         let Watched { moment: last_step, awake_until, .. } = &self.servers[position];
         let waited = server.clock.min(*awake_until).0.saturating_sub(last_step.clock.0);
         Moment {
             event,
-            clock: server.clock,
+            clock,
             awake: last_step.awake + Span(waited),
             inputs: server.inputs,
             messages: self.transit.sent(),
@@ -237,7 +243,7 @@ impl Progress {
         let (server, watched) = (&cluster[position], &mut self.servers[position]);
         match &mut watched.office {
             Some(office) => office.note_sent(message, server),
-            None => watched.has_canvassed |= elections::may_restart_timer_by_sending(message),
+            None => watched.may_have_restarted_timer |= elections::may_restart_timer_by_sending(message),
         }
         if watched.held.is_some() {
             watched.note_possible_forwarding(message);
@@ -274,13 +280,13 @@ impl Progress {
 
     /// Begins and ends the obligations of a server, and returns the rules that it has broken, if any.
     pub(super) fn check(&mut self, step: &Step<'_>) -> Option<Vec<Broken>> {
-        let moment = Moment { clock: step.clock, ..self.moment(step.position, step.server, step.event) };
+        let moment = self.moment(step.position, step.server, step.clock, step.event);
         let watched = &mut self.servers[step.position];
         watched.moment = moment;
         let before = watched.shown.replace(*step.now);
         let before = before.as_ref();
 
-        // A voter may get no input at all while it is silent, so it is judged before this one excuses it.
+        // A voter may get no input at all while it is silent, and this one may restart its timer. So that comes first.
         let is_silent = |it: &Obligation| matches!(it.duty, Duty::Campaign) && it.is_overdue(step, &moment);
         if watched.office.is_none() && self.obligations.has_overdue(step.position, is_silent) {
             self.accuse_all(is_silent, step, before);
@@ -307,7 +313,7 @@ impl Progress {
 
         let watched = &mut self.servers[step.position];
         watched.end_step(step);
-        // Otherwise it is hindered, or has yet to handle a timer that is due.
+        // A process that is hindered, or that has a timer due, is not accused yet.
         let can_act = step.clock < watched.awake_until;
         let is_overdue = |obligation: &Obligation| obligation.is_overdue(step, &moment);
         if can_act && self.obligations.has_overdue(step.position, is_overdue) {

@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
-use wavetank_process::{Description, Promise, Role, raft_core::NodeId};
+use wavetank_process::{Description, Promise, raft_core::NodeId};
 
 use super::Checker;
 use crate::{
     checking::{
-        checks::{Fact, Inspector, Moment, ObservedServer},
-        facts::Receipt,
-        progress::Progress,
+        checks::{Fact, Inspector, ObservedServer},
+        facts::{Receipt, Rest},
+        progress::Incoming,
         servers::ObservedServers,
     },
     environment::{network::MessageId, per_server::position},
@@ -31,8 +31,8 @@ impl Checker {
             return;
         };
         let leads = message.known_kind().is_of_leader();
-        // The server may become leader and be deposed again within one event, without being observed. To look at
-        // the last term is faster than to search for it.
+        // The server may become leader and be deposed again within one event, without being observed. `last` avoids
+        // a lookup in the set for each message.
         if leads && sender.led.last() != Some(&message.term) {
             sender.led.insert(message.term);
         }
@@ -88,45 +88,43 @@ impl Checker {
         receipt: &Receipt<'_>,
         servers: &mut ObservedServers,
         process: Option<&dyn Inspector>,
-        event: u64,
     ) {
         let receiver = servers.get_mut(id);
         receiver.clock = receipt.clock;
-        note_contact(receiver, receipt, &self.progress, event);
+        note_contact(receiver, receipt);
         self.progress.note_received(position(id), receipt, servers);
         self.check(&Fact::Received { from: receipt.from, message: receipt.message }, id, servers, process);
     }
+
+    /// A leader has finished a step. If it has handled a message, that may excuse it for staying in office.
+    pub(super) fn note_sign_of_life(&self, leader: &mut ObservedServer, rest: &Rest<'_>, event: u64) {
+        let position = position(leader.id);
+        let Some(Incoming { from, message, is_discarded }) = self.progress.handled_message(position) else { return };
+        // Without `steps_down_as_etcd`, a leader may count any message as contact.
+        if !leader.semantics.steps_down_as_etcd || is_current_reply(leader, message, *is_discarded) {
+            let now = self.progress.moment(position, leader, rest.clock, event);
+            leader.contacts.note_sign_of_life(*from, now, leader.election_timeout);
+        }
+    }
 }
 
-/// Decides what a message proves about the contact between its sender and its receiver.
-pub(in crate::checking) fn note_contact(
-    receiver: &mut ObservedServer,
-    receipt: &Receipt<'_>,
-    progress: &Progress,
-    event: u64,
-) {
+/// Records a reply, or a message of a leader. Either is evidence against a receiver that then acts as if it had
+/// heard nothing.
+pub(in crate::checking) fn note_contact(receiver: &mut ObservedServer, receipt: &Receipt<'_>) {
     let Receipt { from, message, clock, waits_for_disk, is_discarded } = *receipt;
-    let kind = message.known_kind();
-    let is_etcd = receiver.semantics.steps_down_as_etcd;
-    let is_of_own_term = receiver.observation.as_ref().is_some_and(|shown| shown.term == message.term);
-    let is_reply = kind.is_reply_to_leader() && is_of_own_term && !is_discarded;
-
-    // A leader of another design may count any message, and so has an excuse to stay in office.
-    let leads = receiver.observation.as_ref().is_some_and(|shown| shown.role == Role::Leader);
-    if leads && (is_reply || !is_etcd) {
-        let now = progress.moment(position(receiver.id), receiver, event);
-        let with_this_input = Moment { inputs: now.inputs + 1, ..now };
-        receiver.contacts.note_sign_of_life(from, with_this_input, receiver.election_timeout);
-    }
-
-    // The other contacts accuse a server that ignores them. But one of another design may have decided before it
-    // blocked on its disk, and show that only afterwards.
-    if waits_for_disk && !is_etcd {
+    // Without `steps_down_as_etcd`, a process may have decided before it blocked, and show that only afterwards.
+    if waits_for_disk && !receiver.semantics.steps_down_as_etcd {
         return;
     }
-    if is_reply {
+    if is_current_reply(receiver, message, is_discarded) {
         receiver.contacts.note_reply(from, clock);
-    } else if kind.is_of_leader() {
+    } else if message.known_kind().is_of_leader() {
         receiver.contacts.note_leader(message.term, clock);
     }
+}
+
+/// Whether this is a reply to a leader, of the receiver's term, that the receiver still waits for.
+fn is_current_reply(receiver: &ObservedServer, message: &Description, is_discarded: bool) -> bool {
+    let is_of_own_term = receiver.observation.as_ref().is_some_and(|shown| shown.term == message.term);
+    is_of_own_term && !is_discarded && message.known_kind().is_reply_to_leader()
 }

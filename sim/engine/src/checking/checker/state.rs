@@ -10,7 +10,7 @@ use wavetank_process::{
 use super::Checker;
 use crate::{
     checking::{
-        checks::{About, Fact, Found, Inspector, ObservedServer, has_applied},
+        checks::{About, Fact, Found, Inspector, ObservedServer, has_applied_more},
         facts::{Installation, Rest, Sighting},
         names,
         progress::{Broken, Step},
@@ -70,12 +70,12 @@ impl Checker {
             if before.is_none() {
                 server.forget_applied_members(founding);
             }
-            if has_applied(before, now) {
+            if has_applied_more(before, now) {
                 server.read_applied_members(now, process);
             }
         }
-        let has_led = before.is_some_and(|before| before.role == Role::Leader && before.term == now.term);
-        if now.role == Role::Leader && !has_led {
+        let was_already_leader = before.is_some_and(|before| before.role == Role::Leader && before.term == now.term);
+        if now.role == Role::Leader && !was_already_leader {
             server.led.insert(now.term);
             server.contacts.begin_leadership(server.clock);
         }
@@ -130,8 +130,8 @@ impl Checker {
         recorder: &dyn Recorder,
     ) {
         let Some(log) = servers[id].written() else { return };
-        // The adapter then shows another term or vote than its Raft has in memory. Without this report, other checks
-        // would blame the Raft.
+        // Memory is never behind the disk. If it appears so, the adapter shows the wrong term or vote, for which
+        // other checks would blame the Raft.
         if (now.term, now.vote.is_some()) < (log.term, log.vote.is_some()) {
             let shown = term_and_vote(now.term, now.vote);
             let written = term_and_vote(log.term, log.vote);
@@ -153,6 +153,10 @@ impl Checker {
         event: u64,
     ) {
         let Rest { clock, deadline, is_idle, may_be_late, followers } = *rest;
+        let server = servers.get_mut(id);
+        if server.observation.as_ref().is_some_and(|shown| shown.role == Role::Leader) {
+            self.note_sign_of_life(server, rest, event);
+        }
         let server = &servers[id];
         let Some(now) = &server.observation else { return };
         let step = Step {
@@ -172,7 +176,7 @@ impl Checker {
         if let Some(broken) = self.progress.check(&step) {
             self.find_overdue(broken, server, now.term);
         }
-        // Until here, it was the deadline with which the process had got the input.
+        // This comes last, because `is_timer_due` needs the deadline from before the input.
         servers.get_mut(id).deadline = deadline;
     }
 

@@ -1,7 +1,10 @@
 //! Checks that lagging followers catch up (§5.3): a leader keeps replicating until they have its
 //! entire log.
 
-use std::hash::{Hash, Hasher};
+use std::{
+    collections::BTreeSet,
+    hash::{Hash, Hasher},
+};
 
 use litemap::LiteMap;
 
@@ -41,14 +44,16 @@ pub struct CatchUp {
     /// Whether any message was a `Heartbeat`. Otherwise heartbeats look like entries, and a leader
     /// that sends nothing else goes unnoticed.
     knows_heartbeats: bool,
+    /// The servers that have sent a snapshot in the chunks of `Replica`.
+    chunk_senders: BTreeSet<NodeId>,
 }
 
 impl Hash for CatchUp {
     /// Leaves out `outdated`, which matters only until the event is over that brought this reply, and
     /// silences without a heartbeat: without them, the next reply would begin one. Only counters
-    /// depend on `knows_heartbeats`.
+    /// depend on `knows_heartbeats`, and `chunk_senders` only matters after much time.
     fn hash<H: Hasher>(&self, state: &mut H) {
-        let Self { outdated: _, needless, silences, knows_heartbeats: _ } = self;
+        let Self { outdated: _, needless, silences, knows_heartbeats: _, chunk_senders: _ } = self;
         needless.hash(state);
         silences.iter().filter(|(_, silence)| 0 < silence.heartbeats).for_each(|silence| silence.hash(state));
     }
@@ -189,6 +194,9 @@ impl CatchUp {
         kind: MessageKind,
         cluster: &[ObservedServer],
     ) -> Finding {
+        if kind == MessageKind::SnapshotChunk {
+            self.chunk_senders.insert(server.id);
+        }
         let pair = (server.id, to);
         let leads = server.observation.is_some_and(|shown| shown.role == Role::Leader);
         let begin = server.written().map(|log| log.base.index).filter(|_| leads);
@@ -217,7 +225,7 @@ impl CatchUp {
         ))
         .at([applied])
         .breaks(rules::SNAPSHOT_NEEDED)
-        .failing_if(kind == MessageKind::SnapshotChunk)
+        .failing_if(self.chunk_senders.contains(&server.id))
     }
 
     /// Counts a message on this link, if one of its ends sends the other needless snapshots.

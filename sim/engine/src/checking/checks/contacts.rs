@@ -29,8 +29,8 @@ pub(in crate::checking) struct Moment {
     pub(in crate::checking) messages: u64,
 }
 
-/// The last two readings of a clock at which something was heard. The last one may be in the present event, in
-/// which it may come too late to influence the process.
+/// The last two readings of a clock at which something was heard. One would not do, because a message of the
+/// present event may have arrived after the process decided.
 #[derive(Clone, Copy, Debug, Default, Hash)]
 pub(super) struct LastTimes {
     pub(super) last: LocalTime,
@@ -62,28 +62,28 @@ pub(super) struct LeaderContact {
 /// What a leader has heard from one other server.
 #[derive(Clone, Copy, Debug, Default)]
 pub(in crate::checking) struct FollowerContact {
-    /// Replies of its term that it has certainly read.
+    /// Replies of the leader's term that the leader has certainly read.
     pub(super) replies: Option<LastTimes>,
-    /// The last message that it may take as a sign that the other server can be reached.
+    /// The last message that the leader may take as a sign that the other server can be reached.
     pub(in crate::checking) sign_of_life: Moment,
     /// The last such message that followed a silence of half an election timeout.
     pub(in crate::checking) silence_end: Option<LocalTime>,
 }
 
-/// A vector clock. For each server, it has the number of client requests that had been sent when that server last
-/// influenced its owner.
+/// A server's vector clock. Entry `i` is the number of client requests that had been sent when server `i` sent the
+/// latest message that has reached this server, directly or through others.
 pub(in crate::checking) type Influences = Arc<[u64]>;
 
 /// See the [module documentation](self).
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Contacts {
     leader: LeaderContact,
-    /// When its last leadership began.
+    /// When the server's last leadership began.
     leads_since: LocalTime,
-    /// What it has heard since then, by the sender's position.
+    /// What the server has heard since then, by the sender's position.
     followers: Vec<FollowerContact>,
     influences: Influences,
-    /// Its influences at the moments when it has sent messages, with the event. Only changes are kept.
+    /// The server's influences at the moments when it has sent messages, with the event. Only changes are kept.
     at_departures: Vec<(u64, Influences)>,
 }
 
@@ -158,18 +158,18 @@ impl Contacts {
         Self { influences: (0..servers).map(|_| 0).collect(), ..Self::default() }
     }
 
-    /// How many requests had been sent when this server last had an influence.
+    /// How many requests had been sent when the server `id` last had an influence.
     pub(in crate::checking) fn influence_of(&self, id: NodeId) -> Option<u64> {
         self.influences.get(position(id)).copied()
     }
 
-    /// The influences on a message that it has sent in this event.
+    /// The influences on a message that the server has sent in this event.
     pub(crate) fn influences_on_message(&self, event: u64) -> Option<&Arc<[u64]>> {
         let (_, influences) = self.at_departures.iter().rfind(|(since, _)| *since <= event)?;
         Some(influences)
     }
 
-    /// It sends a message in this event, after the clients have sent this many requests.
+    /// The server sends a message in this event, after the clients have sent this many requests.
     pub(in crate::checking) fn note_departure(&mut self, own_id: NodeId, requests: u64, event: u64) {
         if self.influences[position(own_id)] != requests {
             Arc::make_mut(&mut self.influences)[position(own_id)] = requests;
@@ -193,8 +193,8 @@ impl Contacts {
         }
     }
 
-    /// Adds what decides about later violations, except the influences on messages in flight. Obligations and the
-    /// excuses of undeclared designs do not tell states apart.
+    /// Hashes the last times and the influences. The other fields only serve obligations and excuses, which do not
+    /// tell states apart. A message in flight is hashed with its own influences.
     pub(super) fn hash_state(&self, state: &mut StateHasher) {
         let Self { leader, leads_since: _, followers, influences, at_departures: _ } = self;
         (leader.term, leader.times, influences).hash(state);

@@ -23,7 +23,7 @@ use crate::{
     environment::{shared::Shared, time::Span},
 };
 
-pub(crate) use members::has_applied;
+pub(crate) use members::has_applied_more;
 
 /// An auditor that copies of a cluster share until it reads more.
 pub type SharedAuditor = Shared<dyn Auditor>;
@@ -64,7 +64,7 @@ pub struct ObservedServer {
     pub(crate) deadline: Option<LocalTime>,
     /// The configuration most recently reported by the process, if any.
     pub claimed: Option<Configuration>,
-    /// The members by which the process counts, if it has reported them with its last change.
+    /// The configuration that the process uses for quorums, if it has reported them with its last change.
     pub(crate) claimed_in_force: Option<Configuration>,
 
     // What its disk holds.
@@ -72,8 +72,9 @@ pub struct ObservedServer {
     pub(crate) written: Option<SharedAuditor>,
     /// Reads what would survive a loss of power now.
     pub(crate) durable: Option<SharedAuditor>,
-    /// How often either auditor has read something new, and that number when the state was last checked.
+    /// How often either auditor has read something new.
     pub(crate) log_changes: u64,
+    /// `log_changes` when the state of the process was last checked.
     pub(crate) checked_log_changes: u64,
     /// The server's configurations up to the last applied entry, read from its log by an auditor.
     pub configurations: Configurations,
@@ -97,7 +98,7 @@ pub struct ObservedServer {
     pub(crate) transfer_requested_in: Option<Term>,
 
     // What its processes have reached.
-    /// The highest commit index of any of them.
+    /// The highest commit index of any process of this server.
     pub(crate) highest_commit: LogIndex,
     /// The terms in which the server was a leader.
     pub(crate) led: BTreeSet<Term>,
@@ -160,7 +161,7 @@ impl ObservedServer {
             .is_some_and(|request| self.clock < request.at.after(self.election_timeout.0 / 2))
     }
 
-    /// Whether such a request is the last input of its process.
+    /// Whether an operator's request to campaign is the last input of its process.
     pub(super) fn handles_campaign_request(&self) -> bool {
         self.campaign_request.is_some_and(|request| request.input == self.inputs)
     }
@@ -195,6 +196,7 @@ impl ObservedServer {
             deadline: _,
             claimed: _,
             claimed_in_force: _,
+            // `digests_of_disk` covers these two.
             written: _,
             durable: _,
             // Only their difference matters.

@@ -64,7 +64,7 @@ struct Process {
 struct PreVote {
     /// The term that the server would enter.
     term: Term,
-    /// Whether an election must rest on `answers`. It need not before a request has left, or after `TimeoutNow`.
+    /// Whether an election must rest on `answers`. False until a request is sent, and after `TimeoutNow`.
     is_binding: bool,
     /// The voters that have answered since they were last asked, each with the latest term that it named.
     answers: LiteMap<NodeId, Term>,
@@ -87,7 +87,7 @@ impl Process {
     /// It asks a voter for a pre-vote in this term.
     #[cold]
     fn note_request(&mut self, to: NodeId, term: Term, is_inferred: bool) {
-        // A request that has waited for a write may be older than the answers. An inferred one may be any message.
+        // Keep the answers if a write has delayed this request, or if its kind is only a guess.
         if !self.event.has_persisted && !is_inferred {
             // A new pre-vote voids all answers, and a repeated request only its receiver's.
             let is_new_pre_vote = term != self.pre_vote.term;
@@ -144,8 +144,8 @@ impl Process {
     fn check_election(&self, transition: Transition<'_>, grants_name_next_term: bool) -> Finding {
         let Transition { server, before, now, .. } = transition;
         let PreVote { term, is_binding, answers } = &self.pre_vote;
-        let is_ordered = self.transfer.is_some() || server.handles_campaign_request();
-        if !is_binding || *term != now.term || is_ordered {
+        let may_skip_pre_vote = self.transfer.is_some() || server.handles_campaign_request();
+        if !is_binding || *term != now.term || may_skip_pre_vote {
             return Finding::Unconcerned;
         }
         let may_be_grant = |named: &Term| !grants_name_next_term || named == term;
@@ -235,7 +235,7 @@ impl PreVoteQuorum {
             if now.role != Role::Follower && before.term < now.term {
                 finding = process.check_election(transition, self.grants_name_next_term);
             }
-            // Inferred requests void no answers, so the end of the pre-vote has to.
+            // `note_request` keeps the answers for an inferred request, so they are cleared here.
             if server.has_inferred_messages {
                 process.pre_vote.answers.clear();
             }

@@ -27,7 +27,7 @@ impl Progress {
         // change of members is not applied.
         let must_campaign =
             0 < now.last.index.0 && step.server.members().votes(id) && step.has_settled_members();
-        let has_restarted = watched.has_canvassed
+        let has_restarted = watched.may_have_restarted_timer
             || watched.message.as_ref().is_some_and(|it| may_restart_timer_by_receiving(&it.message))
             || before.is_none_or(|before| before.vote != now.vote);
         let is_campaign = |duty: &Duty| matches!(duty, Duty::Campaign);

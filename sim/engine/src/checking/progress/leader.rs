@@ -17,7 +17,7 @@ use super::{
 };
 use crate::checking::{
     audit::DurableState,
-    checks::{About, Moment, ObservedServer, has_inferred_messages},
+    checks::{About, Fact, Moment, ObservedServer, has_inferred_messages},
     members::{Members, listed},
     rules::{self, Rule},
 };
@@ -36,6 +36,7 @@ pub(super) struct Office {
     /// [`Acknowledgement::OwnLog`]. The leader may have a different entry there.
     foreign_entry: LogIndex,
     members: Arc<Members>,
+    members_changed_at: Option<LocalTime>,
     /// Whether it is a learner among these members. A lookup at each step would be slow.
     is_learner: bool,
     pub(super) followers: LiteMap<NodeId, Follower>,
@@ -70,6 +71,7 @@ impl Office {
             own_entry: None,
             foreign_entry: LogIndex(0),
             members: Arc::clone(step.server.shared_members()),
+            members_changed_at: None,
             followers: LiteMap::new(),
             round: (now, step.now.last.index),
             past: VecDeque::from([(now, LogIndex(0))]),
@@ -125,9 +127,10 @@ impl Office {
         }
     }
 
-    /// The leader has other members, and starts afresh with each of them.
+    /// The leader has other members, so what they have acknowledged no longer counts.
     fn change_members(&mut self, step: &Step<'_>, before: &Observation) {
         self.members = Arc::clone(step.server.shared_members());
+        self.members_changed_at = Some(step.clock);
         self.is_learner = is_learner(step.server);
         // A server may be removed and added again in one event.
         let stays = |other| step.server.in_force(before, step.now).all(|members| members.contains(other));
@@ -323,10 +326,17 @@ impl Progress {
         }
     }
 
+    /// Whether this fact shows a leader that steps down within its term, for a reason that `StepDown` cannot see. A
+    /// leader that declares `steps_down_as_etcd` has no such reason.
+    pub(in crate::checking) fn excuses_step_down(&self, fact: &Fact<'_>, position: usize, server: &ObservedServer) -> bool {
+        let stays_in_term = matches!(fact, Fact::Observed { before, now } if before.term == now.term);
+        stays_in_term && !server.semantics.steps_down_as_etcd && self.may_step_down(position, server)
+    }
+
     /// Whether this server leads, and may have a reason to step down although replies arrive. A leader with remote
     /// calls discards a reply that comes late, or after an earlier call has failed. Some leaders step down for a later
     /// term without entering it.
-    pub(in crate::checking) fn may_step_down(&self, position: usize, server: &ObservedServer) -> bool {
+    fn may_step_down(&self, position: usize, server: &ObservedServer) -> bool {
         let Watched { office: Some(office), shown: Some(shown), message, .. } = &self.servers[position]
         else {
             return false;
@@ -339,6 +349,11 @@ impl Progress {
             return false;
         };
         let is_recent = |time: LocalTime| server.clock < time.after(server.election_timeout.0 * 2);
+        // With new members it may count anew, so the time until their first replies is like a silence.
+        let half_timeout = server.election_timeout.0 / 2;
+        if office.members_changed_at.is_some_and(|changed| is_recent(changed.after(half_timeout))) {
+            return true;
+        }
         let is_undisturbed = |other: NodeId| {
             let was_silent =
                 server.contacts.follower(other).and_then(|it| it.silence_end).is_some_and(is_recent);

@@ -41,7 +41,7 @@ impl Progress {
     #[cold]
     pub(super) fn hold_request(&mut self, step: &Step<'_>, before: &Observation, request: Request) {
         let watched = &mut self.servers[step.position];
-        if before.leader.is_none() && step.now.leader.is_none() && !watched.has_canvassed {
+        if before.leader.is_none() && step.now.leader.is_none() && !watched.may_have_restarted_timer {
             watched.held.get_or_insert(HeldRequest { request, leaderless_at: watched.moment.awake });
         }
     }

@@ -1,6 +1,16 @@
 //! All rules. Each row defines a constant, by which a check names the rule.
 //!
-//! Users and stored files name a rule by its string, which therefore never changes.
+//! Users and stored files name a rule by its string, which therefore never changes. A row begins with `fails` or
+//! `warns`, and may continue with these:
+//!
+//! | method | meaning |
+//! |---|---|
+//! | `only_with`, `only_without` | The rule applies only to a design with, or without, this feature |
+//! | `twin_of` | A deviation from that other rule also allows this one, but not the reverse |
+//! | `stricter_with` | The check applies a stricter form if this field of `Semantics` is set |
+//! | `broken_by` | A server breaks the rule by doing nothing, which the HTML trace shows with these words |
+//! | `costing` | What allowing the rule hides, if the usual text for its check does not fit |
+//! | `also_in_random_runs` | Random runs check this rule of `Liveness`, and not only scenarios |
 
 use super::{Field, Omission, Rule, fails, warns};
 use crate::checking::{
@@ -30,6 +40,8 @@ macro_rules! rules {
 }
 
 rules! {
+    // ---- Rules that the checks apply in every run.
+
     VOTE_KEPT = fails("vote-kept", names::MONOTONIC,
         "A server keeps its vote until the term ends.");
     COMMITTED_KEPT = fails("committed-kept", names::MONOTONIC,
@@ -59,7 +71,7 @@ rules! {
     HEARD_LEADER_FOLLOWED = fails("heard-leader-followed", names::STEP_DOWN,
         "A server that is in contact with its leader does not start an election unless asked to.")
         .stricter_with(STEPS_DOWN_AS_ETCD);
-    // Without CheckQuorum, a protected leader that cannot commit would stay for ever.
+    // Without CheckQuorum, followers that withhold pre-votes would keep a leader that cannot commit.
     PRE_VOTE_WITHHELD = warns("pre-vote-withheld", names::STEP_DOWN,
         "With CheckQuorum, a server that is in contact with its leader does not grant pre-votes.")
         .only_with(CheckQuorum);
@@ -95,7 +107,7 @@ rules! {
     OLD_REPLY_IGNORED = fails("old-reply-ignored", names::CATCH_UP,
         "A leader ignores replies to messages that it sent in an earlier term.")
         .stricter_with(STEPS_DOWN_AS_ETCD);
-    // Its limit was measured with the chunks of `Replica`, for which it fails. Others may retry for longer.
+    // It fails for the chunks of `Replica`, on which its limit was measured. Other designs may retry for longer.
     SNAPSHOT_NEEDED = warns("snapshot-needed", names::CATCH_UP,
         "A leader does not keep sending snapshots to a follower that does not need one.");
     REQUEST_ANSWERED = fails("request-answered", names::LIVENESS,
@@ -162,7 +174,9 @@ rules! {
         "A leader's match index for a member does not decrease within a term.");
     NEXT_ABOVE_MATCH = warns("next-above-match", names::PROGRESS,
         "A leader's next index for a member is above its match index.");
-    // The remaining rules need a cluster without other faults, so only scenarios check them.
+
+    // ---- Rules that need a cluster without other faults, so that only scenarios check them.
+
     LEADER_UNDISTURBED = warns("leader-undisturbed", names::LIVENESS,
         "A leader that can reach a majority stays in office while another server fails or returns.");
     CAMPAIGN_JUSTIFIED = warns("campaign-justified", names::LIVENESS,
@@ -188,7 +202,9 @@ rules! {
         "A leadership transfer completes within two election timeouts even if its target was just promoted.");
     TIMER_KEPT = warns("timer-kept", names::LIVENESS,
         "A server does not reset its election timer when it refuses a vote to a candidate with a later term.");
-    // Only the facts of a service are checked for these. A library has stricter checks, without exceptions.
+
+    // ---- Rules for the facts of a service. A library has stricter checks, without exceptions.
+
     TERM_KEPT = fails("term-kept", names::MONOTONIC,
         "The term of a running service does not fall.");
     LOG_CONTIGUOUS = fails("log-contiguous", names::MONOTONIC,

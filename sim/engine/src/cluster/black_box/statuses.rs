@@ -33,7 +33,7 @@ pub(super) fn record(status: Status, server: &SimulatedServer, world: &mut World
     let id = server.id();
     let now = observation(status);
     let before = world.observed[id].observation;
-    world.tell(id, InternalFact::Shows(&now));
+    world.tell(id, InternalFact::UncheckedState(&now));
     if before == Some(now) {
         return;
     }

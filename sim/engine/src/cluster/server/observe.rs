@@ -11,7 +11,7 @@ use wavetank_process::{
 use super::SimulatedServer;
 use crate::{
     checking::{
-        checks::{About, has_applied},
+        checks::{About, has_applied_more},
         facts::{InternalFact, Sighting},
         members::Members,
         names,
@@ -54,7 +54,7 @@ impl SimulatedServer {
         let log = if is_new { self.inspect_or_fail(world, |process| process.log()) } else { None };
         let sighting =
             Sighting { before: before.as_ref(), now: &now, has_changed, recovered_log: log.as_ref() };
-        self.tell(world, InternalFact::Observed(&sighting));
+        self.tell(world, InternalFact::EventEnded(&sighting));
         if is_new {
             self.file_history.interrupted = None;
         }
@@ -89,12 +89,12 @@ impl SimulatedServer {
     fn note_change(&mut self, world: &mut World, before: Option<Observation>, now: Observation) {
         let former_members =
             world.journal.keeps_trace().then(|| self.traced_members(world, before.is_none()));
-        self.tell(world, InternalFact::Changed(&now));
+        self.tell(world, InternalFact::StateChanged(&now));
         let tally = &mut world.statistics.tally;
         tally.has_reported_members = tally.has_reported_members || world.observed[self.id].reports_members();
         let is_restored = |shown: Observation| shown.machine_digest != Observation::NOT_RESTORED;
-        let has_applied = has_applied(before.as_ref(), &now);
-        if has_applied {
+        let has_applied_more = has_applied_more(before.as_ref(), &now);
+        if has_applied_more {
             self.count_membership_changes(world, &now);
             if world.journal.keeps_trace() && world.contents.has_room() && is_restored(now) {
                 // A process may panic when it shows its state machine.
@@ -119,7 +119,7 @@ impl SimulatedServer {
             self.trace_change(world, before, now);
             // A commit brings the new members, so the trace shows it first.
             let members = Arc::clone(world.observed[self.id].configurations.at(now.applied));
-            if has_applied && members != former_members {
+            if has_applied_more && members != former_members {
                 world.note(None, || What::Members { server: self.id, members });
             }
         }

@@ -36,6 +36,6 @@ impl SimulatedServer {
             may_be_late: self.may_be_late(clock),
             followers: &followers,
         };
-        world.tell(self.id, InternalFact::Rests(&rest));
+        world.tell(self.id, InternalFact::StepFinished(&rest));
     }
 }

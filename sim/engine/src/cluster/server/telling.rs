@@ -50,7 +50,8 @@ impl SimulatedServer {
     #[inline(never)]
     pub(super) fn record_findings(&self, world: &mut World) {
         for mut found in world.checker.take_findings() {
-            if found.warning.is_none() && !world.is_over() {
+            let ends_run = found.warning.is_none() && !world.is_over() && !world.checker.excuses(found.check);
+            if ends_run {
                 self.show_last_state(world);
                 self.complete(&mut found, world);
             }
@@ -62,7 +63,7 @@ impl SimulatedServer {
     fn show_last_state(&self, world: &mut World) {
         let Some(before) = world.observed[self.id].observation else { return };
         let Some(now) = self.inspect(|process| process.observe()) else { return };
-        world.pass(self.id, InternalFact::Shows(&now), None);
+        world.pass(self.id, InternalFact::UncheckedState(&now), None);
         self.trace_state(world, Some(before), now);
         if world.journal.keeps_trace() && before.last != now.last {
             self.trace_last_log(world, now.last);

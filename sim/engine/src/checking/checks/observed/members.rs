@@ -1,4 +1,4 @@
-//! Derives a server's members from its log, without trusting what its process reports.
+//! Derives a server's members from its log, and trusts what its process reports only if there is no auditor.
 
 use std::{borrow::Cow, sync::Arc};
 
@@ -16,7 +16,7 @@ use crate::checking::{
 
 /// Whether a process has started, applied entries or restored its state machine. Its members may then have changed.
 #[inline]
-pub(crate) fn has_applied(before: Option<&Observation>, now: &Observation) -> bool {
+pub(crate) fn has_applied_more(before: Option<&Observation>, now: &Observation) -> bool {
     let is_restored = |shown: &Observation| shown.machine_digest != Observation::NOT_RESTORED;
     before.is_none_or(|before| before.applied != now.applied || is_restored(before) != is_restored(now))
 }
@@ -79,7 +79,7 @@ impl ObservedServer {
         self.configurations.iter().rev().map(|(_, members)| members)
     }
 
-    /// Whether the process has reported the members by which it counts.
+    /// Whether the process has reported the configuration that it uses for quorums.
     pub(crate) fn reports_members(&self) -> bool {
         let counts_by_applied = self.semantics.configuration == InForce::WhenApplied;
         let shows_applied = self.claimed.is_some() && self.declared.visible().applied_members;
@@ -108,7 +108,7 @@ impl ObservedServer {
         self.claimed = process.configuration();
         let Self { written, durable, configurations, appended, claimed, .. } = self;
         let (written, durable) = (written.as_deref(), durable.as_deref());
-        // Only the durable log has shown each entry that was also appended in this event.
+        // An entry may be appended, applied and compacted in one event. Then only the durable log has shown it.
         for auditor in [durable, written].into_iter().flatten() {
             configurations.read_compacted(auditor, now.applied);
         }
@@ -144,7 +144,7 @@ impl ObservedServer {
     }
 }
 
-/// Takes the auditors of the written and of the durable log.
+/// Returns the first of these logs that still covers `now.applied`, with the changes that are only in memory.
 fn log_of_applied<'a>(
     auditors: [Option<&'a dyn Auditor>; 2],
     now: &Observation,

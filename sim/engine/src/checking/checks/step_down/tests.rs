@@ -10,7 +10,6 @@ use crate::checking::{
         testing::{acknowledgement, cluster, node, observation},
     },
     facts::Receipt,
-    progress::Progress,
 };
 
 /// The server at `position` gets a message, which it may discard.
@@ -23,8 +22,7 @@ fn receive(
 ) {
     let (from, clock) = (node(from), cluster[position].clock);
     let receipt = Receipt { from, message, clock, waits_for_disk: false, is_discarded };
-    let progress = Progress::of(cluster.len());
-    note_contact(&mut cluster[position], &receipt, &progress, 0);
+    note_contact(&mut cluster[position], &receipt);
     check.check(&Fact::Received { from, message }, position, cluster);
 }
 
