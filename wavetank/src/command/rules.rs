@@ -61,7 +61,7 @@ impl RuleFlags {
             if let Some(allowed) = Stance::of(rules::find(rule)?, semantics, enforces).deviation {
                 return Err(format!(
                     "--enforce {rule} would have no effect, because {} is also allowed: remove one of the two",
- if allowed.name == rule { "that rule" } else { allowed.name }
+                    if allowed.name == rule { "that rule" } else { allowed.name }
                 ));
             }
             program = implementation::enforcing(program, rule)?;

@@ -642,9 +642,7 @@ pub(super) fn left_out(
     {
         // Only a question about the protection from removed servers needs CheckQuorum.
         "it requires removed servers to be shut down"
-    } else if 0 < learners
-        && !declared.knows_learners()
-    {
+    } else if 0 < learners && !declared.knows_learners() {
         "it does not support learners"
     } else if declared.setup.lacks_persistence && asks(|step| matches!(step, Step::Restart(_))) {
         "it does not persist its state yet, so servers cannot restart"

@@ -201,7 +201,13 @@ impl Progress {
     }
 
     /// The moment at which the server at `position` finishes a step, when its clock shows this.
-    pub(super) fn moment(&self, position: usize, server: &ObservedServer, clock: LocalTime, event: u64) -> Moment {
+    pub(super) fn moment(
+        &self,
+        position: usize,
+        server: &ObservedServer,
+        clock: LocalTime,
+        event: u64,
+    ) -> Moment {
         let Watched { moment: last_step, awake_until, .. } = &self.servers[position];
         let waited = server.clock.min(*awake_until).0.saturating_sub(last_step.clock.0);
         Moment {

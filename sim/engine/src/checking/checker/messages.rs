@@ -99,7 +99,9 @@ impl Checker {
     /// A leader has finished a step. If it has handled a message, that may excuse it for staying in office.
     pub(super) fn note_sign_of_life(&self, leader: &mut ObservedServer, rest: &Rest<'_>, event: u64) {
         let position = position(leader.id);
-        let Some(Incoming { from, message, is_discarded }) = self.progress.handled_message(position) else { return };
+        let Some(Incoming { from, message, is_discarded }) = self.progress.handled_message(position) else {
+            return;
+        };
         // Without `steps_down_as_etcd`, a leader may count any message as contact.
         if !leader.semantics.steps_down_as_etcd || is_current_reply(leader, message, *is_discarded) {
             let now = self.progress.moment(position, leader, rest.clock, event);

@@ -74,7 +74,8 @@ impl Checker {
                 server.read_applied_members(now, process);
             }
         }
-        let was_already_leader = before.is_some_and(|before| before.role == Role::Leader && before.term == now.term);
+        let was_already_leader =
+            before.is_some_and(|before| before.role == Role::Leader && before.term == now.term);
         if now.role == Role::Leader && !was_already_leader {
             server.led.insert(now.term);
             server.contacts.begin_leadership(server.clock);

@@ -328,7 +328,12 @@ impl Progress {
 
     /// Whether this fact shows a leader that steps down within its term, for a reason that `StepDown` cannot see. A
     /// leader that declares `steps_down_as_etcd` has no such reason.
-    pub(in crate::checking) fn excuses_step_down(&self, fact: &Fact<'_>, position: usize, server: &ObservedServer) -> bool {
+    pub(in crate::checking) fn excuses_step_down(
+        &self,
+        fact: &Fact<'_>,
+        position: usize,
+        server: &ObservedServer,
+    ) -> bool {
         let stays_in_term = matches!(fact, Fact::Observed { before, now } if before.term == now.term);
         stays_in_term && !server.semantics.steps_down_as_etcd && self.may_step_down(position, server)
     }
