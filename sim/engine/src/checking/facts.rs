@@ -13,8 +13,8 @@
 
 use bytes::Bytes;
 use wavetank_process::{
-    Declaration, Description, FollowerProgress, Input, LocalTime, Observation, OperatorMistake, Outcome,
-    RequestId,
+    Declaration, Description, FollowerProgress, Input, LocalTime, MessageKind, Observation, OperatorMistake,
+    Outcome, RequestId,
     disk::FileName,
     raft_core::{LogIndex, LogSlice, NodeId, Term},
 };
@@ -142,6 +142,8 @@ pub(crate) struct Installation<'a> {
 pub(crate) struct Receipt<'a> {
     pub(crate) from: NodeId,
     pub(crate) message: &'a Description,
+    /// The kind of `message`, which takes time to look up.
+    pub(crate) kind: MessageKind,
     /// The receiver's clock.
     pub(crate) clock: LocalTime,
     /// Whether disk requests are in flight. A process that blocks handles the message only later.

@@ -123,8 +123,16 @@ pub(super) struct Broken {
 pub(super) struct Incoming {
     pub(super) from: NodeId,
     pub(super) message: Description,
+    kind: MessageKind,
     /// See [`Receipt::is_discarded`].
-    pub(super) is_discarded: bool,
+    is_discarded: bool,
+}
+
+impl Incoming {
+    /// Whether it is a reply to a leader that still waits for it.
+    pub(super) fn is_read_reply(&self) -> bool {
+        self.kind.is_reply_to_leader() && !self.is_discarded
+    }
 }
 
 /// What is known about the running process of a server.
@@ -153,6 +161,7 @@ struct Watched {
 
 impl Watched {
     /// Forgets the input of a step, and notes for how long the process will now be awake.
+    #[inline]
     fn end_step(&mut self, step: &Step<'_>) {
         let awake_until = match &self.office {
             _ if step.may_be_late => None,
@@ -201,6 +210,7 @@ impl Progress {
     }
 
     /// The moment at which the server at `position` finishes a step, when its clock shows this.
+    #[inline]
     pub(super) fn moment(
         &self,
         position: usize,
@@ -220,17 +230,18 @@ impl Progress {
     }
 
     /// The server at `position` is about to handle a message. Its next [step](Self::check) draws the conclusions.
+    #[inline]
     pub(super) fn note_received(
         &mut self,
         position: usize,
         receipt: &Receipt<'_>,
         cluster: &[ObservedServer],
     ) {
-        let Receipt { from, message, is_discarded, .. } = *receipt;
+        let Receipt { from, message, kind, is_discarded, .. } = *receipt;
         let (server, watched) = (&cluster[position], &mut self.servers[position]);
-        watched.message = Some(Incoming { from, message: message.clone(), is_discarded });
+        watched.message = Some(Incoming { from, message: message.clone(), kind, is_discarded });
         let has_chosen = |other: &ObservedServer| other.id == from && other.members().votes(server.id);
-        if message.is_named(MessageKind::TimeoutNow) && cluster.iter().any(has_chosen) {
+        if kind == MessageKind::TimeoutNow && cluster.iter().any(has_chosen) {
             watched.transfer_target_in = server.observation.map(|shown| shown.term.max(message.term));
             if watched.successor.is_none() {
                 watched.urged_at_message = self.transit.sent();
@@ -239,6 +250,7 @@ impl Progress {
     }
 
     /// The server at `position` sends a message.
+    #[inline]
     pub(super) fn note_sent(
         &mut self,
         position: usize,
@@ -285,6 +297,7 @@ impl Progress {
     }
 
     /// Begins and ends the obligations of a server, and returns the rules that it has broken, if any.
+    #[inline]
     pub(super) fn check(&mut self, step: &Step<'_>) -> Option<Vec<Broken>> {
         let moment = self.moment(step.position, step.server, step.clock, step.event);
         let watched = &mut self.servers[step.position];
@@ -345,6 +358,7 @@ impl Progress {
         }
     }
 
+    #[inline]
     fn check_non_leader(&mut self, step: &Step<'_>, before: Option<&Observation>) {
         self.watch_election_timer(step, before);
         if self.is_first_commit(step.now.commit) {

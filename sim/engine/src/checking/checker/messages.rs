@@ -9,13 +9,13 @@ use crate::{
     checking::{
         checks::{Fact, Inspector, ObservedServer},
         facts::{Receipt, Rest},
-        progress::Incoming,
         servers::ObservedServers,
     },
     environment::{network::MessageId, per_server::position},
 };
 
 impl Checker {
+    #[inline]
     pub(super) fn note_sent(
         &mut self,
         [from, to]: [NodeId; 2],
@@ -51,6 +51,7 @@ impl Checker {
         }
     }
 
+    #[inline]
     pub(super) fn note_departure(
         &mut self,
         from: NodeId,
@@ -65,6 +66,7 @@ impl Checker {
         }
     }
 
+    #[inline]
     pub(super) fn note_arrival(
         &mut self,
         [from, to]: [NodeId; 2],
@@ -82,6 +84,7 @@ impl Checker {
         }
     }
 
+    #[inline]
     pub(super) fn note_receipt(
         &mut self,
         id: NodeId,
@@ -97,36 +100,37 @@ impl Checker {
     }
 
     /// A leader has finished a step. If it has handled a message, that may excuse it for staying in office.
+    #[inline]
     pub(super) fn note_sign_of_life(&self, leader: &mut ObservedServer, rest: &Rest<'_>, event: u64) {
         let position = position(leader.id);
-        let Some(Incoming { from, message, is_discarded }) = self.progress.handled_message(position) else {
+        let Some(incoming) = self.progress.handled_message(position) else {
             return;
         };
+        let is_reply = incoming.is_read_reply() && is_of_own_term(leader, &incoming.message);
         // Without `steps_down_as_etcd`, a leader may count any message as contact.
-        if !leader.semantics.steps_down_as_etcd || is_current_reply(leader, message, *is_discarded) {
+        if is_reply || !leader.semantics.steps_down_as_etcd {
             let now = self.progress.moment(position, leader, rest.clock, event);
-            leader.contacts.note_sign_of_life(*from, now, leader.election_timeout);
+            leader.contacts.note_sign_of_life(incoming.from, now, leader.election_timeout);
         }
     }
 }
 
 /// Records a reply, or a message of a leader. Either is evidence against a receiver that then acts as if it had
 /// heard nothing.
+#[inline]
 pub(in crate::checking) fn note_contact(receiver: &mut ObservedServer, receipt: &Receipt<'_>) {
-    let Receipt { from, message, clock, waits_for_disk, is_discarded } = *receipt;
+    let Receipt { from, message, kind, clock, waits_for_disk, is_discarded } = *receipt;
     // Without `steps_down_as_etcd`, a process may have decided before it blocked, and show that only afterwards.
     if waits_for_disk && !receiver.semantics.steps_down_as_etcd {
         return;
     }
-    if is_current_reply(receiver, message, is_discarded) {
+    if kind.is_reply_to_leader() && !is_discarded && is_of_own_term(receiver, message) {
         receiver.contacts.note_reply(from, clock);
-    } else if message.known_kind().is_of_leader() {
+    } else if kind.is_of_leader() {
         receiver.contacts.note_leader(message.term, clock);
     }
 }
 
-/// Whether this is a reply to a leader, of the receiver's term, that the receiver still waits for.
-fn is_current_reply(receiver: &ObservedServer, message: &Description, is_discarded: bool) -> bool {
-    let is_of_own_term = receiver.observation.as_ref().is_some_and(|shown| shown.term == message.term);
-    is_of_own_term && !is_discarded && message.known_kind().is_reply_to_leader()
+fn is_of_own_term(receiver: &ObservedServer, message: &Description) -> bool {
+    receiver.observation.as_ref().is_some_and(|shown| shown.term == message.term)
 }

@@ -54,6 +54,7 @@ impl Checker {
     }
 
     /// Records a new state, and what follows from it for the server's members and for its leadership.
+    #[inline]
     pub(super) fn note_change(
         &mut self,
         id: NodeId,
@@ -86,6 +87,7 @@ impl Checker {
     }
 
     /// Checks the state of a process, and the responses that it has sent on its way there.
+    #[inline]
     pub(super) fn check_state(
         &mut self,
         id: NodeId,
@@ -123,6 +125,7 @@ impl Checker {
         });
     }
 
+    #[inline]
     fn check_against_log(
         &mut self,
         id: NodeId,
@@ -145,6 +148,7 @@ impl Checker {
     }
 
     /// Checks the obligations of a process that has just been observed.
+    #[inline]
     pub(super) fn check_progress(
         &mut self,
         id: NodeId,

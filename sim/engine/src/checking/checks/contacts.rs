@@ -102,6 +102,7 @@ impl Contacts {
     }
 
     /// A message of the leader of this term arrives.
+    #[inline]
     pub(in crate::checking) fn note_leader(&mut self, term: Term, now: LocalTime) {
         if self.leader.term < term {
             self.leader = LeaderContact { term, first: now, times: LastTimes::default() };
@@ -111,10 +112,12 @@ impl Contacts {
         }
     }
 
+    #[inline]
     pub(in crate::checking) fn note_reply(&mut self, from: NodeId, now: LocalTime) {
         self.follower_mut(from).replies.get_or_insert_default().add(now);
     }
 
+    #[inline]
     pub(in crate::checking) fn note_sign_of_life(
         &mut self,
         from: NodeId,
@@ -142,6 +145,7 @@ impl Contacts {
         self.followers.clear();
     }
 
+    #[inline]
     fn follower_mut(&mut self, id: NodeId) -> &mut FollowerContact {
         let position = position(id);
         if self.followers.len() <= position {
@@ -164,12 +168,14 @@ impl Contacts {
     }
 
     /// The influences on a message that the server has sent in this event.
+    #[inline]
     pub(crate) fn influences_on_message(&self, event: u64) -> Option<&Arc<[u64]>> {
         let (_, influences) = self.at_departures.iter().rfind(|(since, _)| *since <= event)?;
         Some(influences)
     }
 
     /// The server sends a message in this event, after the clients have sent this many requests.
+    #[inline]
     pub(in crate::checking) fn note_departure(&mut self, own_id: NodeId, requests: u64, event: u64) {
         if self.influences[position(own_id)] != requests {
             Arc::make_mut(&mut self.influences)[position(own_id)] = requests;
@@ -183,6 +189,7 @@ impl Contacts {
     }
 
     /// Whether a message with these influences brings a new one.
+    #[inline]
     pub(in crate::checking) fn lacks(&self, influences: &[u64]) -> bool {
         self.influences.iter().zip(influences).any(|(own, other)| own < other)
     }

@@ -220,6 +220,7 @@ impl PreVoteQuorum {
     }
 
     /// A server is observed, which ends its event.
+    #[inline]
     fn end_event(&mut self, position: usize, transition: Transition<'_>) -> Finding {
         let Transition { server, before, now, .. } = transition;
         let event = mem::take(&mut self.processes[position].event);

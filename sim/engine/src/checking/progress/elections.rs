@@ -5,10 +5,10 @@ use wavetank_process::{Description, MessageKind, Observation, Promise};
 use super::{Broken, Progress, Step, obligations::Duty};
 use crate::checking::{checks::About, rules};
 
-/// Whether a server may restart its election timer when it gets this message: it may come from a leader.
-fn may_restart_timer_by_receiving(message: &Description) -> bool {
+/// Whether a server may restart its election timer when it gets a message of this kind: it may come from a leader.
+fn may_restart_timer_by_receiving(kind: MessageKind) -> bool {
     use MessageKind::{RequestPreVote, RequestPreVoteReply, RequestVote, RequestVoteReply};
-    !matches!(message.known_kind(), RequestPreVote | RequestPreVoteReply | RequestVote | RequestVoteReply)
+    !matches!(kind, RequestPreVote | RequestPreVoteReply | RequestVote | RequestVoteReply)
 }
 
 /// The same for a message that it sends: it may campaign with it, or support a candidate.
@@ -28,7 +28,7 @@ impl Progress {
         let must_campaign =
             0 < now.last.index.0 && step.server.members().votes(id) && step.has_settled_members();
         let has_restarted = watched.may_have_restarted_timer
-            || watched.message.as_ref().is_some_and(|it| may_restart_timer_by_receiving(&it.message))
+            || watched.message.as_ref().is_some_and(|it| may_restart_timer_by_receiving(it.kind))
             || before.is_none_or(|before| before.vote != now.vote);
         let is_campaign = |duty: &Duty| matches!(duty, Duty::Campaign);
         match (self.obligations.has(step.position, is_campaign), must_campaign) {

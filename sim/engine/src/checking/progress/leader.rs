@@ -108,17 +108,16 @@ impl Office {
     }
 
     fn note_received(&mut self, incoming: &Incoming, step: &Step<'_>, now: Moment) {
-        let Incoming { from, message, is_discarded } = incoming;
+        let Incoming { from, message, kind, .. } = incoming;
         let follower = self.followers.entry(*from).or_default();
-        let is_reply =
-            message.term == step.now.term && !is_discarded && message.known_kind().is_reply_to_leader();
+        let is_reply = message.term == step.now.term && incoming.is_read_reply();
         follower.has_replied |= is_reply;
         self.is_superseded |= is_later_reply(message, step.now.term);
         match message.promise {
             Promise::Holds { index } if is_reply && self.foreign_entry < index => {
                 follower.acknowledged = follower.acknowledged.max(index);
             }
-            _ if message.is_named(MessageKind::AppendEntriesReply) => follower.doubtful = Some(now.inputs),
+            _ if *kind == MessageKind::AppendEntriesReply => follower.doubtful = Some(now.inputs),
             _ => (),
         }
         // The timer may have ended the call before the process read this reply.

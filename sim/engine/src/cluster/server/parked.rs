@@ -72,6 +72,7 @@ impl SimulatedServer {
     }
 
     /// Shows the checks a message that the process is about to handle.
+    #[inline]
     pub(in crate::cluster) fn tell_receipt(
         &self,
         world: &mut World,
@@ -79,15 +80,22 @@ impl SimulatedServer {
         message: &Description,
         input: &Input,
     ) {
+        let kind = message.known_kind();
         let is_discarded = match input {
-            Input::Message { bytes, .. } if message.known_kind().is_reply_to_leader() => {
+            Input::Message { bytes, .. } if kind.is_reply_to_leader() => {
                 self.process().is_some_and(|process| process.discards(bytes))
             }
             _ => false,
         };
         let clock = self.clock.read(world.now());
-        let receipt =
-            Receipt { from, message, clock, waits_for_disk: self.next_request().is_some(), is_discarded };
+        let receipt = Receipt {
+            from,
+            message,
+            kind,
+            clock,
+            waits_for_disk: self.next_request().is_some(),
+            is_discarded,
+        };
         self.tell(world, InternalFact::Receives(&receipt));
     }
 }

@@ -10,6 +10,7 @@ use crate::{
 
 impl SimulatedServer {
     /// The process has just been observed, and wants to run again at `deadline`.
+    #[inline]
     pub(in crate::cluster) fn tell_rest(&self, world: &mut World, deadline: Option<LocalTime>) {
         let Some(Observation { role, commit, applied, .. }) = world.observed[self.id].observation else {
             return;

@@ -21,7 +21,8 @@ fn receive(
     is_discarded: bool,
 ) {
     let (from, clock) = (node(from), cluster[position].clock);
-    let receipt = Receipt { from, message, clock, waits_for_disk: false, is_discarded };
+    let receipt =
+        Receipt { from, message, kind: message.known_kind(), clock, waits_for_disk: false, is_discarded };
     note_contact(&mut cluster[position], &receipt);
     check.check(&Fact::Received { from, message }, position, cluster);
 }
