@@ -54,10 +54,13 @@ impl OpenReads {
         let request = request.ok_or_else(|| {
             format!("the program answered read {read}, which was never requested or was already answered")
         })?;
+        // An earlier attempt that is still open says nothing, since a deposed leader may have forgotten it.
+        let has_later_attempt =
+            || self.requests.iter().any(|(later, other)| read < *later && *other == request);
         Ok(match index {
             Some(index) => Some((request, ReadOutcome::At(LogIndex(index)))),
             // The client has asked again, and its later request may still be answered.
-            None if self.requests.values().any(|other| *other == request) => None,
+            None if has_later_attempt() => None,
             None => Some((request, ReadOutcome::Lost)),
         })
     }
@@ -66,6 +69,16 @@ impl OpenReads {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_a_later_attempt_withholds_the_refusal_of_a_read() {
+        let request = RequestId { client: ClientId(2), sequence: 7 };
+        let mut reads = OpenReads::new(false);
+        let [_forgotten, second, last] = [(); 3].map(|()| reads.open(request));
+        assert_eq!(reads.close(ReadAnswer { read: second, index: None }), Ok(None));
+        let refusal = Some((request, ReadOutcome::Lost));
+        assert_eq!(reads.close(ReadAnswer { read: last, index: None }), Ok(refusal));
+    }
 
     #[test]
     fn a_repeated_read_keeps_its_number_only_if_the_program_expects_that() {
