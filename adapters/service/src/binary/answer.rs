@@ -172,9 +172,21 @@ fn exact_float(json: &str) -> Option<String> {
 
 /// Returns the error of an answer if its type is that of a failed `assert` in Python, Java or JavaScript.
 pub(super) fn failed_assertion(answer: &Value) -> Option<&str> {
+    error_of_type(answer, &["AssertionError"])
+}
+
+/// Returns the error of an answer if no server can have caused it: a handler, a name or a module is missing.
+pub(super) fn missing_code(answer: &Value) -> Option<&str> {
+    error_of_type(
+        answer,
+        &["NotImplementedError", "NameError", "ReferenceError", "ImportError", "ModuleNotFoundError"],
+    )
+}
+
+fn error_of_type<'a>(answer: &'a Value, types: &[&str]) -> Option<&'a str> {
     let error = answer["error"].as_str().filter(|_| answer["result"] == "unknown")?;
     let qualified_type = error.split([':', ' ']).next()?;
-    (qualified_type.rsplit('.').next()? == "AssertionError").then_some(error)
+    types.contains(&qualified_type.rsplit('.').next()?).then_some(error)
 }
 
 /// Go, for one, capitalises the names of fields.

@@ -77,6 +77,21 @@ impl Request {
     }
 }
 
+/// Why a line of the client ends the run.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum ClientBug {
+    /// What is wrong with the line.
+    InvalidLine(&'static str),
+    /// An error that the client has reported. As an unknown outcome, it would make the server look stalled.
+    MissingCode(String),
+}
+
+impl From<&'static str> for ClientBug {
+    fn from(problem: &'static str) -> Self {
+        Self::InvalidLine(problem)
+    }
+}
+
 const STRAY_FINDING: &str =
     "a \"fail\" or \"agree\" in the client's answer is ignored. It needs a line of its own";
 const CONTRADICTION: &str =
@@ -202,13 +217,13 @@ impl Client {
         }
     }
 
-    /// An error says what is wrong with the line. The flag is that of the server's [program](super::program).
+    /// The flag is that of the server's [program](super::program).
     pub(super) fn receive(
         &mut self,
         line: &str,
         now: u64,
         is_midway: bool,
-    ) -> Result<Option<ServiceEvent>, &'static str> {
+    ) -> Result<Option<ServiceEvent>, ClientBug> {
         let answer = match answer::parse(line) {
             // The Python SDK for assertions announces its output file there.
             Err(_) if line.contains(wavetank_linux::ASSERTIONS) => return Ok(None),
@@ -222,6 +237,12 @@ impl Client {
             Statement::Record(value) => return Ok(call.map(|number| ServiceEvent::Recorded(number, value))),
             Statement::Answer { reply, has_stray_finding } => (reply, has_stray_finding),
         };
+        // A check that does not work has a verdict of its own.
+        if let Some(error) =
+            answer::missing_code(&answer).filter(|_| !matches!(request.purpose, Purpose::Check))
+        {
+            return Err(ClientBug::MissingCode(error.to_owned()));
+        }
         if has_stray_finding {
             self.remarks.push(ServiceEvent::Lack(Lack::doubt(STRAY_FINDING)));
         }
@@ -236,7 +257,7 @@ impl Client {
         let Some(position) = self.open.iter().position(|(open, _)| *open == id) else { return Ok(None) };
         self.open.remove(position);
         match (reply, call) {
-            (Reply::Done, _) => self.success(id, line, &answer, is_consistent).map(Some),
+            (Reply::Done, _) => Ok(Some(self.success(id, line, &answer, is_consistent)?)),
             (Reply::Refused, Some(number)) => Ok(Some(ServiceEvent::Finished(number, Ending::Refused))),
             (Reply::Refused | Reply::Unknown, _) => {
                 Ok(self.failure(id, &plain_text(answer.get("error").unwrap_or(&answer["result"]))))

@@ -24,7 +24,7 @@ use wavetank_process::{
 };
 
 use super::{
-    client::Client,
+    client::{Client, ClientBug},
     disk,
     output::{TERMINATED, describe},
     program::{Program, unsupported},
@@ -267,12 +267,21 @@ impl Programs {
     }
 
     fn read_answers(&mut self, kernel: &mut Kernel) -> Result<(), Ended> {
-        const ERROR: &str = "its client has written an invalid line";
+        const INVALID: &str = "its client has written an invalid line";
+        const INCOMPLETE: &str = "its client lacks code for a request";
         let text = self.client_output.complete(&kernel.read_from_client());
         for line in text.lines().filter(|line| !line.trim().is_empty()) {
-            let event = self.client.receive(line, self.now, self.is_midway()).map_err(|problem| {
+            let event = self.client.receive(line, self.now, self.is_midway()).map_err(|bug| {
                 let quoted = String::from_iter(line.chars().take(QUOTED_CHARACTERS));
-                let mut end = failure(ERROR, format!("{ERROR}: {problem}\n  {quoted}"));
+                let mut end = match bug {
+                    ClientBug::InvalidLine(problem) => {
+                        failure(INVALID, format!("{INVALID}: {problem}\n  {quoted}"))
+                    }
+                    ClientBug::MissingCode(error) => {
+                        let advice = "Fix the client, or remove the request from the service's file";
+                        failure(INCOMPLETE, format!("{INCOMPLETE}: {error}\n  {advice}"))
+                    }
+                };
                 // The end of a long line may be read between two turns, when neither program runs.
                 end.crash.is_of_client = true;
                 end

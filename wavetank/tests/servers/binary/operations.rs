@@ -119,6 +119,16 @@ fn the_summary_lists_errors() {
 }
 
 #[test]
+fn missing_code_in_a_client_is_not_blamed_on_its_server() {
+    for (handlers, error) in
+        [("serve(get=get)", "no handler for put"), ("put = lambda r: stoer(r)", "NameError")]
+    {
+        let report = client(handlers, "").play(&[WAIT, PUT]);
+        assert_eq!(report.violates("Panic", &["its client lacks code", error]).about()["kind"], "client");
+    }
+}
+
+#[test]
 fn a_failed_assert_fails_the_run() {
     let asserting = auditor(r#"assert r.choice % 2, f"wrong balance {r.choice}""#);
     without_faults(&asserting, 2).violates("Assertion", &["(audit on n1): AssertionError: wrong balance"]);
