@@ -422,8 +422,7 @@ impl Audit<'_> {
             return;
         }
         if let times @ 1.. = self.count(seen::GROUPS_UNNAMED) {
-            let lack =
-                Lack::new(Weight::Explained, format!("a process started a further group {times} times"));
+            let lack = Lack::new(Weight::Explained, format!("a further group appeared {times} times"));
             self.evidence.lacks(Topic::Group, "unnamed", Reason::Unreported, lack);
         } else {
             self.evidence.saw(Topic::Group, "facts", self.count(seen::FACT_REPORTED));

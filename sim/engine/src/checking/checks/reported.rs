@@ -13,8 +13,13 @@ mod configuration;
 mod member;
 mod past;
 mod states;
+mod acquaintance;
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use wavetank_process::{
     Observation, Role,
@@ -22,12 +27,12 @@ use wavetank_process::{
     service::{RaftFact, ReportedEntry, ReportedMembers, ReportedPromise},
 };
 
+use self::{acquaintance::Acquaintances, configuration::Configuration, member::Member};
 pub(crate) use self::{
     breach::Loss,
     member::Moment,
     states::{Disagreement, ReportedStates},
 };
-use self::{configuration::Configuration, member::Member};
 use super::{
     BuiltIn, ElectionSafety, Fact, Finding, LeaderCompleteness, LogMatching, ObservedServer,
     StateMachineSafety,
@@ -115,6 +120,7 @@ pub(crate) struct Group {
     committed: BTreeMap<LogIndex, (EntryId, Term)>,
     /// The configuration at some applied indexes, and the first server that had it there.
     configurations: BTreeMap<LogIndex, (Arc<ReportedMembers>, NodeId)>,
+    acquaintances: Acquaintances,
     /// Collects the conclusions from the fact that is being checked.
     conclusions: Conclusions,
     is_exempt: bool,
@@ -255,7 +261,10 @@ impl Group {
             RaftFact::SnapshotBegun { index, term } => {
                 member.begun_snapshot = Some((EntryId { index: *index, term: *term }, reporter.moment));
             }
-            RaftFact::Members(members) => member.configuration.change(members, commit, reporter.uptime),
+            RaftFact::Members(members) => {
+                self.acquaintances.add(&member.id, members);
+                member.configuration.change(members, commit, reporter.uptime);
+            }
             RaftFact::Promised { promise } => member.promise(promise, log),
             RaftFact::Arrived { from, promise } => self.receive(from, promise, reporter),
             _ => (),
@@ -396,6 +405,17 @@ impl Group {
         self.conclusions.add(LOGS_MATCH, matching);
         self.conclusions.add(LEADER_COMPLETE, leaders.check(fact, position, &self.observed));
         self.conclusions.add(COMMITS_AGREE, commits.check(fact, position, &self.observed));
+    }
+
+    /// Whether the facts show that two of these servers may belong to different groups: they have no member in
+    /// common, or two running members have the same id.
+    pub(crate) fn may_be_separate(&self, servers: &BTreeSet<NodeId>) -> bool {
+        let are_separate = |one: &Member, other: &Member| match one.id == other.id {
+            true => one.is_running && other.is_running && !one.is_deleted && !other.is_deleted,
+            false => self.acquaintances.are_strangers(&one.id, &other.id),
+        };
+        let named = || self.members.iter().filter(|member| servers.contains(&member.server));
+        named().any(|one| named().any(|other| one.server < other.server && are_separate(one, other)))
     }
 
     /// Returns the server with this id, or else the id itself.

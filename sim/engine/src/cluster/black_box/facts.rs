@@ -24,6 +24,8 @@ use crate::{
 
 const UNNAMED_GROUPS: &str = "a process runs several Raft groups or restarts one, so Raft's rules are not checked. \
     Name the groups with facts.NameGroups, or build with -raft-facts=false";
+const SEPARATE_GROUPS: &str = "the servers seem to form several Raft groups, so Raft's rules are not checked. \
+    If that is intended, name the groups with facts.NameGroups. Otherwise, check the initial members";
 const UNKNOWN_PROMISE: &str = "a promise arrived that its sender has not reported, so it was not checked. Report it \
     with the same values on both sides";
 
@@ -37,9 +39,7 @@ pub(super) fn take(
     let GroupFact { group: name, fact } = reported;
     world.statistics.count(service_branches::FACT_REPORTED);
     if matches!(fact, RaftFact::UnnamedGroups {}) {
-        world.service.facts.are_ambiguous = true;
-        world.statistics.count(service_branches::GROUPS_UNNAMED);
-        findings::note_lack(Lack::doubt(UNNAMED_GROUPS), world);
+        stop_checking(UNNAMED_GROUPS, world);
     }
     if world.service.facts.are_ambiguous {
         return;
@@ -65,6 +65,13 @@ pub(super) fn take(
         world.statistics.count(service_branches::GROUP_EXEMPT);
     }
     world.service.facts.groups.insert(name, group);
+}
+
+/// From now on, it is unknown to which group a fact belongs.
+fn stop_checking(reason: &str, world: &mut World) {
+    world.service.facts.are_ambiguous = true;
+    world.statistics.count(service_branches::GROUPS_UNNAMED);
+    findings::note_lack(Lack::doubt(reason), world);
 }
 
 /// Forgets the server's unsynced writes. A power loss empties the page cache, so whatever its next process finds on
@@ -110,8 +117,14 @@ fn check(
     if conclusions.has_unknown_promise && !group.is_exempt() && !world.observed.iter().any(is_silent) {
         findings::note_lack(Lack::doubt(UNKNOWN_PROMISE), world);
     }
+    let may_be_mixed_up = |details: &ViolationDetails| {
+        name.is_empty() && group.may_be_separate(&details.about.clone().servers([server]).servers)
+    };
     for (property, finding) in conclusions.findings {
         match finding {
+            Finding::Violated(details) if may_be_mixed_up(&details) => {
+                return stop_checking(SEPARATE_GROUPS, world);
+            }
             Finding::Holds => world.statistics.count(property.counter),
             Finding::Violated(details) => violate(property, *details, name, group, server, world),
             Finding::Unconcerned | Finding::Trivial => (),

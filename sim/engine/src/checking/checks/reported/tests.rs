@@ -284,3 +284,19 @@ fn a_service_may_allow_exactly_the_rules_that_are_checked() {
     let rules = Vec::from_iter(PROPERTIES.iter().filter_map(|property| Some(property.rule?.name)));
     assert_eq!(rules, wavetank_process::service::FACT_RULES);
 }
+
+#[test]
+fn servers_are_separate_until_a_configuration_connects_them() {
+    let servers = |numbers: [u64; 2]| numbers.into_iter().filter_map(NodeId::new).collect();
+    let mut bench = Bench::new();
+    bench.report(&[r#"1 "fact":"members","voters":[1,2]"#, r#"3 "fact":"members","voters":[]"#]);
+    assert!(!bench.group.may_be_separate(&servers([1, 3])), "n3 may wait to be added");
+    bench.report(&[r#"3 "fact":"members","voters":[3]"#]);
+    assert!(bench.group.may_be_separate(&servers([1, 3])));
+    assert!(!bench.group.may_be_separate(&servers([1, 2])));
+    bench.report(&[r#"2 "fact":"members","voters":[2],"learners":[3]"#]);
+    assert!(!bench.group.may_be_separate(&servers([1, 3])));
+
+    bench.report(&[r#"4 "fact":"started","id":1,"term":1"#]);
+    assert!(bench.group.may_be_separate(&servers([1, 4])), "each group has a member 1");
+}
