@@ -27,6 +27,13 @@ const ONLY_LEADERS_ENTRIES: Clause = Clause {
     text: "a follower only acknowledges entries that match the leader's, and a rejection acknowledges nothing",
 };
 
+/// The follower has the leader's entry, but its disk still has the one that this replaces. Files of known failures
+/// have the same kind for both.
+const REPLACEMENT_IS_DURABLE: Clause = Clause {
+    text: "a follower only acknowledges an entry once it is durable, also if it replaces another one",
+    ..ONLY_LEADERS_ENTRIES
+};
+
 impl BuiltIn for Promises {
     const NAME: &str = names::PROMISES;
     const INVARIANT: &str = "any state that a message promises is accurate, and is durable before the \
@@ -62,12 +69,19 @@ impl BuiltIn for Promises {
                 let receiver = cluster.iter().find(|server| server.id == *to).filter(|_| names_leaders_log);
                 let other = receiver.and_then(|leader| other_entry(message.term, index, durable, leader));
                 if let (None, Some(other)) = (&missing, other) {
+                    let logs = server.written().zip(receiver.and_then(ObservedServer::written));
+                    let is_early =
+                        logs.is_some_and(|(own, leaders)| own.entry(index) == leaders.entry(index));
                     return Finding::violated(format!(
                         "{} sent {to} an acknowledgement up to index {index}, but {other}",
                         server.id
                     ))
                     .at([index])
-                    .against(ONLY_LEADERS_ENTRIES);
+                    .against(if is_early {
+                        REPLACEMENT_IS_DURABLE
+                    } else {
+                        ONLY_LEADERS_ENTRIES
+                    });
                 }
                 missing
             }
@@ -195,6 +209,25 @@ mod tests {
         assert_eq!(acknowledged(3, &[1]), Finding::Holds, "the leader has not handed it to its disk");
         assert_eq!(acknowledged(4, &[1, 4]), Finding::Holds, "n2 leads another term by now");
         assert!(matches!(acknowledged(3, &[1, 3]), Finding::Violated(_)));
+    }
+
+    #[test]
+    fn an_entry_that_has_not_replaced_the_one_on_disk_yet_is_no_mismatch() {
+        let clause = |written: &[u64]| {
+            let mut cluster = cluster(3);
+            durable(&mut cluster[0], 3, None, &[1, 2]);
+            durable(&mut cluster[1], 3, None, &[1, 3]);
+            durable(&mut cluster[2], 3, None, written);
+            cluster[0].written = cluster[2].written.take();
+            cluster[1].observation = Some(observation(Role::Leader, 3));
+            let fact = Fact::Sent { to: node(2), message: &acknowledgement(3, 2) };
+            let Finding::Violated(details) = Promises.check(&fact, 0, &cluster) else {
+                panic!("it is early")
+            };
+            details.about.clause.unwrap()
+        };
+        assert_eq!(&*clause(&[1, 3]), REPLACEMENT_IS_DURABLE.text);
+        assert_eq!(&*clause(&[1, 2]), ONLY_LEADERS_ENTRIES.text);
     }
 
     #[test]
