@@ -24,6 +24,7 @@ use wavetank_process::{
 use wavetank_sim::{
     checking::checks::Violation,
     cluster::Subject,
+    environment::time::Span,
     random::run::{Doubt, Inconclusive, Verdict},
     script::ScenarioCluster,
 };
@@ -80,8 +81,10 @@ impl Schedule {
         let listener::Heard { acts, messages, states, commands, ending } =
             listener::hear(scenario, subject())?;
         let violation = verdict.violation().cloned();
+        let ends_early =
+            |doubt: &Doubt| [Inconclusive::EndedByHost, Inconclusive::EventLimit].contains(&doubt.reason);
         let doubt = [Some(verdict), ending].into_iter().flatten().find_map(|verdict| match verdict {
-            Verdict::Inconclusive(doubt) if doubt.reason == Inconclusive::EndedByHost => Some(doubt),
+            Verdict::Inconclusive(doubt) if ends_early(&doubt) => Some(doubt),
             _ => None,
         });
         let acts = conversation::without_idle_heartbeats(acts, &messages);
@@ -109,6 +112,24 @@ impl Schedule {
             ..self.scenario.cluster().tuning.clone()
         };
         tuning != ScenarioCluster::default().tuning
+    }
+
+    /// The faults that the cluster has from the start, and that no step shows.
+    fn conditions(&self) -> Vec<String> {
+        let environment = &self.scenario.cluster().environment;
+        let drifts = (1..).zip(&environment.drift_ppm).filter(|(_, ppm)| **ppm != 0);
+        let mut conditions =
+            Vec::from_iter(drifts.map(|(server, ppm)| format!("the clock of n{server} drifts by {ppm} ppm")));
+        if environment.disk_latency != Span::ZERO {
+            conditions.push(format!("each disk request takes about {}", environment.disk_latency));
+        }
+        conditions
+    }
+
+    fn missing_conditions(&self) -> impl Iterator<Item = Gap> {
+        self.conditions()
+            .into_iter()
+            .map(|condition| self.gap(format!("the test cannot express that {condition}")))
     }
 
     fn gap(&self, explanation: String) -> Gap {

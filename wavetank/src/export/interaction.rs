@@ -97,6 +97,7 @@ impl Schedule {
                 self.gap("the test cannot apply the cluster's `tuning` or `max_message_bytes`".to_owned()),
             );
         }
+        gaps.extend(self.missing_conditions());
         if self.scenario.breaks() == Some(names::PROMISES) {
             gaps.push(
                 self.gap(

@@ -71,6 +71,7 @@ impl Schedule {
         if self.has_tuning() {
             gaps.push(self.gap("the test cannot apply the cluster's `tuning`".to_owned()));
         }
+        gaps.extend(self.missing_conditions());
         body += "cluster.work();\n";
         let mut attribute = String::new();
         match &self.violation {

@@ -25,6 +25,7 @@ impl Schedule {
                 text += &format!("{kind}: {}\n", names.join(", "));
             }
         }
+        text.extend(self.conditions().into_iter().map(|condition| condition + "\n"));
         text += "t1 = term 1; 1@2 = the entry with term 1 at index 2\n\n";
         for (number, item) in (1..).zip(self.items()) {
             text += &format!("{number}. {item}\n");

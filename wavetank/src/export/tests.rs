@@ -169,3 +169,11 @@ fn tests_in_rust_have_names_that_compile() {
         assert_eq!(file.matches(&format!("\nfn scenario_{name}() {{\n")).count(), 1, "{name}");
     }
 }
+
+#[test]
+fn a_clock_drift_is_never_left_out_silently() {
+    let drifting = schedule("drift", "environment: (drift_ppm: [0, -500000, 0])", ELECTED);
+    assert!(drifting.sentences().contains("the clock of n2 drifts by -500000 ppm\n"));
+    assert_eq!(drifting.missing_conditions().count(), 1);
+    assert_eq!(schedule("steady", "", ELECTED).missing_conditions().count(), 0);
+}
