@@ -24,8 +24,9 @@ pub struct Signature {
 impl Signature {
     /// Returns the signature of a violation.
     pub fn of(violation: &Violation) -> Self {
-        // A shorter run may reach the same bug in other circumstances, or from another caller.
-        let stable = StableSignature::of(violation);
+        // A shorter run may reach the same bug in other circumstances, or from another caller. And only a run with a
+        // trace has a diagnosis.
+        let stable = StableSignature::without_diagnosis(violation);
         let stable = StableSignature {
             caller: None,
             symptom: None,
@@ -62,9 +63,15 @@ impl Signature {
 impl StableSignature {
     /// Returns `true` if an entry with this signature, of any version, applies to this violation.
     pub fn matches(&self, violation: &Violation) -> bool {
-        let seen = Self::of(violation);
+        let seen = match self.diagnosis {
+            Some(_) => Self::of(violation),
+            None => Self::without_diagnosis(violation),
+        };
         self.covers(&seen)
-            || self.version.is_none() && self.after.is_empty() && earlier::matches(self, violation, seen)
+            || self.version.is_none()
+                && self.after.is_empty()
+                && self.diagnosis.is_none()
+                && earlier::matches(self, violation, seen)
     }
 }
 

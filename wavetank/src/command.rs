@@ -20,7 +20,6 @@ mod invocation;
 mod style;
 mod format;
 mod ron_file;
-mod manual;
 mod mistake;
 mod output;
 mod render;

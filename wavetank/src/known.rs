@@ -47,7 +47,7 @@ use wavetank_sim::{
     signature::StableSignature,
 };
 
-use crate::files::mistake::Mistake;
+use crate::{files::mistake::Mistake, report};
 #[cfg(feature = "cli")]
 pub(crate) use conclusion::KnownFailure;
 pub(crate) use conclusion::{Conclusion, Objection};
@@ -173,7 +173,7 @@ impl Gate {
         let entries = self.file.iter().flat_map(|file| &file.entries).map(|entry| &entry.signature);
         occurrences.matched_by.extend(entries.filter(|entry| entry.matches(violation)).cloned());
         if occurrences.example.is_empty() {
-            violation.message.lines().next().unwrap_or_default().clone_into(&mut occurrences.example);
+            report::first_finding(violation).clone_into(&mut occurrences.example);
         }
         match source {
             Source::Question(name, case) => {

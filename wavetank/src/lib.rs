@@ -51,6 +51,7 @@
 
 mod cargo;
 mod shell;
+mod manual;
 mod exact_seed;
 mod figures;
 mod precondition;

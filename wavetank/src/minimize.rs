@@ -6,7 +6,8 @@
 //! 1. The simulator [shrinks](crate::sim::shrink) the run to a script.
 //! 2. The script is converted to a scenario and run to produce an [`Account`] of what happens
 //!    (`found.rs`).
-//! 3. Each fault is removed in turn to find out which ones the failure requires (`needs.rs`).
+//! 3. Each fault is removed in turn to find out which ones the failure requires (`needs.rs`). For a service,
+//!    the last ones are also made milder (`trigger.rs`).
 //! 4. The scenario is run on `raft-core` to find the steps that are only possible because of the
 //!    bug.
 //!
@@ -16,6 +17,7 @@
 
 mod found;
 mod needs;
+mod trigger;
 mod limit;
 
 use std::{
@@ -46,8 +48,6 @@ use wavetank_sim::{
     script::Script,
 };
 
-#[cfg(feature = "cli")]
-pub(crate) use found::ALL_FAULTS;
 pub use found::{Account, Found, find};
 pub(crate) use limit::{Effort, Limit};
 pub(crate) use wavetank_sim::failure::shrink::FailingRun;
@@ -95,6 +95,7 @@ impl ShrunkFailure {
         let shrunk = shrink::Shrunk { options, done: Vec::new(), runs: 0, is_minimal: false };
         let found = Found { shrunk, scenario: Some(scenario), runs: 0, ended_early: false };
         let mut account = found.describe(subject(), ACCOUNT_LINES)?;
+        account.trigger = found.trigger(&account, &subject);
         account.needs = found.needed_faults(&account, subject, || ControlFlow::Continue(()));
         Some(Self { found, account, is_rebuilt: false, others: Vec::new() })
     }
@@ -181,6 +182,9 @@ pub(crate) fn minimize(
             ControlFlow::Break(())
         }
     };
+    if !has_hung {
+        account.trigger = limit.of_replay.as_ref().unwrap_or(end).enter(|| found.trigger(&account, subject));
+    }
     account.needs = end.enter(|| found.needed_faults(&account, subject, until_hangs));
     account.needs.extend(end.enter(|| found.needed_retry(violation, run.recording, subject())));
 

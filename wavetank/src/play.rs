@@ -16,9 +16,12 @@ use wavetank_sim::{
     script::{Condition, Failure, Instead, Played, Player, Repertoire, RoleName, ScenarioCluster, Step},
 };
 
-use crate::files::{
-    mistake::{Cause, Mistake, Place},
-    scenario::{Refuser, Scenario, Scripted, given},
+use crate::{
+    files::{
+        mistake::{Cause, Mistake, Place},
+        scenario::{Refuser, Scenario, Scripted, given},
+    },
+    tested::diagnosed,
 };
 use effects::{Awaited, Effect};
 use situation::Situation;
@@ -62,13 +65,28 @@ impl Outcome {
 /// A subject lasts for one run, so this leaves out the scenario's `variants`. To run them too, pass
 /// each of its [cases](Scenario::cases).
 pub fn play(scenario: &Scenario, subject: Subject<'_>) -> Outcome {
-    play_with(scenario, subject, TRACE, &as_written).0
+    play_warned(scenario, subject, TRACE.into()).0
 }
 
 /// Like [`play`], and also returns the counters of the run, which include its warnings.
 pub(crate) fn play_warned(scenario: &Scenario, subject: Subject<'_>, journal: Journal) -> (Outcome, Tally) {
     let (outcome, watched) = play_with(scenario, subject, journal, &as_written);
-    (outcome, watched.tally)
+    (Outcome { verdict: outcome.verdict.or_else(unless_endless), ..outcome }, watched.tally)
+}
+
+/// Messages that never stop are no error in the script. As in a random run, they leave the run without a verdict.
+fn unless_endless(mistake: Mistake) -> Result<Verdict, Mistake> {
+    match mistake.cause {
+        Cause::Endless => {
+            Ok(Verdict::Inconclusive(Inconclusive::EventLimit.because(mistake.without_level())))
+        }
+        Cause::File | Cause::Refusal => Err(mistake),
+    }
+}
+
+/// The report of a script, unless that has an error.
+fn checked(played: Result<(), Mistake>, report: Report) -> Result<Report, Mistake> {
+    Ok(Report { verdict: played.map(|()| report.verdict).or_else(unless_endless)?, ..report })
 }
 
 /// Runs a scenario that is meant to work with any implementation, as `wavetank exam` does.
@@ -319,7 +337,7 @@ pub fn play_expecting(
 #[cfg(feature = "cli")]
 pub(crate) fn replay(scenario: &Scenario, subject: Subject<'_>, journal: Journal) -> Result<Report, Mistake> {
     let (played, _, report) = scenario.play_whole(subject, journal, &as_written)?;
-    played.map(|()| report)
+    checked(played, report)
 }
 
 /// What becomes of a step that cannot be taken.
@@ -352,7 +370,8 @@ pub(crate) fn set_up(
     keep: Keep,
 ) -> Result<Result<Cluster, Verdict>, Mistake> {
     let mut player = player(scenario, subject, keep)?;
-    let verdict = scenario.play_script(&mut player, &as_written)?;
+    let verdict =
+        scenario.play_script(&mut player, &as_written).or_else(|it| unless_endless(it).map(Some))?;
     Ok(verdict.map_or(Ok(player.into_cluster()), Err))
 }
 
@@ -472,7 +491,7 @@ impl Scenario {
             },
         };
         let (played, _, report) = self.play_whole(subject, keep.into(), &take)?;
-        played.map(|()| (report, skipped.take()))
+        Ok((checked(played, report)?, skipped.take()))
     }
 
     /// Plays `script` and `then`.
@@ -543,7 +562,7 @@ impl Scenario {
                     Verdict::Inconclusive(Inconclusive::UnmetPrecondition.because(unmet.without_level()));
             }
         }
-        Ok((ended.map(drop), passed_over, report))
+        Ok((ended.map(drop), passed_over, diagnosed(report)))
     }
 
     /// Returns the error for the first condition on messages that neither this run nor a `control` run has.
@@ -656,13 +675,12 @@ impl Scenario {
                 Ok(Some(Verdict::Fail(player.unexpected(&scripted.step, message))))
             }
             Failure::Step(reason) | Failure::Endless(reason) => {
-                let is_refused_transfer =
-                    cause == Cause::Refusal && matches!(scripted.step, Step::Transfer { .. });
-                let title = match is_refused_transfer {
-                    true => {
+                let title = match cause {
+                    Cause::Endless => "this step does not end",
+                    Cause::Refusal if matches!(scripted.step, Step::Transfer { .. }) => {
                         "this step cannot be executed. To continue after a refusal, set `may_refuse` to the role of the server"
                     }
-                    false => "this step cannot be executed",
+                    Cause::Refusal | Cause::File => "this step cannot be executed",
                 };
                 let mut mistake = self.mistake(place, title, reason);
                 mistake.cause = cause;

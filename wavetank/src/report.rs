@@ -1,29 +1,34 @@
 //! Formats failure reports. A failing test and `explore` print the same report.
 //!
-//! A report shows the violation and the invariant, the faults required to trigger the failure, the
+//! A report shows the cause (`cause.rs`), the faults required to trigger the failure, the
 //! steps that lead up to it, and the final state. It has no limit on its length: the command prints
 //! the most important failure last, where a terminal shows it first.
 
 mod line;
 mod legend;
 mod waits;
+mod cause;
 
 pub(crate) use crate::run_summary::{counted, describe};
+pub(crate) use cause::first_finding;
+#[cfg(feature = "cli")]
+pub(crate) use cause::stall;
 pub(crate) use line::{Line, Tone, inert};
 pub(crate) use waits::waits;
 
+use cause::cause;
 use textwrap::{Options, WordSplitter};
 use wavetank_process::{DeclarationSyntax, log_line};
 #[cfg(feature = "cli")]
 use wavetank_sim::signature::Signature;
 use wavetank_sim::{
-    checking::{checks::Violation, invariants},
+    checking::{checks::Violation, invariants, names},
     cluster::{
         backdrop::Backdrop,
         event::{Event, What},
     },
     environment::time::Time,
-    failure::story::{self, Level, Stall},
+    failure::story::{self, Level},
     random::{
         run::{Inconclusive, Report, Verdict},
         swarm::RunOptions,
@@ -32,6 +37,7 @@ use wavetank_sim::{
 
 use crate::{
     files::page::Drawing,
+    manual,
     minimize::{Account, Found, ShrunkFailure},
     service_report,
 };
@@ -124,8 +130,9 @@ pub(crate) fn other_failure(violation: &Violation) -> String {
 
 /// Returns the report of a failure with the steps that lead to it. `settings` are those of the cluster.
 pub(crate) fn steps(account: &Account, settings: Option<String>) -> Vec<Line> {
-    let Account { violation, trace, needs, .. } = account;
-    let mut report = cause(violation, trace);
+    let Account { violation, trace, needs, trigger, .. } = account;
+    let mut report = Vec::from_iter(trigger.iter().flat_map(|line| paragraph(&cut(line, MAX_SENTENCE))));
+    report.extend(cause(violation, trace));
     // The list may be incomplete: some faults cannot be left out to see whether the run still fails.
     if !needs.is_empty() {
         let needs = needs.iter().map(|need| cut(need, WIDTH)).collect::<Vec<_>>();
@@ -137,37 +144,11 @@ pub(crate) fn steps(account: &Account, settings: Option<String>) -> Vec<Line> {
     report
 }
 
-/// The beginning of a report: what happened, and which invariant forbids it.
-fn cause(violation: &Violation, trace: &[Event]) -> Vec<Line> {
-    let invariant = invariant(violation, trace).map(|text| paragraph(&format!("invariant: {text}")));
-    let limit = time_limit(trace).map(paragraph).unwrap_or_default();
-    [
-        message(violation),
-        limit,
-        invariant.unwrap_or_default(),
-        earlier_violations(violation),
-        stall(violation, trace),
-        waits(violation, trace),
-        known_bugs(trace),
-    ]
-    .concat()
-}
-
 /// The words that name the known failures before a violation, if there are any.
 pub(crate) fn after_known(violation: &Violation) -> String {
     match &violation.about.after[..] {
         [] => String::new(),
         rules => format!(" after a known failure of {}", rules.join(" and ")),
-    }
-}
-
-fn earlier_violations(violation: &Violation) -> Vec<Line> {
-    match &violation.about.after[..] {
-        [] => Vec::new(),
-        rules => paragraph(&format!(
-            "note: this run may break {}, so this failure may be a consequence of that",
-            rules.join(" and ")
-        )),
     }
 }
 
@@ -189,27 +170,9 @@ pub(crate) fn time_limit(trace: &[Event]) -> Option<&str> {
     Event::backdrop(trace)?.time_limit.as_deref()
 }
 
-/// Points to the known failures of the library, if its adapter lists them.
-fn known_bugs(trace: &[Event]) -> Vec<Line> {
-    let Some(file) = Event::backdrop(trace).and_then(|it| it.vocabulary.known_failures.as_ref()) else {
-        return Vec::new();
-    };
-    paragraph(&format!(
-        "note: this library has known bugs. To accept them, copy {file}, and pass it to \
-         `Harness::known_failures` or `--known`"
-    ))
-}
-
 /// Wraps a warning.
 pub(crate) fn warning(text: &str) -> Vec<Line> {
     fitting(&Line::new(Tone::Open, "warning", format!(": {text}")))
-}
-
-/// Where progress stops, if the violation is that a cluster is stuck.
-fn stall(violation: &Violation, trace: &[Event]) -> Vec<Line> {
-    let Some(Stall { seen, rule, .. }) = Stall::of(violation, trace) else { return Vec::new() };
-    let seen = paragraph(&format!("where it is stuck: {}", cut(&seen, MAX_SENTENCE)));
-    [seen, paragraph(&format!("in Raft, {rule}"))].concat()
 }
 
 /// The report of a failure that was not reduced to a few steps.
@@ -238,17 +201,6 @@ pub(crate) fn whole(options: &RunOptions, run: &Report) -> Vec<Line> {
     }
 }
 
-fn message(violation: &Violation) -> Vec<Line> {
-    let longest = match &violation.about.panic {
-        // A log line in JSON has its reason at the end.
-        Some(panic) if panic.is_program => MAX_CRASH_LINE,
-        Some(_) => MAX_CHARACTERS,
-        None => MAX_SENTENCE,
-    };
-    // The steps end with the message that was sent.
-    message_lines(violation.finding(), longest)
-}
-
 /// Wraps a message whose lines have at most `longest` characters. Of a very long message the middle is
 /// omitted, since a program's error may be at either end.
 pub(crate) fn message_lines(message: &str, longest: usize) -> Vec<Line> {
@@ -262,7 +214,8 @@ pub(crate) fn message_lines(message: &str, longest: usize) -> Vec<Line> {
 }
 
 /// The name of the rule that the violation breaks, how to declare a deviation from it, and what that gives up.
-/// Raft's safety properties are no rules, so they never get this advice.
+/// Raft's safety properties are no rules, so they never get this advice. A rule that protects them gets no line to
+/// paste, since that would be the easiest way to turn a bug green.
 fn rule(violation: &Violation, trace: &[Event]) -> Vec<Line> {
     if let Some(remedy) = &violation.about.remedy {
         let named = violation.about.rule.iter().flat_map(|rule| paragraph(&named_rule(rule)));
@@ -272,6 +225,13 @@ fn rule(violation: &Violation, trace: &[Event]) -> Vec<Line> {
     let named = named_rule(rule.name);
     let can_declare = |backdrop: &&Backdrop| backdrop.vocabulary.declarations != DeclarationSyntax::None;
     let Some(backdrop) = Event::backdrop(trace).filter(can_declare) else { return paragraph(&named) };
+    if names::is_about_safety(rule.check) {
+        let guide = manual::page("checks.md#rules-that-a-raft-may-break-on-purpose");
+        let cost = rule.cost_of_allowing();
+        return paragraph(&format!(
+            "{named}. A design that breaks it on purpose can declare that. {cost} See {guide}"
+        ));
+    }
     let declaration = service_report::to_allow(rule.name, trace)
         .unwrap_or_else(|| to_allow(rule.name, backdrop.is_program, backdrop.vocabulary.declarations));
     let advice =
@@ -505,6 +465,7 @@ mod tests {
             events: 1,
             trace: steps.iter().map(step).map(event).collect(),
             needs: Vec::new(),
+            trigger: Vec::new(),
         }
     }
 
@@ -534,16 +495,22 @@ mod tests {
     }
 
     #[test]
-    fn a_deviation_is_advised_from_a_rule_and_never_from_a_safety_property() {
+    fn only_a_rule_about_availability_gets_a_line_that_allows_it() {
         let opened = What::Opened { backdrop: Backdrop::default().into() };
         let trace = [Event { event: 0, time: Time::ZERO, cause: None, what: opened }];
-        let is_advised = |name: Option<&str>| {
+        let advice = |name: Option<&str>| {
             let mut violation = account("Own", "it is wrong", &[]).violation;
             violation.about.rule = name.map(str::to_owned);
-            texts(&rule(&violation, &trace)).iter().any(|line| line.starts_with("to allow it: harness."))
+            texts(&rule(&violation, &trace)).join(" ")
         };
-        assert!(is_advised(Some("vote-durable")) && is_advised(Some("term-by-election")));
-        assert!(is_advised(Some("leadership-kept")) && !is_advised(None));
+        for name in ["term-by-election", "leadership-kept"] {
+            assert!(advice(Some(name)).contains("to allow it: harness."), "{name}");
+        }
+        for name in ["vote-durable", "answer-current", "refusal-final"] {
+            let advice = advice(Some(name));
+            assert!(advice.contains("docs/checks.md#rules") && !advice.contains("harness."), "{advice}");
+        }
+        assert_eq!(advice(None), "");
         let properties = ["ElectionSafety", "LogMatching", "LeaderCompleteness", "StateMachineSafety"];
         assert!(invariants::RULES.iter().all(|rule| !properties.contains(&rule.check)));
     }
@@ -565,6 +532,16 @@ mod tests {
             "       n6: t6 leader",
         ];
         assert!(report.windows(state.len()).any(|lines| lines == state), "{report:#?}");
+    }
+
+    #[test]
+    fn a_scenario_accepts_the_setting_that_reports_print_for_no_faults() {
+        let text = r#"Scenario(story: "A test.", cluster: (without: ["all"]), script: [recover])"#;
+        let scenario = crate::files::scenario::parse_script("test.ron", text).unwrap();
+        let core = [wavetank_built_in::reference()];
+        let outcome = crate::play::play(&scenario, wavetank_sim::cluster::Subject::new(&core));
+        assert_eq!(outcome.verdict, Ok(Verdict::Pass));
+        assert!(!outcome.trace.iter().any(|event| event.what.to_string().contains("crash")));
     }
 
     #[test]

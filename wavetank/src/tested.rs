@@ -7,17 +7,29 @@ use std::{
 
 use wavetank_sim::{
     checking::checks::MakeCheck,
-    cluster::{Keep, Subject, implementation::Implementation},
+    cluster::{
+        Keep, Subject,
+        implementation::{Capability, Implementation},
+    },
     environment::{
         choices::{Choices, Random},
         client::{MakeRecorder, Workload, recorder},
     },
+    failure::story::Stall,
     random::{
-        run::{self, Report},
+        run::{self, Report, Verdict},
         swarm::{FaultModel, RunOptions},
         trial::Feature,
     },
 };
+
+/// Adds the diagnosis to a run that has stalled, if it has a trace.
+pub(crate) fn diagnosed(mut report: Report) -> Report {
+    if let Verdict::Fail(violation) = &mut report.verdict {
+        Stall::diagnose(violation, &report.trace);
+    }
+    report
+}
 
 #[derive(Clone)]
 pub(crate) struct Tested {
@@ -93,7 +105,22 @@ impl Tested {
     }
 
     pub(crate) fn run(&self, seed: u64, keep: Keep) -> Report {
-        run::run(&self.options(seed), self.subject(), seed, keep)
+        self.run_with(&self.options(seed), seed, keep)
+    }
+
+    /// A stall's signature needs its trace. Keeping one would slow down every run, so such a run is made again.
+    pub(crate) fn run_with(&self, options: &RunOptions, seed: u64, keep: Keep) -> Report {
+        let run = |keep| run::run(options, self.subject(), seed, keep);
+        let mut report = run(keep);
+        let is_raft = self.program.offers(Capability::VisibleState);
+        match &mut report.verdict {
+            Verdict::Fail(stall) if is_raft && !keep.trace && Stall::is_unexplained(stall) => {
+                let traced = diagnosed(run(Keep { trace: true, ..Keep::default() }));
+                stall.about.diagnosis = traced.verdict.violation().and_then(|it| it.about.diagnosis.clone());
+                report
+            }
+            _ => diagnosed(report),
+        }
     }
 
     /// Whether the implementation has declared that it lacks a feature, or refuses it in a trial.

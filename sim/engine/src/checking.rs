@@ -20,6 +20,5 @@ pub(crate) mod facts;
 pub mod refusals;
 mod progress;
 mod answers;
-pub(crate) mod campaigns;
 mod mistakes;
 pub mod checker;

@@ -92,7 +92,7 @@ pub use digests::with_digests;
 pub use entry::{Entry, FIRST_ADDED, MAX_EVENT};
 use event::{Event, What};
 pub use journal::Keep;
-pub use options::ClusterOptions;
+pub use options::{ALL_FAULTS, ClusterOptions};
 pub use packet::{Packet, Parcel};
 use scheduler::{Scheduled, Scheduler};
 pub use server::{Status, Unrecognised};

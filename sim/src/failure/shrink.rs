@@ -196,10 +196,12 @@ pub(crate) fn search(
     };
     let signature = whole.as_ref().map(|whole| whole.signature.clone());
     let oracle = &signature.as_ref().map_or(*oracle, |signature| oracle.only(signature));
-    let simplest = whole.map(|whole| simplified(&whole, oracle, budget)).map(|simplified| match given {
-        Some(given) if given.script.steps.len() < simplified.script.steps.len() => given,
-        Some(_) | None => simplified,
-    });
+    let simplest = whole.map(|whole| simplified(&whole, &oracle.stuck_like(&whole), budget)).map(
+        |simplified| match given {
+            Some(given) if given.script.steps.len() < simplified.script.steps.len() => given,
+            Some(_) | None => simplified,
+        },
+    );
     let is_rebuilt = simplest.as_ref().is_some_and(|simplest| simplest.is_rebuilt);
     let script = simplest.map(|simplest| simplest.script);
 

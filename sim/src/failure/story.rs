@@ -10,6 +10,7 @@ mod logs;
 mod distance;
 mod stall;
 mod topic;
+mod rivals;
 mod gist;
 mod wording;
 mod opening;
@@ -23,6 +24,7 @@ use std::{
 use distance::{FAR, distances};
 use gist::{Gist, Remark};
 use logs::LogChanges;
+pub use rivals::rival_entries;
 pub use stall::Stall;
 use topic::EarlyArrivals;
 pub use wavetank_engine::checking::invariants::checks;
@@ -227,7 +229,12 @@ fn select(violation: &Violation, trace: &[Event]) -> Selected {
     let changes = logs::changes(trace);
     let early = topic::early_arrivals(trace);
     let (texts, remarks) = wording::texts(violation, trace, &changes, &early);
-    Selected { distances: explaining(violation, trace, &changes, &early), texts, remarks, is_brief: false }
+    let (suspects, evidence) = Stall::of(violation, trace).map(|it| (it.servers, it.evidence)).unzip();
+    // The cause of a stall may be on other servers than its symptom.
+    let about = violation.about.clone().servers(suspects.into_iter().flatten());
+    let mut distances = explaining(&Violation { about, ..violation.clone() }, trace, &changes, &early);
+    distances.extend(evidence.into_iter().flatten().map(|place| (place, 0)));
+    Selected { distances, texts, remarks, is_brief: false }
 }
 
 enum ShownAs<'t> {

@@ -10,6 +10,7 @@
 //! | `Fail` or `Agree` | the user's kind or subject |
 //! | a broken promise in a service's Raft | what was promised, and how it was lost |
 //! | a wrong answer | its symptom |
+//! | a stall of a Raft | its diagnosis, or else its kind |
 //!
 //! A Rust panic names no function, so its column counts instead, and in a crate from a registry also its
 //! line.
@@ -66,6 +67,10 @@ pub struct StableSignature {
     /// How the invariant was broken, if the check distinguishes several ways.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kind: Option<String>,
+    /// Where a cluster is stuck. It replaces `kind`, since one cause leaves a cluster in various states. It is empty
+    /// if no cause was found, so that such an entry does not cover the stalls that have one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub diagnosis: Option<String>,
     /// The file in which the implementation crashed, and the function if the stack names it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub at: Option<String>,
@@ -101,11 +106,23 @@ impl StableSignature {
 
     /// Returns the stable signature of a violation.
     pub fn of(violation: &Violation) -> Self {
+        let undiagnosed = Self::without_diagnosis(violation);
+        match violation.about.diagnosis.as_ref().map(|diagnosed| diagnosed.name.clone()) {
+            Some(name) if !name.is_empty() => {
+                Self { diagnosis: Some(name), kind: None, symptom: None, error: None, ..undiagnosed }
+            }
+            diagnosis => Self { diagnosis, ..undiagnosed },
+        }
+    }
+
+    /// Returns the signature that the violation had before stalls were told apart by their diagnoses.
+    pub(super) fn without_diagnosis(violation: &Violation) -> Self {
         let Violation { check, about, .. } = violation;
         let without_texts = Self {
             check: check.clone(),
             rule: about.rule.clone(),
             kind: about.kind.as_deref().map(str::to_owned),
+            diagnosis: None,
             at: about.panic.as_ref().map(|panic| without_registers(&file_and_function(panic))),
             caller: about.panic.as_ref().and_then(|panic| panic.caller.clone()),
             symptom: about.symptom.as_deref().map(str::to_owned),
@@ -162,14 +179,20 @@ impl StableSignature {
         };
         let is_of_same_kind = (&self.check, &self.rule, &self.kind) == (&seen.check, &seen.rule, &seen.kind);
         let has_causes = self.after.iter().all(|rule| seen.after.contains(rule));
-        is_of_same_kind && has_causes && has_place && message == seen.message
+        is_of_same_kind
+            && self.diagnosis == seen.diagnosis
+            && has_causes
+            && has_place
+            && message == seen.message
     }
 
     /// Returns `true` if an earlier version has written this entry, and describes such a failure differently.
     pub fn is_outdated(&self, seen: &Self) -> bool {
         let has_texts =
             self.at.is_some() || self.message.is_some() || self.error.is_some() || self.context.is_some();
-        self.version.is_none() && seen.version.is_some() && has_texts || self.predates_kind_of(seen)
+        let predates_texts = self.version.is_none() && seen.version.is_some() && has_texts;
+        let predates_diagnosis = self.diagnosis.is_none() && seen.diagnosis.is_some();
+        predates_texts || predates_diagnosis || self.predates_kind_of(seen)
     }
 
     /// Whether this entry is for the same rule, and from a release in which such a violation had no kind.
@@ -220,13 +243,19 @@ impl StableSignature {
 
 impl std::fmt::Display for StableSignature {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let Self { check, rule, kind, at, message, caller, symptom, error, context, after, .. } = self;
+        let Self {
+            check, rule, kind, diagnosis, at, message, caller, symptom, error, context, after, ..
+        } = self;
         f.write_str(check)?;
         rule.iter()
             .chain(kind)
+            .chain(diagnosis)
             .chain(symptom)
             .filter(|name| !name.is_empty())
             .try_for_each(|name| write!(f, "/{name}"))?;
+        if diagnosis.as_deref() == Some("") {
+            f.write_str(" without a diagnosis")?;
+        }
         at.iter().try_for_each(|at| write!(f, " in {at}"))?;
         caller.iter().try_for_each(|caller| write!(f, " from {caller}"))?;
         let error = error.as_ref().filter(|error| !["", ANY].contains(&error.as_str()));

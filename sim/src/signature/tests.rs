@@ -32,10 +32,31 @@ fn rules_and_kinds_tell_failures_apart_and_servers_and_wording_do_not() {
 }
 
 #[test]
+fn a_stall_is_identified_by_its_diagnosis_and_earlier_entries_by_its_kind() {
+    let stuck = |kind, name| {
+        violation(names::LIVENESS, "", json!({"kind": kind, "diagnosis": {"name": name, "seen": ""}}))
+    };
+    let stalls = [
+        stuck("no-leader", "vote-refused"),
+        stuck("no-leader", "votes-split"),
+        stuck("no-leader", ""),
+        stuck("client-not-served", "vote-refused"),
+    ];
+    let matched_by = |entry: &StableSignature| stalls.each_ref().map(|stall| entry.matches(stall));
+    assert_eq!(matched_by(&StableSignature::of(&stalls[0])), [true, false, false, true]);
+    assert_eq!(matched_by(&StableSignature::of(&stalls[2])), [false, false, true, false]);
+
+    let earlier = entry(json!({"check": "Liveness", "kind": "no-leader"}));
+    assert_eq!(matched_by(&earlier), [true, true, true, false]);
+    assert!(earlier.is_outdated(&StableSignature::of(&stalls[0])));
+}
+
+#[test]
 fn a_detail_only_counts_for_shrinking() {
-    let stuck = |detail| violation(names::LIVENESS, "", json!({"kind": "no-leader", "detail": detail}));
-    let one = stuck("no-campaign");
-    let other = stuck("majority-voted");
+    let stuck =
+        |detail: Option<&str>| violation(names::LIVENESS, "", json!({"kind": "no-leader", "detail": detail}));
+    let one = stuck(Some("lone-voter"));
+    let other = stuck(None);
     assert_eq!(Signature::of(&one), Signature::of(&other));
     assert_ne!(Signature::detailed(&one), Signature::detailed(&other));
 }

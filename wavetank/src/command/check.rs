@@ -26,12 +26,12 @@ use super::{
     files::{self, OutputKind},
     format::Format,
     input::parse_count,
-    manual,
     mistake::Mistake,
     output::Output,
     progress::Progress,
     render::Object,
 };
+use crate::manual;
 use checked::CheckedHistory;
 use doubt::Doubt;
 use otherwise::Otherwise;

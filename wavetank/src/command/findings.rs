@@ -16,6 +16,7 @@ use serde_json::value::RawValue;
 use wavetank_sim::{
     checking::{checks::Violation, names},
     cluster::event::{Event, What},
+    failure::story::Stall,
     signature::{Signature, StableSignature},
 };
 
@@ -173,7 +174,12 @@ impl Section {
 
 /// Returns the name of the violated check, with the failure mode if the check has several.
 pub(super) fn name_of(violation @ Violation { check, about, .. }: &Violation) -> String {
-    let way = about.rule.as_deref().or(about.kind.as_deref()).or(about.symptom.as_deref());
+    let way = about
+        .rule
+        .as_deref()
+        .or(Stall::name(violation))
+        .or(about.kind.as_deref())
+        .or(about.symptom.as_deref());
     way.map_or_else(|| check.clone(), |way| report::in_one_line(&format!("{check} ({way})")))
         + &report::after_known(violation)
 }
@@ -182,8 +188,7 @@ impl Failure {
     pub(super) fn of(violation: &Violation, drawing: Option<Drawing<'_>>) -> Self {
         let name = name_of(violation);
         let trace = drawing.as_ref().map_or(&[][..], |drawing| drawing.trace);
-        let finding =
-            report::cut(violation.finding().lines().next().unwrap_or_default(), report::MAX_SENTENCE);
+        let finding = report::cut(report::first_finding(violation), report::MAX_SENTENCE);
         let step = |event: &Event| match &event.what {
             What::Step { words, .. } => Some(report::shortened(words)),
             _ => None,
@@ -200,7 +205,9 @@ impl Failure {
             evidence: violation.finding().lines().skip(1).take(MAX_EVIDENCE).map(report::shortened).collect(),
             kind: Some(Signature::of(violation)),
             signature: signature_of(violation),
-            invariant: report::invariant(violation, trace),
+            invariant: Stall::of(violation, trace)
+                .map(|it| format!("{}.", it.rule))
+                .or_else(|| report::invariant(violation, trace)),
             steps: if steps.len() <= MAX_STEPS { steps } else { Vec::new() },
             trace: drawing.map(|drawing| page::drawn(&Drawing { name: name.clone(), ..drawing })),
             name,

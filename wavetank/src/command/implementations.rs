@@ -9,7 +9,10 @@ use wavetank_service::GoService;
 use wavetank_sim::{
     black_box,
     checking::invariants,
-    cluster::implementation::{self, Capability, Implementation, UPGRADED_TO, Upgrade},
+    cluster::{
+        ALL_FAULTS,
+        implementation::{self, Capability, Implementation, UPGRADED_TO, Upgrade},
+    },
     environment::client::KvWorkload,
     random::swarm::FaultModel,
 };
@@ -23,10 +26,7 @@ use super::{
     rules::RuleFlags,
     shell::quoted,
 };
-use crate::{
-    minimize::{ALL_FAULTS, Effort},
-    tested::Tested,
-};
+use crate::{minimize::Effort, tested::Tested};
 
 /// The implementations that can be named, the model of their faults, and the checks.
 #[derive(Clone)]

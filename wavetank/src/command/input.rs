@@ -208,7 +208,7 @@ pub(super) fn parse_fault(text: &str) -> Result<String, String> {
     let of_field = FaultModel::FAULT_NAMES.iter().find(|(_, field)| text == *field);
     let name = of_field.map_or(&*text, |(name, _)| name);
     let names = FaultModel::reported_names();
-    if !names.contains(&name) && name != crate::minimize::ALL_FAULTS {
+    if !names.contains(&name) && name != wavetank_sim::cluster::ALL_FAULTS {
         return Err(format!("expected one of these faults: {}, or all", names.join(", ")));
     }
     Ok(name.to_owned())

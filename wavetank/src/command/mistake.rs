@@ -9,10 +9,12 @@ use linearizability::printable::printable;
 use wavetank_built_in::UnknownImplementation;
 use wavetank_sim::{limits::debugger::BreakError, random::swarm::Unrunnable};
 
-use crate::files::mistake::{self, plainly};
+use crate::{
+    files::mistake::{self, plainly},
+    manual,
+};
 
 use super::{
-    manual,
     ron_file::RonFile,
     style::{ERROR, HINT, write_styled},
 };

@@ -26,7 +26,6 @@ use super::{
     implementations,
     input::{files_and_implementation, implementation_parser},
     interrupt::Interrupt,
-    manual,
     mistake::Mistake,
     output::Output,
     progress::Progress,
@@ -45,6 +44,7 @@ use crate::{
         saved::SavedRun,
         scenario::folder::{self, LeftOut},
     },
+    manual,
     model_check::{self, Unsearched},
 };
 

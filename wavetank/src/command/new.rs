@@ -10,12 +10,12 @@ use clap::{Args, ValueEnum};
 
 use super::{
     exit::{Exit, exit_codes},
-    invocation, manual,
+    invocation,
     mistake::Mistake,
     output::Output,
     shell::quoted,
 };
-use crate::files::io;
+use crate::{files::io, manual};
 
 /// Create a starter Raft implementation that passes the exam, or the files for testing a server binary
 #[derive(Debug, Args)]

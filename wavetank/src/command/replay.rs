@@ -418,6 +418,7 @@ impl Replayed<'_> {
     fn print_violation(&self, violation: &Violation, output: &mut Output) {
         match &self.short {
             Some(shrunk_failure) => {
+                output.report(&report::stall(violation, &self.report.trace));
                 output.lines(violation);
                 output.line("");
                 output.line("a shrunk run that fails the same way:");
@@ -435,6 +436,7 @@ impl Replayed<'_> {
                 output.line(violation.to_string().lines().next().unwrap_or_default());
             }
             None => {
+                output.report(&report::stall(violation, &self.report.trace));
                 output.lines(violation);
                 output.lines(report::time_limit(&self.report.trace).unwrap_or_default());
                 output.report(&report::waits(violation, &self.report.trace));

@@ -23,6 +23,7 @@ use clap::Args;
 use wavetank_sim::{
     checking::names,
     cluster::event::{Event, What},
+    failure::story::Stall,
     random::run::{Report, Verdict},
 };
 
@@ -470,8 +471,13 @@ impl PlayedFile {
             },
             Verdict::Inconclusive(reason) => format!(": {reason}"),
         };
+        // The cause of a stall comes before its consequence.
+        let stall =
+            verdict.violation().filter(|_| !self.is_known).and_then(|it| Some((it, Stall::name(it)?)));
+        let why = stall.map_or(why, |(violation, name)| format!(": {name}\n{violation}"));
         let mut why = why.lines();
         output.styled(style, word, format_args!("  {}{}", self.name, why.next().unwrap_or_default()));
+        stall.iter().for_each(|(violation, _)| output.report(&crate::report::stall(violation, trace)));
         why.chain(crate::report::time_limit(trace).filter(|_| !self.is_known))
             .for_each(|line| output.line(line));
         if let Verdict::Fail(violation) = verdict

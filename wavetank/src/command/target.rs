@@ -11,7 +11,7 @@ use crate::{
         scenario::{self, Scenario},
     },
     play,
-    tested::Tested,
+    tested::{Tested, diagnosed},
     warning::Warning,
 };
 use clap::Args;
@@ -251,8 +251,8 @@ impl Target {
         let journal = journal.into();
         let subject = self.subject();
         Ok(match &self.source {
-            Source::Seed(seed) => run::run_with_journal(&self.options, subject, *seed, journal),
-            Source::File(saved) => saved.replay_into(subject, journal)?,
+            Source::Seed(seed) => diagnosed(run::run_with_journal(&self.options, subject, *seed, journal)),
+            Source::File(saved) => diagnosed(saved.replay_into(subject, journal)?),
             Source::Scenario(scenario) => {
                 play::replay(scenario, subject, journal).map_err(Mistake::Scenario)?
             }

@@ -168,22 +168,19 @@ impl Ending<'_> {
     fn explanation(&self, failure: &Failure<'_>) -> Explanation {
         let Failure { answer, violation, is_own } = *failure;
         let question = &answer.question;
-        let title = match is_own {
+        let stall = Stall::of(violation, &answer.trace);
+        // Many bugs make a step wait in vain, so the story of its question may blame the wrong server.
+        let has_own_story = is_own && !names::is_about_inaction(&violation.check);
+        let title = match (&stall, violation.rule()) {
+            // The report begins with the rule.
+            (Some(Stall { name, .. }), _) => format!("{name} (seen in question {})", question.title()),
+            (None, Some(rule)) if !has_own_story => {
+                let text = rule.text.trim_end_matches('.');
+                format!("{}: broken rule: {text} (seen in question {})", rule.name, question.title())
+            }
             // Without these words, the rule reads like what has happened.
-            true => format!("{}: broken rule: {}", question.title(), question.rule()),
-            // The rule of the question would mislead.
-            false => match violation.rule() {
-                Some(rule) => {
-                    let text = rule.text.trim_end_matches('.');
-                    format!("{}: broken rule: {text} (seen in question {})", rule.name, question.title())
-                }
-                None => match Stall::of(violation, &answer.trace) {
-                    Some(Stall { rule, .. }) => {
-                        format!("broken rule: {rule} (seen in question {})", question.title())
-                    }
-                    None => format!("{} in question {}", violation.check, question.title()),
-                },
-            },
+            (None, _) if is_own => format!("{}: broken rule: {}", question.title(), question.rule()),
+            (None, _) => format!("{} in question {}", violation.check, question.title()),
         };
         // If several questions fit, it is not known whose bug this is.
         let decisive = self.table.failures.iter().filter(|failure| failure.answer.was_decisive);

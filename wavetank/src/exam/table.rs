@@ -175,7 +175,7 @@ impl<'a> Table<'a> {
                 )
             }
             Grade::Failed(violation) if self.has_own_bug(answer) => {
-                (Tone::Failed, format!(" ({})", violation.message.lines().next().unwrap_or_default()))
+                (Tone::Failed, format!(" ({})", report::first_finding(violation)))
             }
             Grade::Failed(violation) => {
                 (Tone::Failed, format!(" (ended by a violation of {})", violation.check))

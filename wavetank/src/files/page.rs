@@ -195,6 +195,10 @@ impl<'a> From<&'a Drawing<'a>> for DrawnRun<'a, Event> {
                 facts.headline = service_report::headline(violation, trace);
                 facts.promise = service_report::invariant(violation, trace)
                     .or_else(|| invariants::of(&violation.check).map(str::to_owned));
+                if let Some(story::Stall { seen, rule, .. }) = story::Stall::of(violation, trace) {
+                    facts.headline = Some(seen);
+                    facts.promise = Some(format!("{rule}."));
+                }
                 facts.story = lines
                     .map(|(level, line)| StoryLine {
                         is_step: level == story::Level::Step,

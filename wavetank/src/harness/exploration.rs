@@ -66,11 +66,9 @@ impl Observer for Notes<'_> {
 
     /// Describes each kind of failure in a few lines.
     fn grouped(&mut self, groups: &mut [Group], summary: &Summary) {
-        // These runs come before shrinking, so that the test ends soon after its time for shrinking.
-        for (place, group) in groups.iter_mut().enumerate() {
-            if place == 0 || names::is_about_inaction(&group.violation().check) {
-                group.traced = Some(group.traced_run(self.tested));
-            }
+        // This run comes before shrinking, so that the test ends soon after its time for shrinking.
+        if let Some(first) = groups.first_mut() {
+            first.traced = Some(first.traced_run(self.tested));
         }
         if self.harness.expects_failure {
             return;
@@ -88,9 +86,12 @@ impl Observer for Notes<'_> {
             )));
             let mut details =
                 Vec::from_iter(violation.finding().lines().take(MESSAGE_LINES).map(report::shortened));
-            let stall = group.traced.as_ref().and_then(|traced| Stall::of(violation, &traced.trace));
-            details
-                .extend(stall.map(|stall| format!("where it is stuck: {}", report::shortened(&stall.seen))));
+            if Stall::name(violation).is_some() {
+                details.insert(
+                    0,
+                    format!("where it is stuck: {}", report::shortened(report::first_finding(violation))),
+                );
+            }
             lines.extend(details.iter().flat_map(|line| report::indented(line)));
         }
         if let Some(second) = groups.get(1) {

@@ -15,7 +15,7 @@ use wavetank_sim::{
     checking::{checks::Violation, invariants::Warnings},
     cluster::Keep,
     random::{
-        run::{self, Report, Verdict},
+        run::{Report, Verdict},
         swarm::RunOptions,
     },
 };
@@ -204,7 +204,7 @@ impl Harness {
             options.cluster.spares = 0;
             options.cluster.drift_ppm.truncate(options.cluster.voters as usize);
         }
-        let report = run::run(&options, self.tested.subject(), seed, Keep::default());
+        let report = self.tested.run_with(&options, seed, Keep::default());
         if self.is_accepted_among_many(&report.verdict) {
             self.warn_briefly(&report.tally.warnings);
             return Ok(report);
@@ -214,7 +214,7 @@ impl Harness {
         {
             return Ok(report);
         }
-        let traced = run::run(&options, self.tested.subject(), seed, Keep { trace: true, ..Keep::default() });
+        let traced = self.tested.run_with(&options, seed, Keep { trace: true, ..Keep::default() });
         Err(self.shrunk_failure(self.failed_run(options, seed, traced, Origin::Given, place), None))
     }
 

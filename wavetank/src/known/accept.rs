@@ -207,7 +207,9 @@ fn update_outdated(entries: &mut Vec<Entry>, seen: &Seen) -> usize {
 /// old entry.
 fn can_be_updated(entry: &Entry, seen: &Seen) -> bool {
     let Occurrences { questions, scenarios, .. } = seen.occurrences(&entry.signature);
-    let is_of_seeds = !entry.rates.is_empty() || !entry.has_tests();
+    // A random run has no expectations, although every entry gets a rate.
+    let is_of_seeds =
+        entry.signature.check != names::EXPECTATION && (!entry.rates.is_empty() || !entry.has_tests());
     seen.shows_outdated(entry)
         && (!is_of_seeds || 0 < seen.runs)
         && entry.questions.is_subset(&questions)

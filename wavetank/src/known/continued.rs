@@ -2,8 +2,11 @@
 //!
 //! The seed is run again with the failure's rule allowed. Up to the failure, that is the same run. The rule is then
 //! part of the run's options, so a later failure is shrunk, saved and replayed like any other.
+//!
+//! A response that breaks the rule may make the history wrong when it reaches its client. That is the same failure.
 
 use wavetank_sim::{
+    checking::checks::Violation,
     cluster::Keep,
     random::{explore::Outcome, run::Report},
 };
@@ -51,13 +54,11 @@ impl Gate {
         {
             let tested = tested.passing(&[&whole.tested.passed_rules[..], &[rule.name.to_owned()]].concat());
             let report = run(&tested)?;
+            let later = report.verdict.violation();
             // A process may be unable to continue, whatever is allowed.
-            if report
-                .verdict
-                .violation()
-                .and_then(|later| later.rule())
-                .is_some_and(|it| it.name == rule.name)
-            {
+            let is_repeated = later.and_then(Violation::rule).is_some_and(|it| it.name == rule.name);
+            let allowed_response = later.and_then(|later| later.about.allowed_response.as_deref());
+            if is_repeated || tested.passed_rules.iter().any(|known| Some(&**known) == allowed_response) {
                 break;
             }
             whole.earlier.push(Outcome::of(seed, &whole.report, &whole.tested.passed_rules));

@@ -357,6 +357,7 @@ impl Entry {
             check,
             rule,
             kind,
+            diagnosis,
             at,
             message,
             caller,
@@ -370,6 +371,7 @@ impl Entry {
         let optional = [
             ("rule", rule),
             ("kind", kind),
+            ("diagnosis", diagnosis),
             ("symptom", symptom),
             ("at", at),
             ("caller", caller),

@@ -7,7 +7,7 @@ use wavetank_process::Role;
 use wavetank_sim::{
     checking::{checks::Violation, members::Members, names},
     cluster::{
-        Entry, Keep, Subject,
+        ALL_FAULTS, Entry, Keep, Subject,
         action::Action,
         event::{Event, What},
     },
@@ -27,9 +27,6 @@ use crate::{
     files::scenario::{Scenario, text},
     play::{Outcome, play, player},
 };
-
-/// Stands for every kind of fault, in `--without` and in reports.
-pub(crate) const ALL_FAULTS: &str = "all";
 
 /// A result with more steps is [long](Found::is_long).
 const MAX_READABLE_STEPS: usize = 50;
@@ -71,6 +68,8 @@ pub struct Account {
     /// Descriptions of the [faults](Found::needed_faults) that are known to be required for the
     /// violation.
     pub needs: Vec<String>,
+    /// For a service, the lines about the recent disk fault that the violation needs.
+    pub trigger: Vec<String>,
 }
 
 impl Found {
@@ -153,7 +152,7 @@ impl Account {
 
     fn in_lines(violation: Violation, trace: Vec<Event>, events: u64, most: usize) -> Self {
         let lines = story::lines(&violation, &trace, most).into_iter().map(|line| line.text).collect();
-        Self { violation, lines, events, trace, needs: Vec::new() }
+        Self { violation, lines, events, trace, needs: Vec::new(), trigger: Vec::new() }
     }
 
     /// Returns the heading to print above the steps. `settings` describes the cluster settings.

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, path::PathBuf};
 
-use wavetank_sim::signature::Signature;
+use wavetank_sim::{failure::story::Stall, signature::Signature};
 
 use super::{
     Search,
@@ -45,7 +45,9 @@ impl Search<'_> {
             let still_failing = candidates.into_iter().find_map(|(place, path, scenario)| {
                 let shrunk =
                     cutoff.apply(|| ShrunkFailure::of_scenario(scenario, || self.tested.subject()))??;
-                let is_same = Signature::of(&shrunk.account.violation) == Signature::of(group.violation());
+                let [earlier, now] = [&shrunk.account.violation, group.violation()];
+                let is_same = Signature::of(earlier) == Signature::of(now)
+                    && Stall::name(now).is_none_or(|name| Some(name) == Stall::name(earlier));
                 is_same.then_some((place, path, shrunk))
             });
             if let Some((place, path, shrunk)) = still_failing

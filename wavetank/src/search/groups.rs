@@ -81,8 +81,11 @@ fn kinds<'o>(outcomes: impl Iterator<Item = &'o Outcome>) -> Vec<Vec<&'o Outcome
         Vec::from_iter(outcomes.filter_map(|outcome| Some((outcome.verdict.violation()?, outcome))));
     failed.sort_by_key(|(_, outcome)| (outcome.events, outcome.seed));
     // Each entry that `--accept` would add gets its own report.
-    let mut kinds =
-        grouped_by(failed, |violation| (Signature::of(violation), StableSignature::of(violation)));
+    let mut kinds = grouped_by(failed, |violation| {
+        // One cause leaves a stuck cluster in various states.
+        let exact = violation.about.diagnosis.is_none().then(|| Signature::of(violation));
+        (exact, StableSignature::of(violation))
+    });
     kinds.sort_by_key(|alike| {
         let check = alike[0].check().unwrap_or_default();
         // A run that cannot be repeated makes all other failures doubtful. A crash often follows from a

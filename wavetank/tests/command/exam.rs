@@ -67,7 +67,7 @@ fn a_raft_that_elects_no_leader_gets_only_that_message() {
     let sandbox = Sandbox::with_python("elects-nobody");
     let never = ("self.random.randrange(self.election_ticks, 2 * self.election_ticks)", "10**9");
     let told = sandbox.wavetank(&["exam", &sandbox.raft("raft.py", &[never])]).exited(1);
-    told.says("\nFAILED  no-election: broken rule: A healthy cluster elects a leader\n")
+    told.says("\nFAILED  follower-does-not-campaign (seen in question no-election)\n")
         .says("0 passed, 1 failed");
     assert!(!told.stdout.contains("random runs"), "{told:?}");
 }
@@ -209,6 +209,17 @@ fn the_summary_in_json_has_the_verdict_of_the_questions() {
         assert_eq!(summary["questions"]["passed"], count("pass"), "{summary}");
         assert_eq!(summary["seeds"].is_number(), until != "0", "{summary}");
     }
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn an_endless_exchange_is_no_error_in_a_scenario() {
+    let sandbox = Sandbox::with_python("endless-scenario");
+    let program = sandbox.raft("raft.py", &[("if not answer[\"success\"]:", "if True:")]);
+    let steps = r#"cluster: (by_hand: []), script: [settle, campaign(n1), settle, expect(leader(n1))]"#;
+    sandbox.write("endless.ron", &format!(r#"Scenario(story: "An election.", {steps})"#));
+    let told = sandbox.wavetank(&["run", "endless.ron", "--implementation", &program]).exited(3);
+    told.says("this step does not end").says("n1 keeps sending");
 }
 
 #[test]

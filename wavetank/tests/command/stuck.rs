@@ -135,6 +135,55 @@ fn a_random_run_that_does_not_recover_names_the_rule() {
     assert!(told.unwrapped().contains("a leader commits an entry from its own term"), "{}", told.stdout);
 }
 
+#[test]
+#[ignore = "needs python3"]
+fn a_report_begins_with_the_rule_and_the_server_that_breaks_it() {
+    let sandbox = Sandbox::with_python("stuck-culprit");
+    let write =
+        r#"put(to: n1, key: "x", value: "1"), run_until(condition: answer(c1, "written"), within: "3s")"#;
+    sandbox
+        .write("write.ron", &format!(r#"Scenario(story: "A write.", script: [elect(n1), settle, {write}])"#));
+    let withholds = ("success=True, holds=same_up_to", "success=True, holds=0");
+    for (bug, name, culprit) in
+        [(NEVER_COMMITS, "entry-not-committed", "n1"), (withholds, "entry-not-acknowledged", "n2")]
+    {
+        let program = sandbox.raft("raft.py", &[bug]);
+        let run = ["run", "write.ron", "--implementation", &program, "--allow-deviation", ALLOWED];
+        let told = sandbox.wavetank(&run).exited(1);
+        let beginning = Vec::from_iter(told.stdout.lines().take(10)).join("\n");
+        let parts = [&format!("write: {name}\n"), HEADING, "broken rule: ", &format!("broken by: {culprit}")];
+        assert!(parts.iter().all(|part| beginning.contains(part)), "{beginning}");
+    }
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_known_stall_does_not_excuse_one_with_another_cause() {
+    let sandbox = Sandbox::with_python("stuck-known");
+    sandbox.write("idle.ron", r#"Scenario(story: "Nothing goes wrong.", script: [recover])"#);
+    let run = |bug, more: &[&str]| {
+        let program = sandbox.raft("raft.py", &[bug]);
+        sandbox.wavetank(
+            &[&["run", "idle.ron", "--implementation", &program, "--known", "known.ron"], more].concat(),
+        )
+    };
+    let never_asks = ("for peer in self.peers:\n", "for peer in []:\n");
+    let never_votes = (" and up_to_date:", " and False:");
+    let earlier =
+        r#"(signature: (check: "Liveness", kind: "no-leader"), reason: "bug 7", scenarios: ["idle"])"#;
+    sandbox.write("known.ron", &format!("KnownFailures(version: 5, failures: [{earlier}])"));
+    run(never_votes, &[]).exited(0).says("is from an earlier version");
+
+    run(never_asks, &["--accept"]).says("1 updated");
+    let file = sandbox.read("known.ron");
+    assert!(
+        file.contains(r#"(check: "Liveness", diagnosis: "voter-not-asked")"#) && file.contains("bug 7"),
+        "{file}"
+    );
+    run(never_asks, &[]).exited(0);
+    run(never_votes, &[]).exited(1).says("does not vote");
+}
+
 /// The stall that the report would name after these steps, of which the last must fail.
 fn stall(program: &Arc<dyn Implementation>, steps: &str) -> Option<Stall> {
     let text = format!(r#"Scenario(story: "A test.", script: [{steps}])"#);

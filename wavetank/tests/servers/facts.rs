@@ -187,11 +187,11 @@ pub(crate) fn each_bug_breaks_its_rule(raft: Raft) {
 }
 
 /// `declaration` is how this kind of service allows the rule.
-pub(crate) fn assert_failure_is_explained(raft: Raft, declaration: &str) {
+pub(crate) fn assert_failure_is_explained(raft: Raft) {
     let broken = raft("clears-vote");
     play(&broken, &[N1_CAMPAIGNS, PUT]).exits(1);
     let screen = broken.screen(&["shrink", "play.ron", "--save=shrunk.ron"]);
-    assert_contains(&screen, &["t1 leader, vote n", "t1 follower, no vote", "log 1@1", declaration]);
+    assert_contains(&screen, &["t1 leader, vote n", "t1 follower, no vote", "log 1@1", "docs/checks.md"]);
     assert!(!broken.read("shrunk.ron").contains("put("));
     broken.run(&broken.path("shrunk.ron")).violates("Monotonic", &["withdraws that vote"]);
 }

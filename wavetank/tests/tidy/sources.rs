@@ -80,7 +80,7 @@ fn mentions(line: &str, directory: &str) -> bool {
 const NOT_INSTALLED: [&str; 3] = ["benches/", "examples/", "quality/"];
 
 /// It turns the name of a page into its address.
-const MANUAL: &str = "wavetank/src/command/manual.rs";
+const MANUAL: &str = "wavetank/src/manual.rs";
 
 pub(crate) fn files_of_a_clone(files: &[File]) -> Vec<String> {
     let is_installed = |file: &&File| {

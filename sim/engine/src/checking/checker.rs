@@ -16,7 +16,6 @@ use wavetank_process::{ClientId, RequestId, StateHasher, raft_core::NodeId};
 
 use super::{
     answers::Answers,
-    campaigns::Campaigns,
     checks::{
         About, CheckCounters, CheckSet, Fact, Found, Inspector, ObservedServer, RuleWarning, Violation,
         ViolationDetails,
@@ -43,7 +42,6 @@ pub struct Checker {
     refusals: Refusals,
     answers: Answers,
     mistakes: Mistakes,
-    campaigns: Campaigns,
     /// The findings that the cluster has not recorded yet.
     findings: Vec<Found>,
     /// The first violation, which ends the run.
@@ -94,7 +92,7 @@ impl Checker {
 
             CommitsWhileBlocked(index) => servers.get_mut(id).note_commit(index),
             UncheckedState(shown) => _ = servers.get_mut(id).observe(*shown),
-            StateChanged(shown) => self.note_change(id, shown, servers, process, now),
+            StateChanged(shown) => state::note_change(id, shown, servers, process),
             EventEnded(sighting) => self.check_state(id, sighting, servers, process, recorder),
             StepFinished(rest) => self.check_progress(id, rest, servers, recorder, event),
         }
@@ -193,10 +191,6 @@ impl Checker {
         counters
     }
 
-    pub(crate) fn campaigns(&self) -> Campaigns {
-        self.campaigns
-    }
-
     /// If a leader still owes this client an answer, says since when.
     pub(crate) fn open_request(&self, client: ClientId, cluster: &[ObservedServer]) -> Option<String> {
         self.progress.open_request(client, cluster)
@@ -236,7 +230,6 @@ impl Checker {
             refusals: Refusals::default(),
             answers: Answers::default(),
             mistakes: Mistakes::default(),
-            campaigns: Campaigns::default(),
             findings: Vec::new(),
             violation: None,
         }
@@ -251,7 +244,6 @@ impl Checker {
             refusals: self.refusals.clone(),
             answers: self.answers.clone(),
             mistakes: self.mistakes.clone(),
-            campaigns: self.campaigns,
             findings: Vec::new(),
             violation: self.violation.clone(),
         })

@@ -76,7 +76,7 @@ use crate::checking::{
 };
 
 pub use about::Overdue;
-pub use about::{About, Panicked};
+pub use about::{About, Diagnosed, Panicked};
 pub use catch_up::CatchUp;
 pub use commit_durability::CommitDurability;
 pub use commit_term::CommitTerm;

@@ -187,7 +187,8 @@ impl Cluster {
             &mut self.world.choices,
             &mut *self.world.recorder,
         );
-        self.world.check_history();
+        let response = if let Outcome::Done(response) = &outcome { Some((id, response)) } else { None };
+        self.world.check_history(response);
         match outcome {
             Outcome::Done(response) if open != self.open_operation(place) => {
                 self.world.annotate(Detail::Answered { client: id.client, refused: false });
@@ -212,7 +213,7 @@ impl Cluster {
         let client = self.clients[place].client.id();
         self.record(|| Action::GiveUp(client));
         self.world.note(None, || What::GaveUp { client: client.into(), refused });
-        self.world.check_history();
+        self.world.check_history(None);
     }
 
     /// Forgets when a client acts next, because nothing is scheduled while a recording is played.

@@ -12,7 +12,7 @@ use std::{fmt, sync::Arc};
 use linearizability::printable::printable;
 use serde::{Serialize, Serializer};
 use wavetank_process::{
-    MessageKind, Observation, RequestId, Role, logging,
+    MessageKind, Observation, Promise, RequestId, Role, logging,
     raft_core::{EntryId, LogIndex, NodeId, Term},
     service::GroupFact,
 };
@@ -282,6 +282,9 @@ pub struct Message {
     pub message: &'static str,
     /// The term that the message carries.
     pub term: Option<Term>,
+    /// The vote or the acknowledgement that the message carries.
+    #[serde(skip)]
+    pub promise: Promise,
     /// A description of the message's contents.
     #[serde(skip)]
     pub words: String,

@@ -11,6 +11,9 @@ use crate::{
     language::Server,
 };
 
+/// Stands for every kind of fault, among those that are turned off.
+pub const ALL_FAULTS: &str = "all";
+
 /// Configuration for a simulated cluster. Changing any value causes the same seed to produce a
 /// different run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -125,7 +128,7 @@ impl ClusterOptions {
 
     /// Returns `true` if the fault with this name is turned off.
     pub fn is_without(&self, fault: &str) -> bool {
-        self.without.iter().any(|name| name == fault)
+        self.without.iter().any(|name| name == fault || name == ALL_FAULTS)
     }
 
     /// Returns the total number of servers.

@@ -1,6 +1,7 @@
 //! Passes facts to the [checks](crate::checking), and records what they and the simulator itself find.
 
-use wavetank_process::raft_core::NodeId;
+use bytes::Bytes;
+use wavetank_process::{RequestId, raft_core::NodeId};
 
 use super::{event::What, world::World};
 use crate::{
@@ -93,11 +94,17 @@ impl World {
     }
 
     /// Checks the answers that clients have got since the last call. An answer that is not
-    /// linearizable ends the run.
-    pub(super) fn check_history(&mut self) {
+    /// linearizable ends the run. `response` has just arrived, if that is the reason for the call.
+    pub(super) fn check_history(&mut self, response: Option<(RequestId, &Bytes)>) {
         if let Some(Explanation { message, operations }) = self.recorder.judge() {
             let symptom = self.recorder.symptom().or_else(|| self.recorder.anomaly());
-            let about = About { operations, symptom: symptom.map(Box::from), ..About::default() };
+            let allowed = response.and_then(|(id, reply)| self.checker.checks().rule_broken_by(id, reply));
+            let about = About {
+                operations,
+                symptom: symptom.map(Box::from),
+                allowed_response: allowed.map(Box::from),
+                ..About::default()
+            };
             self.violate(names::LINEARIZABILITY, message, about);
         }
     }

@@ -5,7 +5,7 @@
 
 use std::{rc::Rc, sync::Arc};
 
-use wavetank_process::{Description, raft_core::NodeId};
+use wavetank_process::{Description, Promise, raft_core::NodeId};
 
 use super::{
     ClusterOptions, Journal, Packet, Parcel,
@@ -218,7 +218,8 @@ impl World {
     ) -> Message {
         let words = panics::rendered(|| packet.words(&*self.recorder, sender));
         let term = packet.description.as_ref().map(|description| description.term);
-        Message { from, to, message: packet.kind(), term, words }
+        let promise = packet.description.as_ref().map_or(Promise::None, |description| description.promise);
+        Message { from, to, message: packet.kind(), term, promise, words }
     }
 
     pub(super) fn note_lost(

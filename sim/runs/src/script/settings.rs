@@ -60,7 +60,7 @@ pub struct ScenarioCluster {
     /// Whether `recover` ends with a removed server that rejoins with an empty disk. The implementation
     /// must [allow that](wavetank_process::Setup::allows_empty_rejoin).
     pub rejoins_empty: bool,
-    /// The faults that `recover` must not inject, such as `["crash"]`. Listing `"reorder"` keeps
+    /// The faults that `recover` must not inject, such as `["crash"]` or `["all"]`. Listing `"reorder"` keeps
     /// messages in order in all steps.
     pub without: Vec<String>,
     /// The rules that do not end this run, such as `["answer-current"]`. Use this to see what a

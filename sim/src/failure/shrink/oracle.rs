@@ -25,7 +25,7 @@ use super::{
     settings::{self, Means},
     transcript::transcript,
 };
-use crate::{random::trial::Feature, signature::Signature};
+use crate::{failure::story::Stall, random::trial::Feature, signature::Signature};
 
 /// To start the servers of a run takes about as long as this many events.
 pub(super) const EVENTS_TO_START: u64 = 20;
@@ -137,6 +137,8 @@ pub(crate) struct Oracle<'s, 'a> {
     pub(super) signature: Option<&'s Signature>,
     /// What a client has to see, such as a stale read.
     pub(super) symptom: Option<&'s str>,
+    /// Where the cluster has to be stuck.
+    diagnosis: Option<&'static str>,
     /// The time limit of the recovery phase, in longest election timeouts.
     pub(super) recovery_limit: u64,
     /// After how many steps of the recovery phase a script has passed.
@@ -172,6 +174,7 @@ impl<'s, 'a> Oracle<'s, 'a> {
             check,
             signature: None,
             symptom: None,
+            diagnosis: None,
             recovery_limit,
             recovery_steps,
             has_own_lease,
@@ -187,6 +190,20 @@ impl<'s, 'a> Oracle<'s, 'a> {
     /// The same oracle for only this failure of its check.
     pub(super) fn only(self, signature: &'s Signature) -> Self {
         Self { signature: Some(signature), ..self }
+    }
+
+    /// The same oracle for scripts that get stuck where this one does, if that is known.
+    pub(super) fn stuck_like(self, failing: &Failing) -> Self {
+        let is_raft = (self.subject)().programs[0].offers(Capability::VisibleState);
+        let is_stall = is_raft && Stall::is_unexplained(&failing.violation);
+        Self { diagnosis: is_stall.then(|| self.diagnosis_of(&failing.script)).flatten(), ..self }
+    }
+
+    /// This needs a trace, which would slow down the many scripts that pass. So a failing one is played again.
+    fn diagnosis_of(&self, script: &Script) -> Option<&'static str> {
+        let player = played(script, (self.subject)(), Keep { trace: true, ..Keep::default() });
+        let Report { verdict, trace, .. } = conclude(player, self.recovery_limit);
+        Some(Stall::of(verdict.violation()?, &trace)?.name)
     }
 
     /// The same oracle for scripts that add no turned-off fault to this run. The run itself may have one,
@@ -354,6 +371,9 @@ impl Oracle<'_, '_> {
         if is_wanted && (has_impossible_step || self.is_unfair(&taken)) {
             let again = self.attempt(&taken);
             return Attempt { events: events + again.events, ..again };
+        }
+        if is_wanted && self.diagnosis.is_some() && self.diagnosis != self.diagnosis_of(&taken) {
+            return Attempt { events, ..Attempt::default() };
         }
         let signature = Signature::detailed(&violation);
         let is_certain = !depends_on_time(&violation.check) && violation.check != names::UNSUPPORTED;

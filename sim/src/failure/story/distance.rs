@@ -110,7 +110,14 @@ mod tests {
         let event = |event, cause, what| Event { event, time: Time(event), cause, what };
         let message = |from, to, message| {
             let (from, to) = (server(from).into(), server(to).into());
-            What::Message(Message { from, to, message, term: Some(Term(2)), words: message.to_owned() })
+            What::Message(Message {
+                from,
+                to,
+                message,
+                term: Some(Term(2)),
+                promise: wavetank_process::Promise::None,
+                words: message.to_owned(),
+            })
         };
         let becomes = |id, role| {
             let (before, now) = (Some(observation(Role::Follower, 1)), observation(role, 2));

@@ -6,24 +6,33 @@
 //! link in that chain over the last few election timeouts of the trace, and the first finding is
 //! reported.
 //!
+//! That finding heads the report, and its name is the [signature](crate::signature) of the stall.
+//!
 //! Invariant: this module never affects the verdict, and a finding states only what the trace
-//! shows. If no finding matches, the report does not include one.
+//! shows. The contents of messages are private to a Raft, so a finding that depends on them names both suspects.
 
+mod diagnoses;
 mod period;
 mod election;
 mod replication;
 mod requests;
 
+use std::fmt::Display;
+
+use diagnoses::Diagnosis;
 use period::Period;
 use wavetank_engine::{
-    checking::{checks::Violation, names},
+    checking::{
+        checks::{Diagnosed, Violation},
+        names,
+    },
     cluster::{
         backdrop::HealthyServer,
         event::{Event, What},
     },
     environment::time::Time,
 };
-use wavetank_process::Role;
+use wavetank_process::{Role, raft_core::NodeId};
 use wavetank_runs::script::{Condition, Step};
 
 /// Looks for one kind of stall at a server.
@@ -63,10 +72,18 @@ const FOR_LEADER: [Finding; 3] =
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Stall {
+    /// The name of the diagnosis, such as `vote-refused`.
+    pub name: &'static str,
     /// The observed behavior of the servers.
     pub seen: String,
     /// The behavior expected of a correct Raft implementation.
     pub rule: &'static str,
+    /// The server that breaks the rule, and the other suspect if there is one.
+    pub culprit: String,
+    /// The servers that the finding names.
+    pub servers: Vec<NodeId>,
+    /// The positions in the trace of the events that show it, such as the last request and its reply.
+    pub evidence: Vec<usize>,
 }
 
 impl Stall {
@@ -75,8 +92,7 @@ impl Stall {
     pub fn of(violation: &Violation, trace: &[Event]) -> Option<Self> {
         let deadline = match violation.check.as_str() {
             names::EXPECTATION => Some(deadline_for_progress(trace)?),
-            // Otherwise the report names a broken rule already.
-            names::LIVENESS if violation.about.rule.is_none() => None,
+            _ if Self::is_unexplained(violation) => None,
             _ => return None,
         };
         let period = Period::last(trace, deadline)?;
@@ -84,6 +100,25 @@ impl Stall {
         election::leaders_are_deposed(&period)
             .or_else(|| steady.is_long().then(|| Self::in_steady(&steady, violation))?)
             .or_else(|| requests::transfer_fails(&period))
+    }
+
+    /// Returns `true` if a cluster has not recovered, and no broken rule says why.
+    pub fn is_unexplained(violation: &Violation) -> bool {
+        violation.check == names::LIVENESS && violation.about.rule.is_none()
+    }
+
+    /// Adds its diagnosis to a violation, if that is a stall of a Raft and `trace` is the one of its run.
+    pub fn diagnose(violation: &mut Violation, trace: &[Event]) {
+        let can_be_examined = Event::backdrop(trace).is_some_and(|backdrop| backdrop.end.is_some());
+        violation.about.diagnosis = match Self::of(violation, trace) {
+            Some(Self { name, seen, .. }) => Some(Box::new(Diagnosed { name: name.to_owned(), seen })),
+            None => (can_be_examined && Self::is_unexplained(violation)).then(Box::default),
+        };
+    }
+
+    /// Returns the name of the diagnosis that was [added](Self::diagnose) to a violation.
+    pub fn name(violation: &Violation) -> Option<&str> {
+        violation.about.diagnosis.as_ref().map(|it| it.name.as_str()).filter(|name| !name.is_empty())
     }
 
     /// The stall in a period in which no server begins or ceases to lead.
@@ -106,9 +141,25 @@ impl Stall {
             .or_else(|| requests::request_is_not_served(period, leader, violation.about.client?))
     }
 
-    /// What was seen throughout a period.
-    fn during(period: &Period<'_>, seen: &str, rule: &'static str) -> Self {
-        Self { seen: format!("in the last {}, {seen}", period.timeouts(period.length())), rule }
+    fn new(Diagnosis { name, rule }: Diagnosis, culprit: NodeId, seen: String) -> Self {
+        Self { name, seen, rule, culprit: culprit.to_string(), servers: vec![culprit], evidence: Vec::new() }
+    }
+
+    /// Says that this was seen throughout a period.
+    fn during(self, period: &Period<'_>) -> Self {
+        Self { seen: format!("in the last {}, {}", period.timeouts(period.length()), self.seen), ..self }
+    }
+
+    /// Names another explanation, which the trace cannot rule out.
+    fn unless(self, other: impl Display) -> Self {
+        Self { culprit: format!("{}, unless {other}", self.culprit), ..self }
+    }
+
+    /// Shows the last request from one server to another, and the reply.
+    fn between(mut self, period: &Period<'_>, from: NodeId, to: NodeId) -> Self {
+        self.servers = vec![from, to];
+        self.evidence.extend(period.last_exchange(from, to));
+        self
     }
 }
 

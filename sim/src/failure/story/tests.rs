@@ -11,7 +11,7 @@ use wavetank_engine::{
     environment::{disk::CrashReport, time::Time},
 };
 use wavetank_process::{
-    ClientId, Observation, Role, branches,
+    ClientId, Observation, Promise, Role, branches,
     logging::{Level, Line},
     raft_core::{EntryId, LogIndex, NodeId, Term},
 };
@@ -45,6 +45,7 @@ fn message(to: u64, term: u64) -> What {
         to: server(to).into(),
         message: "AppendEntries",
         term: Some(Term(term)),
+        promise: Promise::None,
         words: format!("AppendEntries t{term}"),
     })
 }
@@ -244,6 +245,7 @@ fn the_earliest_lines_are_omitted_where_room_is_short() {
 #[test]
 fn a_reply_is_shown_at_the_time_it_was_sent() {
     let reply = What::Message(Message {
+        promise: Promise::None,
         from: server(3).into(),
         to: ClientId(1).into(),
         message: "Reply",
@@ -326,6 +328,7 @@ fn a_request_that_is_in_the_log_twice_is_named() {
 fn a_message_that_is_older_than_it_seems_says_so() {
     let sent = |number, cause, what| Event { cause: Some(cause), ..event(number, what) };
     let request = What::Message(Message {
+        promise: Promise::None,
         from: ClientId(1).into(),
         to: server(3).into(),
         message: "Request",
@@ -414,6 +417,7 @@ fn a_wrong_reply_is_shown_with_its_request() {
 #[test]
 fn a_missing_quorum_is_shown_with_the_counted_replies() {
     let reply = What::Message(Message {
+        promise: Promise::None,
         from: server(4).into(),
         to: server(3).into(),
         message: "AppendEntriesReply",
@@ -439,4 +443,21 @@ fn any_number_of_lines_can_be_asked_for() {
     for most in 1..12 {
         assert!((1..=most).contains(&lines(&violation, &trace, most).len()), "{most}");
     }
+}
+
+#[test]
+fn both_entries_of_a_comparison_are_shown() {
+    let writes = |number, words: &str| {
+        let entries = vec![EntryWords { term: Term(1), words: words.to_owned(), request: None }];
+        let (base, kept) = (EntryId::ORIGIN, LogIndex(1));
+        event(
+            number,
+            What::Entries { server: server(number), durable: false, base, kept, entries, is_own: false },
+        )
+    };
+    let about = About::default().servers([server(1), server(3)]).indexes([LogIndex(2)]);
+    let differ = Violation { check: names::LOG_MATCHING.to_owned(), ..violation(about) };
+    let rivals = rival_entries(&differ, &[writes(1, "put"), writes(2, "unrelated"), writes(3, "get")]);
+    assert_eq!(rivals, ["n1 wrote 1@2 put", "n3 wrote 1@2 get"]);
+    assert!(rival_entries(&differ, &[writes(1, "put"), writes(3, "put")]).is_empty());
 }

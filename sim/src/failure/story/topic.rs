@@ -19,7 +19,7 @@ use wavetank_engine::{
     environment::network::Endpoint,
 };
 use wavetank_process::{
-    MessageKind, Observation, Role, branches,
+    Control, MessageKind, Observation, Role, branches,
     raft_core::{EntryId, LogIndex, NodeId},
 };
 
@@ -68,6 +68,7 @@ pub(super) fn events(
             last_arrival = Some(place);
         }
         let distance = match changes.get(&place) {
+            Some(change) if is_ordered(change, place, trace) => topic.of_log(change).or(Some(CHANGES)),
             Some(change) => topic.of_log(change),
             None => topic.of_event(&event.what),
         };
@@ -81,6 +82,16 @@ pub(super) fn events(
         }
     }
     chosen
+}
+
+/// Whether a leader appends entries because an operator has just asked for a membership change. The step does not
+/// show whether it was accepted, and every later quorum depends on that.
+fn is_ordered(change: &LogChange, place: usize, trace: &[Event]) -> bool {
+    let mut same_event = trace[..place].iter().rev().take_while(|other| other.event == trace[place].event);
+    let is_order = |event: &Event| {
+        matches!(event.what, What::Done { action: Action::Order { control: Control::Change(_), .. }, .. })
+    };
+    change.is_own && same_event.any(is_order)
 }
 
 /// What a violation is about, while its trace is read.

@@ -13,7 +13,10 @@ use super::{
     named::{self, NamedFile},
     native::Compiled,
 };
-use crate::command::{binaries, journal::CHANGED, manual, mistake::Mistake, programs};
+use crate::{
+    command::{binaries, journal::CHANGED, mistake::Mistake, programs},
+    manual,
+};
 
 /// What must be set up and read before a program starts.
 pub(in crate::command) struct PendingBuild {

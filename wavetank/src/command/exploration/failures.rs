@@ -257,7 +257,10 @@ fn print_others(others: &[Reported<'_>], output: &mut Output) {
         let seeds = count(group.outcomes.len() as u64, "seed");
         let example = file.clone().unwrap_or_else(|| format!("seed {}", group.seed()));
         output.styled(FAILED, format_args!("  {name}"), format_args!(" in {seeds}, e.g. {example}:"));
-        output.report(&report::paragraph(&report::shortened(&format!("    {}", failure.finding()))));
+        output.report(&report::paragraph(&report::shortened(&format!(
+            "    {}",
+            report::first_finding(failure.shown().0)
+        ))));
     }
     output.line("");
 }

@@ -25,7 +25,7 @@ pub(super) const DROPS_VOTE: Edit =
 
 #[test]
 #[ignore = "needs node"]
-fn a_report_says_how_to_declare_a_deviation_and_what_that_gives_up() {
+fn a_report_says_that_a_deviation_can_be_declared_and_what_that_gives_up() {
     let ask = |name, semantics| {
         let raft = command(name, &[DROPS_VOTE], semantics);
         wavetank(&["exam", &raft, "--only", "no-write"])
@@ -33,7 +33,7 @@ fn a_report_says_how_to_declare_a_deviation_and_what_that_gives_up() {
     let report = ask("drops-vote", "");
     assert!(report.contains("FAILED vote-kept: broken rule: A server keeps its vote"), "{report}");
     assert!(report.contains("only found if a run leads to a second vote"), "{report}");
-    assert!(report.contains(r#"to allow it: "semantics": {"deviations": {"vote-kept":"#), "{report}");
+    assert!(report.contains("docs/checks.md#rules") && !report.contains("to allow it"), "{report}");
 
     let report = ask("declares-dropped-vote", "deviations: {'vote-kept': 'the leader is known'}");
     assert!(report.contains("1 passed, 0 failed"), "{report}");
@@ -136,7 +136,27 @@ fn a_follower_that_refuses_everything_is_not_blamed_for_accepting() {
     let raft = command("names-its-end", &[names_end], "");
     let report = wavetank(&["exam", &raft, "--only", "previous-term-not-compared"]);
     assert!(report.contains("stopped A follower accepts entries only if"), "{report}");
-    assert!(report.contains("FAILED broken rule: ") && report.contains("where it is stuck"), "{report}");
+    assert!(
+        report.contains("FAILED entries-rejected (seen in") && report.contains("where it is stuck"),
+        "{report}"
+    );
+}
+
+/// Returns the report of a question that this variant of the Raft with joint consensus fails.
+fn joint_report(name: &str, edit: Edit, question: &str) -> String {
+    crate::needs::program("node");
+    let source = crate::examples::edited(include_str!("../../../../quality/rafts/joint-raft.js"), &[edit]);
+    let file = std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("{name}.js"));
+    std::fs::write(&file, source).expect("there is room");
+    wavetank(&["exam", &format!("node {}", file.display()), "--only", question])
+}
+
+#[test]
+#[ignore = "needs node"]
+fn a_report_shows_that_a_membership_change_was_accepted() {
+    let changes_at_once = ("return this.commit >= this.firstOwn && ", "return ");
+    let report = joint_report("changes-at-once", changes_at_once, "change-before-own-commit");
+    assert!(report.contains("even_if_refused: true) n2 appends 2@4 remove n1"), "{report}");
 }
 
 #[test]

@@ -60,6 +60,24 @@ fn a_later_failure_is_new_and_accepting_it_excuses_no_other_run() {
 
 #[test]
 #[ignore = "needs node"]
+fn the_response_of_a_known_stale_read_is_no_new_failure() {
+    let read_at_once = (
+        "  read(id) {\n",
+        "  read(id) {\n    return this.emit('reads', { read: id, index: this.commit });\n",
+    );
+    let raft = command("reads-at-once", &[read_at_once], "");
+    let rules = ["answer-current", "answer-confirmed", "answer-recent"];
+    let unchecked = explore(&raft, &folder_with("harm", ""), &["--allow-deviation", &rules.join(",")]);
+    assert!(unchecked.contains("violates Linearizability"), "{unchecked}");
+    assert!(unchecked.contains("the last response broke answer-current"), "{unchecked}");
+
+    let entries = rules.map(|rule| format!(r#"(signature: (check: "FreshAnswers", rule: "{rule}"))"#));
+    let report = explore(&raft, &folder_with("stale", &entries.join(",")), &[]);
+    assert!(report.contains(" 0 failed") && report.contains("random runs early"), "{report}");
+}
+
+#[test]
+#[ignore = "needs node"]
 fn a_merge_applies_its_own_known_failures_to_a_run_that_went_on() {
     let folder = folder_with("merged", DROPPED_VOTE);
     let [output, known] = ["output", "known.ron"].map(|name| folder.join(name).display().to_string());

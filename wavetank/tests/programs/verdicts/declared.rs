@@ -205,14 +205,14 @@ fn a_stuck_cluster_says_how_it_is_stuck() {
 #[test]
 #[ignore = "needs node"]
 fn a_cluster_without_a_leader_says_how_far_its_elections_get() {
-    let detail = |name, edit, cluster| {
-        let violation = violation(&raft(name, &[edit], ""), cluster, "recover").expect("it is stuck");
-        violation.about.detail.expect("there is no leader").into_string()
+    let about = |name, edit, cluster| {
+        violation(&raft(name, &[edit], ""), cluster, "recover").expect("it is stuck").about
     };
+    let diagnosis = |name, edit| about(name, edit, "").diagnosis.expect("it has a trace").name;
     let never_wins = ("if (!this.majority((id) => this.votes.has(id))) return;", "return;");
-    assert_eq!(detail("ignores-majority", never_wins, ""), "majority-voted");
-    assert_eq!(detail("ignores-own-vote", never_wins, "voters: 1"), "lone-voter");
+    assert_eq!(diagnosis("ignores-majority", never_wins), "votes-not-counted");
+    assert_eq!(about("ignores-own-vote", never_wins, "voters: 1").detail.as_deref(), Some("lone-voter"));
     let never_asks =
         ("const request = { type: 'RequestVote',", "return; const request = { type: 'RequestVote',");
-    assert_eq!(detail("never-asks", never_asks, ""), "votes-requested");
+    assert_eq!(diagnosis("never-asks", never_asks), "voter-not-asked");
 }

@@ -37,7 +37,7 @@ shared_tests!(raft);
 
 #[test]
 fn a_failure_shrinks_and_is_explained() {
-    assert_failure_is_explained(raft, r#"deviations: {"vote-kept": "#);
+    assert_failure_is_explained(raft);
 }
 
 #[test]

@@ -13,7 +13,7 @@ shared_tests!(raft);
 
 #[test]
 fn a_failure_shrinks_and_is_explained() {
-    assert_failure_is_explained(raft, r#"Deviations: map[string]string{"vote-kept": "#);
+    assert_failure_is_explained(raft);
 }
 
 #[test]

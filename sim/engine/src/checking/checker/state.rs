@@ -16,7 +16,7 @@ use crate::{
         progress::{Broken, Step},
         servers::ObservedServers,
     },
-    environment::{client::Recorder, per_server::position, time::Time},
+    environment::{client::Recorder, per_server::position},
 };
 
 pub(super) fn install(server: &mut ObservedServer, installation: Installation<'_>) {
@@ -32,6 +32,34 @@ pub(super) fn halt(server: &mut ObservedServer) {
     server.hears = false;
     // The last state of the process is no longer valid.
     server.observation = None;
+}
+
+/// Records a new state, and what follows from it for the server's members and for its leadership.
+#[inline]
+pub(super) fn note_change(
+    id: NodeId,
+    now: &Observation,
+    servers: &mut ObservedServers,
+    process: Option<&dyn Inspector>,
+) {
+    let (server, founding) = servers.with_founding(id);
+    let before = server.observe(*now);
+    let before = before.as_ref();
+    if let Some(process) = process {
+        server.claimed_in_force = process.configuration_in_force();
+        if before.is_none() {
+            server.forget_applied_members(founding);
+        }
+        if has_applied_more(before, now) {
+            server.read_applied_members(now, process);
+        }
+    }
+    let was_already_leader =
+        before.is_some_and(|before| before.role == Role::Leader && before.term == now.term);
+    if now.role == Role::Leader && !was_already_leader {
+        server.led.insert(now.term);
+        server.contacts.begin_leadership(server.clock);
+    }
 }
 
 impl Checker {
@@ -51,39 +79,6 @@ impl Checker {
         server.contacts.forget_direct();
         self.progress.note_crash(position(id), id);
         self.check(&Fact::Crashed, id, servers, process);
-    }
-
-    /// Records a new state, and what follows from it for the server's members and for its leadership.
-    #[inline]
-    pub(super) fn note_change(
-        &mut self,
-        id: NodeId,
-        now: &Observation,
-        servers: &mut ObservedServers,
-        process: Option<&dyn Inspector>,
-        time: Time,
-    ) {
-        let (server, founding) = servers.with_founding(id);
-        let before = server.observe(*now);
-        let before = before.as_ref();
-        if let Some(process) = process {
-            server.claimed_in_force = process.configuration_in_force();
-            if before.is_none() {
-                server.forget_applied_members(founding);
-            }
-            if has_applied_more(before, now) {
-                server.read_applied_members(now, process);
-            }
-        }
-        let was_already_leader =
-            before.is_some_and(|before| before.role == Role::Leader && before.term == now.term);
-        if now.role == Role::Leader && !was_already_leader {
-            server.led.insert(now.term);
-            server.contacts.begin_leadership(server.clock);
-        }
-        if before.is_some_and(|before| (before.term, before.vote) != (now.term, now.vote)) {
-            self.campaigns.note(now, servers, servers.latest_members(), time);
-        }
     }
 
     /// Checks the state of a process, and the responses that it has sent on its way there.

@@ -63,7 +63,13 @@ pub struct About {
     /// because files of known failures store them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub kind: Option<Box<str>>,
-    /// A finer distinction within `kind`, such as the stage at which elections fail. Shrinking preserves
+    /// Where a stuck cluster is stuck. It comes from the trace, so it is added after the run.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub diagnosis: Option<Box<Diagnosed>>,
+    /// The allowed rule that a server has broken with the response at which a history became wrong.
+    #[serde(skip)]
+    pub allowed_response: Option<Box<str>>,
+    /// A finer distinction within `kind`, such as a cluster with a single voter. Shrinking preserves
     /// it. It may differ between two failures caused by the same bug, and between versions of wavetank.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub detail: Option<Box<str>>,
@@ -91,6 +97,15 @@ pub struct About {
     /// contains the entire invariant.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_self_reported: bool,
+}
+
+/// See [`About::diagnosis`]. Both texts are empty if the trace was examined without a result.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Diagnosed {
+    /// Files of known failures store this.
+    pub name: String,
+    /// What the servers do, as a sentence.
+    pub seen: String,
 }
 
 /// See [`About::overdue`]. The interval ends with the violation.

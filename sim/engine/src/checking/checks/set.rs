@@ -2,11 +2,12 @@
 
 use std::{collections::BTreeMap, mem, sync::Arc};
 
-use wavetank_process::{MessageKind, Promise, StateHasher, raft_core::NodeId};
+use bytes::Bytes;
+use wavetank_process::{MessageKind, Promise, RequestId, StateHasher, raft_core::NodeId};
 
 use super::{
-    About, Check, CheckCounters, Fact, FactKind, Finding, ObservedServer, RuleWarning, ViolationDetails,
-    Warnings, built_in,
+    About, Answer, Check, CheckCounters, Fact, FactKind, Finding, ObservedServer, RuleWarning,
+    ViolationDetails, Warnings, built_in,
 };
 use crate::{
     checking::{
@@ -54,6 +55,8 @@ struct Wanted {
 struct Tolerated {
     /// How often an implementation broke each rule that it [may break](wavetank_process::Semantics::deviations).
     allowed: BTreeMap<String, u64>,
+    /// The responses that have broken such a rule, for the last such request of each client.
+    responses: Vec<(RequestId, Bytes, &'static str)>,
     warnings: Warnings,
     design: Design,
 }
@@ -68,12 +71,18 @@ impl Tolerated {
         consequence
     }
 
+    fn note_response(&mut self, Answer { id, reply, .. }: &Answer<'_>, rule: &'static str) {
+        self.responses.retain(|(other, ..)| other == id || other.client != id.client);
+        self.responses.push((*id, Bytes::clone(reply), rule));
+    }
+
     /// Counts a violation on a server. Returns it if it fails the run, or is a new warning.
     #[cold]
     #[inline(never)]
     fn count(
         &mut self,
         check: &dyn Check,
+        fact: &Fact<'_>,
         mut details: Box<ViolationDetails>,
         counters: &mut CheckCounters,
         server: &ObservedServer,
@@ -81,6 +90,9 @@ impl Tolerated {
         // A user's check may name a rule of its own.
         let rule = details.about.rule.as_deref().and_then(|name| rules::find(name).ok());
         let consequence = rule.map_or(Consequence::Failure, |rule| self.note(rule, server));
+        if let (Consequence::Allowed(rule), Fact::Answered(answer)) = (consequence, fact) {
+            self.note_response(answer, rule);
+        }
         counters.count(consequence != Consequence::Inapplicable);
         let is_certain = mem::take(&mut details.about.is_certain);
         let warning = match consequence {
@@ -102,7 +114,12 @@ impl CheckSet {
         let when_idle = positions(&|check| check.wants(FactKind::Unchanged) && check.wants_idle_servers());
         let all_sent = positions(&|check| check.wants(FactKind::Sent) && check.wants_all_sent());
         let checks = checks.into_iter().map(|check| (check, CheckCounters::default())).collect();
-        let tolerated = Tolerated { allowed: BTreeMap::new(), warnings: Warnings::default(), design };
+        let tolerated = Tolerated {
+            allowed: BTreeMap::new(),
+            responses: Vec::new(),
+            warnings: Warnings::default(),
+            design,
+        };
         Self { checks, wanted: Arc::new(Wanted { by_kind, when_idle, all_sent }), tolerated }
     }
 
@@ -158,7 +175,7 @@ impl CheckSet {
             }
             if let Some(details) = counters.count_unless_violated(finding)
                 && !excuses(check.name())
-                && let Some(found) = self.tolerated.count(&**check, details, counters, &cluster[server])
+                && let Some(found) = self.tolerated.count(&**check, fact, details, counters, &cluster[server])
             {
                 keep_first(&mut first, found, fact, cluster[server].id);
             }
@@ -181,6 +198,12 @@ impl CheckSet {
 
     pub(crate) fn allowed(&self) -> &BTreeMap<String, u64> {
         &self.tolerated.allowed
+    }
+
+    /// Returns the allowed rule that a server has broken when it sent this response.
+    pub(crate) fn rule_broken_by(&self, id: RequestId, response: &Bytes) -> Option<&'static str> {
+        let mut responses = self.tolerated.responses.iter();
+        responses.find(|(other, sent, _)| (*other, sent) == (id, response)).map(|(.., rule)| *rule)
     }
 
     pub(crate) fn warnings(&self) -> &Warnings {

@@ -1,9 +1,9 @@
 //! Classifies how a cluster is stuck, from its final state.
 //!
-//! Two bugs that both violate `Liveness` must not count as the same failure, or shrinking could swap
-//! one for the other, and a known failure could hide a new one. The demand that the cluster missed
-//! does not tell them apart, since a stuck cluster misses whichever demand comes first. The first
-//! broken link in the chain from election to reply does, and needs no trace.
+//! The demand that a stuck cluster missed says little, since it misses whichever demand comes first. The first
+//! broken link in the chain from election to reply says more, and needs no trace. The cause is the
+//! [diagnosis](crate::checks::About::diagnosis), which is added later. The kind identifies a stall until then, or if
+//! no cause is found.
 //!
 //! The names of the kinds are stored in users' files as [`About::kind`](crate::checks::About::kind),
 //! so they must not change.
@@ -11,20 +11,12 @@
 use wavetank_process::Observation;
 
 use super::{Demand, Demands};
-use crate::{
-    checking::{
-        checks::{self, ObservedServer},
-        names,
-    },
-    environment::time::Time,
+use crate::checking::{
+    checks::{self, ObservedServer},
+    names,
 };
 
 pub(super) const CLIENT_NOT_SERVED: &str = "client-not-served";
-const NO_LEADER: &str = "no-leader";
-
-/// An election is recent for this many of the longest election timeouts. That is less than the shortest
-/// recovery phase that the shrinker uses, so the elections of the fault phase do not count.
-const RECENT_TIMEOUTS: u64 = 3;
 
 impl Demands<'_> {
     /// Returns the reason why the cluster does not meet `demand`.
@@ -41,16 +33,11 @@ impl Demands<'_> {
         self.broken_link().unwrap_or(otherwise)
     }
 
-    /// Returns the [`detail`](crate::checks::About::detail) for a cluster that is stuck in this way.
-    pub(super) fn stuck_detail(&self, kind: &str) -> Option<&'static str> {
+    /// Returns the [`detail`](crate::checks::About::detail) of a stuck cluster.
+    pub(super) fn stuck_detail(&self) -> Option<&'static str> {
         // A lone voter needs no message to be elected or to commit, so it runs different code.
-        if self.cluster.ids().any(|id| self.cluster.latest_members().is_only_voter(id)) {
-            return Some("lone-voter");
-        }
-        let recent = self.cluster.options().longest_election_timeout() * RECENT_TIMEOUTS;
-        let since = Time(self.cluster.now().0.saturating_sub(recent.as_nanos()));
-        (kind == NO_LEADER)
-            .then(|| self.cluster.checker().campaigns().furthest_stage(since, self.cluster.servers()))
+        let members = self.cluster.latest_members();
+        self.cluster.ids().any(|id| members.is_only_voter(id)).then_some("lone-voter")
     }
 
     /// Returns the [`symptom`](crate::checks::About::symptom) of a cluster that does not serve a client.
@@ -60,7 +47,7 @@ impl Demands<'_> {
 
     /// Returns the first thing that keeps the members from applying the leader's whole log.
     fn broken_link(&self) -> Option<&'static str> {
-        let Some(leader) = checks::leader(self.cluster.servers()) else { return Some(NO_LEADER) };
+        let Some(leader) = checks::leader(self.cluster.servers()) else { return Some("no-leader") };
         // A leader always has an observation, since that is what shows its role.
         let led = leader.observation?;
         let lagging = self.lagging(true).map(|member| lag(leader, &led, member));

@@ -12,7 +12,7 @@ use super::{FaultModel, RunOptions, promises_progress};
 use crate::random::model::ChosenAmounts;
 use wavetank_engine::{
     checking::invariants,
-    cluster::{ClusterOptions, action::Action},
+    cluster::{ALL_FAULTS, ClusterOptions, action::Action},
     environment::{choices::Choices, client::ClientOptions, network::NetworkOptions, time::Span},
 };
 
@@ -138,7 +138,7 @@ impl Validate for ClusterOptions {
         clients.iter().try_for_each(validate_client)?;
         for name in without {
             let names = FaultModel::reported_names();
-            expect("cluster.without", names.contains(&name.as_str()), || {
+            expect("cluster.without", name == ALL_FAULTS || names.contains(&name.as_str()), || {
                 format!("contains {name:?}; expected one of these faults: {}", names.join(", "))
             })?;
         }

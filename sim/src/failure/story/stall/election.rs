@@ -16,7 +16,8 @@ use wavetank_process::{
 
 use super::{
     Stall,
-    period::{Period, asks_for_vote, states},
+    diagnoses::{self as stuck, Diagnosis},
+    period::{Period, arrival, asks_for_vote, states},
 };
 
 /// What happens this often is no accident of timing.
@@ -26,8 +27,8 @@ const REPEATED: usize = 2;
 const PARTS_OF_TIMEOUT: u64 = 5;
 
 pub(super) fn leaders_are_deposed(period: &Period<'_>) -> Option<Stall> {
-    // How often each server has begun the later term. A leader that stays in its term has no such server.
-    let mut causes = BTreeMap::<Option<NodeId>, usize>::new();
+    // The deposed leaders, by the server that has begun the later term. A leader that stays in its term has none.
+    let mut causes = BTreeMap::<Option<NodeId>, Vec<(NodeId, Term)>>::new();
     for event in period.events() {
         if let What::State { server, before: Some(before), now, .. } = &event.what
             && before.role == Role::Leader
@@ -35,32 +36,45 @@ pub(super) fn leaders_are_deposed(period: &Period<'_>) -> Option<Stall> {
             && period.healthy(*server).is_some()
         {
             let cause = first_in_term(period.trace, now.term).filter(|_| before.term < now.term);
-            *causes.entry(cause).or_default() += 1;
+            causes.entry(cause.map(|(_, server)| server)).or_default().push((*server, now.term));
         }
     }
-    let (cause, times) = causes.into_iter().max_by_key(|(_, times)| *times)?;
-    if times < REPEATED {
-        return None;
-    }
+    let (cause, deposed) = causes.into_iter().max_by_key(|(_, deposed)| deposed.len())?;
+    let times = deposed.len();
+    let (leader, term) = *deposed.last().filter(|_| REPEATED <= times)?;
     let Some(cause) = cause else {
-        let seen = format!("a leader steps down {times} times without seeing a higher term");
-        let rule = "a leader stays in office as long as a majority responds to it (dissertation, §6.2)";
-        return Some(Stall::during(period, &seen, rule));
+        let seen = format!("a leader steps down {times} times without seeing a higher term, last {leader}");
+        return Some(Stall::new(stuck::LEADER_RESIGNS, leader, seen).during(period));
     };
     let seen = format!("a leader is deposed {times} times because {cause} starts a new term");
     let latest = period.end.healthy.iter().max_by_key(|server| server.state.commit)?;
-    let ignores = "a server that is in contact with its leader does not grant votes or pre-votes, and keeps \
-                   its term (dissertation, §4.2.3, §9.6)";
-    let (more, rule) = if !latest.members.votes(cause) {
-        (format!(". {cause} is not a voter"), ignores)
+    let (campaign, _) = first_in_term(period.trace, term)?;
+    let heartbeat = last_heartbeat(period, campaign, leader, cause);
+    let by_outsider = |what| Stall::new(stuck::OUTSIDER_DEPOSES, leader, format!("{seen}. {cause} {what}"));
+    let stall = if !latest.members.votes(cause) {
+        by_outsider("is not a voter")
     } else if period.healthy(cause).is_none() {
-        (format!(". {cause} is affected by a fault"), ignores)
+        by_outsider("is affected by a fault").unless(format_args!("{cause} skips its pre-vote"))
+    } else if heartbeat.is_some() {
+        let seen = format!("{seen}, although it has heard from leader {leader} within an election timeout");
+        Stall::new(stuck::HEARTBEATS_IGNORED, cause, seen)
     } else {
-        let rule = "a leader sends heartbeats before its followers time out, and each heartbeat resets their \
-                    election timers (paper, §5.2)";
-        (String::new(), rule)
+        let seen = format!("{seen}, after an election timeout without a message from leader {leader}");
+        Stall::new(stuck::HEARTBEATS_MISSING, leader, seen)
     };
-    Some(Stall::during(period, &(seen + &more), rule))
+    let evidence = heartbeat.into_iter().chain([campaign]).collect();
+    Some(Stall { servers: vec![leader, cause], evidence, ..stall.during(period) })
+}
+
+/// The position of the last message from a leader in the election timeout before the event at `end`.
+fn last_heartbeat(period: &Period<'_>, end: usize, leader: NodeId, follower: NodeId) -> Option<usize> {
+    let is_recent = |place: &usize| period.trace[end].time.since(period.trace[*place].time) < period.timeout;
+    (0..end).rev().take_while(is_recent).find(|place| {
+        arrival(&period.trace[*place]).is_some_and(|message| {
+            let may_lead = !message.known_kind().is_reply() && !asks_for_vote(message);
+            may_lead && (message.from, message.to) == (leader.into(), follower.into())
+        })
+    })
 }
 
 pub(super) fn majority_is_not_enough(period: &Period<'_>, candidate: &HealthyServer) -> Option<Stall> {
@@ -68,7 +82,8 @@ pub(super) fn majority_is_not_enough(period: &Period<'_>, candidate: &HealthySer
     campaigns(period, id).into_iter().find_map(|(term, _)| {
         let mut votes = BTreeSet::from([id]);
         let mut is_candidate = false;
-        for event in period.events().iter().filter(|event| period.is_old(event)) {
+        let mut evidence = Vec::new();
+        for (place, event) in period.numbered().filter(|(_, event)| period.is_old(event)) {
             match &event.what {
                 What::State { server, now, .. } if *server == id => {
                     is_candidate = (now.role, now.term) == (Role::Candidate, term);
@@ -77,19 +92,20 @@ pub(super) fn majority_is_not_enough(period: &Period<'_>, candidate: &HealthySer
                     let is_reply =
                         reply.known_kind() == MessageKind::RequestVoteReply && reply.term == Some(term);
                     let has_voted = |voter: &NodeId| is_reply && vote(period, *voter, term) == Some(id);
-                    votes.extend(reply.from.server().filter(has_voted));
+                    if reply.from.server().filter(has_voted).is_some_and(|voter| votes.insert(voter)) {
+                        evidence.push(place);
+                    }
                 }
                 _ => (),
             }
         }
-        candidate.members.is_quorum(|voter| votes.contains(&voter)).then(|| Stall {
-            seen: format!(
+        candidate.members.is_quorum(|voter| votes.contains(&voter)).then(|| {
+            let seen = format!(
                 "{id} does not become leader in {term}, although it has votes from {}, a majority of {}",
                 listed(&votes),
                 candidate.members
-            ),
-            rule: "a candidate becomes leader as soon as it has a majority of the votes, including its own \
-                   (paper, §5.2)",
+            );
+            Stall { evidence, ..Stall::new(stuck::VOTES_NOT_COUNTED, id, seen) }
         })
     })
 }
@@ -104,11 +120,7 @@ pub(super) fn voter_is_not_asked(period: &Period<'_>, candidate: &HealthyServer)
     let is_unasked = |voter: NodeId| period.sent(id, voter).iter().all(|sent| sent.known_kind().is_reply());
     let voter = voters.iter().map(|voter| voter.id).find(|voter| is_unasked(*voter))?;
     let seen = format!("{id} campaigns, but never requests a vote from voter {voter}");
-    Some(Stall::during(
-        period,
-        &seen,
-        "a candidate requests votes from all voters in its configuration (paper, §5.2, §6)",
-    ))
+    Some(Stall::new(stuck::VOTER_NOT_ASKED, id, seen).during(period).between(period, id, voter))
 }
 
 pub(super) fn votes_are_split(period: &Period<'_>, candidate: &HealthyServer) -> Option<Stall> {
@@ -129,8 +141,9 @@ pub(super) fn votes_are_split(period: &Period<'_>, candidate: &HealthyServer) ->
         "{} and {} repeatedly start elections at the same time, and each votes for itself",
         candidate.id, rival.id
     );
-    let rule = "a server picks a new random timeout for each election (paper, §5.2)";
-    Some(Stall::during(period, &seen, rule))
+    let stall = Stall::new(stuck::VOTES_SPLIT, candidate.id, seen).during(period);
+    let culprit = format!("{} and {}", candidate.id, rival.id);
+    Some(Stall { culprit, ..stall.between(period, candidate.id, rival.id) })
 }
 
 pub(super) fn term_is_behind(period: &Period<'_>, candidate: &HealthyServer) -> Option<Stall> {
@@ -140,19 +153,17 @@ pub(super) fn term_is_behind(period: &Period<'_>, candidate: &HealthyServer) -> 
         let asked = period.arrived(id, voter.id).into_iter().filter(|message| asks_for_vote(message));
         let terms = asked.map(|request| request.term).collect::<Option<Vec<_>>>()?;
         let latest = *terms.iter().max().filter(|latest| REPEATED <= terms.len() && **latest < own_term)?;
-        let reaction = if period.answers(voter.id, id) {
-            format!("{id} does not adopt that term from its replies")
+        let (diagnosis, culprit, reaction) = if period.learns_term(id, voter.id, own_term) {
+            (stuck::TERM_NOT_ADOPTED, id, format!("{id} does not adopt that term from its messages"))
         } else {
-            format!("{} never replies", voter.id)
+            (stuck::TERM_NOT_REPORTED, voter.id, format!("{} never replies with that term", voter.id))
         };
         let seen = format!(
             "the term of {id} is behind: it requests votes for at most {latest}, but {} is in {own_term}, and \
              {reaction}",
             voter.id
         );
-        let rule = "a server rejects a request from an earlier term with its own term, and the candidate adopts \
-                    that term (paper, Figure 2)";
-        Some(Stall::during(period, &seen, rule))
+        Some(Stall::new(diagnosis, culprit, seen).during(period).between(period, id, voter.id))
     })
 }
 
@@ -165,9 +176,7 @@ pub(super) fn voter_is_silent(period: &Period<'_>, candidate: &HealthyServer) ->
         "{} never replies to {request} from {id}, although it has no active leader and its log is not ahead",
         voter.id
     );
-    let rule = "a server with no active leader replies to every candidate, regardless of its own role \
-                (paper, Figure 2)";
-    Some(of_voter(period, candidate, voter, &seen, rule))
+    Some(of_voter(period, candidate, voter, seen, stuck::VOTER_SILENT))
 }
 
 pub(super) fn voter_refuses(period: &Period<'_>, candidate: &HealthyServer) -> Option<Stall> {
@@ -196,18 +205,15 @@ pub(super) fn voter_refuses(period: &Period<'_>, candidate: &HealthyServer) -> O
         if let Some(old) = vote(period, voter.id, term) {
             let seen =
                 format!("{refuses}. In {term} it reports a vote for {old}, which did not campaign in {term}");
-            let rule = "a server clears its vote when it enters a new term (paper, Figure 2)";
-            return Some(Stall::during(period, &seen, rule));
+            let stall = Stall::new(stuck::VOTE_NOT_CLEARED, voter.id, seen);
+            return Some(stall.during(period).between(period, id, voter.id));
         }
         let seen = format!(
             "{refuses}, although it has not voted in those terms and has no active leader. Its log ends at \
              {}, and {id}'s log ends at {}",
             voter.state.last, candidate.state.last
         );
-        let rule = "a candidate reports its last entry, and a server that has not voted yet votes for it if \
-                    that entry has a higher term than the server's last entry, or the same term and an equal \
-                    or higher index (paper, §5.4.1)";
-        Some(of_voter(period, candidate, voter, &seen, rule))
+        Some(of_voter(period, candidate, voter, seen, stuck::VOTE_REFUSED))
     })
 }
 
@@ -222,70 +228,92 @@ pub(super) fn no_campaign(period: &Period<'_>, server: &HealthyServer) -> Option
         return None;
     }
     let seen = format!("{id} has no active leader in its term and grants no votes, but does not campaign");
-    let disturbance = others().find_map(|other| {
-        period.arrived(other, *id).into_iter().rfind(|message| !message.known_kind().is_reply())
-    });
-    let (more, rule) = if !members.votes(*id) {
-        // Only a server with an uncommitted change may be needed although it is no voter.
-        let (change, _) = durable.as_ref()?.changes.range(state.commit.next()..).next_back()?;
-        let is_needed = period.peers(server).iter().any(|peer| {
+    let stall = |diagnosis, more: &str| Stall::new(diagnosis, *id, format!("{seen}{more}")).during(period);
+    if !members.votes(*id) {
+        let dependant = period.peers(server).into_iter().find(|peer| {
             peer.members.votes(*id)
                 && peer.state.last < state.last
                 && !peer.members.is_quorum(|other| other != *id)
-        });
-        let rule = "a server campaigns until it knows that its removal is committed (dissertation, §4.2.2)";
-        (
-            is_needed.then(|| {
-                format!(". It is not a voter, but the membership change at {change} is uncommitted")
-            })?,
-            rule,
-        )
-    } else if state.role != Role::Follower {
-        let rule = "a candidate starts a new election when its current one times out (paper, §5.2)";
-        (format!(" again. It remains a {} in {}", state.role.name(), state.term), rule)
-    } else if let Some(message) = disturbance {
-        let rule = "a follower campaigns when its election timer fires. The timer is reset only by hearing \
-                    from the current leader or by granting a vote (paper, Figure 2)";
-        (format!(". It receives {} from {}", message.message, message.from), rule)
-    } else {
-        (String::new(), "a follower campaigns if no leader contacts it for an election timeout (paper, §5.2)")
-    };
-    Some(Stall::during(period, &(seen + &more), rule))
+        })?;
+        if let Some((change, _)) = durable.as_ref()?.changes.range(state.commit.next()..).next_back() {
+            let more = format!(". It is not a voter, but the membership change at {change} is uncommitted");
+            return Some(stall(stuck::REMOVED_IDLE, &more));
+        }
+        let (peer, theirs) = (dependant.id, &dependant.members);
+        let more = format!(
+            ". It is not a voter, but {peer} has a shorter log and needs it for a majority of {theirs}"
+        );
+        let stall = stall(stuck::REMOVED_NEEDED, &more).between(period, peer, *id);
+        return Some(stall.unless("one of the two has the wrong members"));
+    }
+    if state.role != Role::Follower {
+        let more = format!(" again. It remains a {} in {}", state.role.name(), state.term);
+        return Some(stall(stuck::CANDIDATE_IDLE, &more));
+    }
+    let disturbance = others().find_map(|other| {
+        let message =
+            period.arrived(other, *id).into_iter().rfind(|message| !message.known_kind().is_reply())?;
+        let more = format!(". It receives {} from {other}", message.message);
+        Some(stall(stuck::FOLLOWER_IDLE, &more).between(period, other, *id))
+    });
+    Some(disturbance.unwrap_or_else(|| stall(stuck::FOLLOWER_IDLE, "")))
 }
 
 pub(super) fn pre_votes_lead_nowhere(period: &Period<'_>, candidate: &HealthyServer) -> Option<Stall> {
     let id = candidate.id;
-    let is_asked = |voter: &NodeId| REPEATED <= requests(period, id, *voter);
-    let asked = free_voters(period, candidate).map(|voter| voter.id).filter(is_asked).collect::<Vec<_>>();
-    let has_majority = period.has_majority(candidate, |voter| asked.contains(&voter.id));
+    let is_asked = |voter: &&HealthyServer| REPEATED <= requests(period, id, voter.id);
+    let asked = free_voters(period, candidate).filter(is_asked).collect::<Vec<_>>();
+    let has_majority = period.has_majority(candidate, |voter| asked.contains(&voter));
     let stands = states(period.events(), id).any(|now| now.role == Role::Candidate);
-    if asked.is_empty() || !has_majority || stands || candidate.state.role == Role::Candidate {
+    if !has_majority || stands || candidate.state.role == Role::Candidate {
         return None;
     }
+    let grants = |voter: &HealthyServer| {
+        period
+            .arrived(voter.id, id)
+            .iter()
+            .any(|reply| reply.known_kind() == MessageKind::RequestPreVoteReply)
+    };
+    if period.has_majority(candidate, grants) {
+        let granting = Vec::from_iter(asked.iter().filter(|voter| grants(voter)).map(|voter| voter.id));
+        let voter = *granting.first()?;
+        let seen = format!(
+            "{id} never becomes a candidate, although it receives RequestPreVoteReply from {}, which have \
+             neither an active leader nor a more up-to-date log",
+            listed(&granting)
+        );
+        // Some adapters give a refusal the same name.
+        let stall =
+            Stall::new(stuck::PRE_VOTES_NOT_COUNTED, id, seen).during(period).between(period, id, voter);
+        return Some(stall.unless(format_args!("the replies of {voter} are refusals")));
+    }
+    let voter = asked.into_iter().find(|voter| !grants(voter))?;
     let seen = format!(
-        "{id} requests pre-votes from {} but never becomes a candidate, although none of them has an active \
-         leader or a more up-to-date log",
-        listed(&asked)
+        "{} does not grant a pre-vote to {id}, although it has no active leader. Its log ends at {}, and {id}'s \
+         log ends at {}",
+        voter.id, voter.state.last, candidate.state.last
     );
-    let rule = "a voter in that state either grants the pre-vote or replies with its higher term, and a \
-                majority of pre-votes starts an election (dissertation, §9.6)";
-    Some(Stall::during(period, &seen, rule))
+    Some(of_voter(period, candidate, voter, seen, stuck::PRE_VOTE_REFUSED))
 }
 
-/// A finding about a voter. If its configuration differs from the candidate's, the rule for that comes first.
+/// A finding about a voter. If its configuration differs from the candidate's, that is the likelier cause.
 fn of_voter(
     period: &Period<'_>,
     candidate: &HealthyServer,
     voter: &HealthyServer,
-    seen: &str,
-    rule: &'static str,
+    seen: String,
+    diagnosis: Diagnosis,
 ) -> Stall {
-    let Some(stranger) = [candidate.id, voter.id].into_iter().find(|id| !voter.members.votes(*id)) else {
-        return Stall::during(period, seen, rule);
+    let strangers = [(candidate.id, stuck::STRANGER_REFUSED), (voter.id, stuck::NON_VOTER_REFUSES)];
+    let stall = match strangers.into_iter().find(|(id, _)| !voter.members.votes(*id)) {
+        Some((stranger, diagnosis)) => {
+            let seen = format!("{seen}. In {}'s configuration, {stranger} is not a voter", voter.id);
+            Stall::new(diagnosis, voter.id, seen)
+        }
+        None => Stall::new(diagnosis, voter.id, seen)
+            .unless(format_args!("{}'s request misstates its last entry", candidate.id)),
     };
-    let seen = format!("{seen}. In {}'s configuration, {stranger} is not a voter", voter.id);
-    let rule = "a server replies to a candidate regardless of its own configuration (dissertation, §4.1)";
-    Stall::during(period, &seen, rule)
+    stall.during(period).between(period, candidate.id, voter.id)
 }
 
 /// The healthy voters that a candidate can reach.
@@ -331,9 +359,10 @@ fn stands(period: &Period<'_>, server: NodeId, term: Term) -> bool {
     states(period.trace, server).rev().any(|now| (now.role, now.term) == (Role::Candidate, term))
 }
 
-fn first_in_term(trace: &[Event], term: Term) -> Option<NodeId> {
-    trace.iter().find_map(|event| match &event.what {
-        What::State { server, now, .. } if now.term == term => Some(*server),
+/// The position at which a term begins, and the server that begins it.
+fn first_in_term(trace: &[Event], term: Term) -> Option<(usize, NodeId)> {
+    trace.iter().enumerate().find_map(|(place, event)| match &event.what {
+        What::State { server, now, .. } if now.term == term => Some((place, *server)),
         _ => None,
     })
 }

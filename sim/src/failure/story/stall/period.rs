@@ -9,8 +9,8 @@ use wavetank_engine::{
     environment::time::{Span, Time},
 };
 use wavetank_process::{
-    MessageKind, Observation, Role,
-    raft_core::{LogIndex, NodeId},
+    MessageKind, Observation, Promise, Role,
+    raft_core::{LogIndex, NodeId, Term},
 };
 
 /// A period has at most this many election timeouts. Before them, the cluster may have made progress.
@@ -83,6 +83,11 @@ impl<'t> Period<'t> {
         &self.trace[self.first..]
     }
 
+    /// The events, each with its position in the trace.
+    pub(super) fn numbered(&self) -> impl Iterator<Item = (usize, &'t Event)> + use<'t> {
+        (self.first..).zip(self.events())
+    }
+
     /// Whether the consequences of an event have had time to show.
     pub(super) fn is_old(&self, event: &Event) -> bool {
         event.time + self.timeout <= self.until
@@ -101,6 +106,27 @@ impl<'t> Period<'t> {
     pub(super) fn sent(&self, from: NodeId, to: NodeId) -> Vec<&'t Message> {
         let messages = self.events().iter().filter_map(|event| event.what.message());
         messages.filter(|message| (message.from, message.to) == (from.into(), to.into())).collect()
+    }
+
+    /// The positions in the trace of the last request on a link, and of the last reply. The request is the one
+    /// before that reply.
+    pub(super) fn last_exchange(&self, from: NodeId, to: NodeId) -> impl Iterator<Item = usize> {
+        let last = |end: usize, ends: (NodeId, NodeId), is_reply: bool| {
+            let is_wanted = |message: &Message| {
+                (message.from, message.to) == (ends.0.into(), ends.1.into())
+                    && message.known_kind().is_reply() == is_reply
+            };
+            (self.first..end).rfind(|place| arrival(&self.trace[*place]).is_some_and(is_wanted))
+        };
+        let reply = last(self.trace.len(), (to, from), true);
+        let sent = reply.and_then(|reply| self.trace[reply].cause);
+        let end = self.trace.partition_point(|event| sent.is_none_or(|sent| event.event <= sent));
+        last(end, (from, to), false).into_iter().chain(reply)
+    }
+
+    /// Whether a server gets a message from another one that has at least this term.
+    pub(super) fn learns_term(&self, server: NodeId, from: NodeId, term: Term) -> bool {
+        self.arrived(from, server).into_iter().any(|message| Some(term) <= message.term)
     }
 
     /// Whether a server sends any server, healthy or not, a message that may be a request for a vote or a
@@ -141,6 +167,11 @@ impl<'t> Period<'t> {
 
 pub(super) fn arrival(event: &Event) -> Option<&Message> {
     if let What::Message(message) = &event.what { Some(message) } else { None }
+}
+
+/// The index up to which a message acknowledges the leader's entries.
+pub(super) fn acknowledged(message: &Message) -> Option<LogIndex> {
+    if let Promise::Holds { index } = message.promise { Some(index) } else { None }
 }
 
 pub(super) fn asks_for_vote(message: &Message) -> bool {

@@ -5,14 +5,36 @@ use wavetank_engine::cluster::{
     backdrop::HealthyServer,
     event::{Event, What},
 };
+use wavetank_process::MessageKind;
 
-use super::{Stall, period::Period};
+use super::{
+    Stall,
+    diagnoses::{self as stuck, Diagnosis},
+    period::{Period, acknowledged},
+};
 
 /// A leader and one of its members, during a period.
+#[derive(Clone, Copy)]
 pub(super) struct Pair<'p> {
     pub(super) period: &'p Period<'p>,
     pub(super) leader: &'p HealthyServer,
     pub(super) member: &'p HealthyServer,
+}
+
+impl Pair<'_> {
+    fn blame(self, culprit: &HealthyServer, diagnosis: Diagnosis, seen: String) -> Stall {
+        let Self { period, leader, member } = self;
+        Stall::new(diagnosis, culprit.id, seen).during(period).between(period, leader.id, member.id)
+    }
+
+    /// Whether the member keeps telling its leader that it has the leader's entries up to the end of its own log.
+    fn is_whole_log_acknowledged(self) -> bool {
+        let Self { period, leader, member } = self;
+        let mut replies = period.arrived(member.id, leader.id);
+        replies.retain(|reply| reply.known_kind().is_reply());
+        !replies.is_empty()
+            && replies.iter().all(|reply| acknowledged(reply) == Some(member.state.last.index))
+    }
 }
 
 pub(super) fn wiped_server_stays_behind(Pair { period, leader, member }: Pair<'_>) -> Option<Stall> {
@@ -23,43 +45,43 @@ pub(super) fn wiped_server_stays_behind(Pair { period, leader, member }: Pair<'_
     let mut latest = period.trace.iter().rev().take_while(|event| !did(event, &Action::Correct(member.id)));
     let was_wiped = latest.any(|event| wipes.iter().any(|wipe| did(event, wipe)));
     let seen = format!("{} was removed, wiped and added again, and has not caught up", member.id);
-    let rule = "with `allows_empty_rejoin`, a leader forgets what a removed server has acknowledged. It \
-                ignores that server's earlier replies, even if they arrive after it was added again";
-    (was_wiped && lags(period, leader, member)).then_some(Stall { seen, rule })
+    (was_wiped && lags(period, leader, member))
+        .then(|| Stall::new(stuck::OLD_PROGRESS_KEPT, leader.id, seen).between(period, leader.id, member.id))
 }
 
-pub(super) fn nothing_is_sent(Pair { period, leader, member }: Pair<'_>) -> Option<Stall> {
+pub(super) fn nothing_is_sent(pair @ Pair { period, leader, member }: Pair<'_>) -> Option<Stall> {
     let is_silent = period.sent(leader.id, member.id).iter().all(|sent| sent.known_kind().is_reply());
     (is_silent && is_awaited(period, leader, member)).then(|| {
         let seen = format!(
             "leader {} does not send any entries, snapshots or heartbeats to member {}",
             leader.id, member.id
         );
-        let rule = if lacks_compacted(leader, member) {
-            SENDS_SNAPSHOT
-        } else {
-            "a leader sends entries or heartbeats to every member, and retries if there is no reply (paper, \
-             §5.3)"
-        };
-        Stall::during(period, &seen, rule)
+        let diagnosis =
+            if lacks_compacted(leader, member) { stuck::SNAPSHOT_NOT_SENT } else { stuck::MEMBER_NEGLECTED };
+        pair.blame(leader, diagnosis, seen)
     })
 }
 
-pub(super) fn later_term_is_not_learned(Pair { period, leader, member }: Pair<'_>) -> Option<Stall> {
-    let is_later = leader.state.term < period.first_state(member.id).term;
-    (is_later && !period.arrived(leader.id, member.id).is_empty()).then(|| {
-        let answers = if period.answers(member.id, leader.id) { "replies" } else { "does not reply" };
-        let seen = format!(
-            "{} remains leader in {}. Member {} is in {} and {answers}",
-            leader.id, leader.state.term, member.id, member.state.term
-        );
-        let rule = "a server replies to a request from an older term with its own term, and a leader that \
-                    sees a higher term steps down (paper, §5.1)";
-        Stall::during(period, &seen, rule)
-    })
+pub(super) fn later_term_is_not_learned(pair @ Pair { period, leader, member }: Pair<'_>) -> Option<Stall> {
+    let later = period.first_state(member.id).term;
+    if later <= leader.state.term || period.arrived(leader.id, member.id).is_empty() {
+        return None;
+    }
+    let replies = period.arrived(member.id, leader.id);
+    // A leader may ignore the term of a vote request, but not that of a reply.
+    let is_told = replies.iter().any(|reply| reply.known_kind().is_reply() && Some(later) <= reply.term);
+    let (culprit, diagnosis, answers) = match is_told {
+        true => (leader, stuck::TERM_NOT_ADOPTED, "replies"),
+        false => (member, stuck::TERM_NOT_REPORTED, "does not reply"),
+    };
+    let seen = format!(
+        "{} remains leader in {}. Member {} is in {} and {answers} with that term",
+        leader.id, leader.state.term, member.id, member.state.term
+    );
+    Some(pair.blame(culprit, diagnosis, seen))
 }
 
-pub(super) fn member_is_silent(Pair { period, leader, member }: Pair<'_>) -> Option<Stall> {
+pub(super) fn member_is_silent(pair @ Pair { period, leader, member }: Pair<'_>) -> Option<Stall> {
     let arrived = period.arrived(leader.id, member.id);
     let [.., _, last] = arrived[..] else { return None };
     if period.answers(member.id, leader.id) || !is_awaited(period, leader, member) {
@@ -68,18 +90,12 @@ pub(super) fn member_is_silent(Pair { period, leader, member }: Pair<'_>) -> Opt
     let seen = format!("{} never replies to {} from its leader {}", member.id, last.message, leader.id);
     if !member.members.votes(leader.id) {
         let seen = format!("{seen}. In {}'s configuration, {} is not a voter", member.id, leader.id);
-        let rule = "a server follows a leader without consulting its own configuration (dissertation, §4.1)";
-        return Some(Stall::during(period, &seen, rule));
+        return Some(pair.blame(member, stuck::UNKNOWN_LEADER_IGNORED, seen));
     }
-    let rule = "a follower replies to every request from its leader, even if it contains nothing new (paper, \
-         Figure 2)";
-    Some(Stall::during(period, &seen, rule))
+    Some(pair.blame(member, stuck::LEADER_IGNORED, seen))
 }
 
-const SENDS_SNAPSHOT: &str = "a leader sends its snapshot whenever a follower needs compacted entries, and \
-                              resends it if it is lost (paper, §7)";
-
-pub(super) fn snapshot_does_not_help(Pair { period, leader, member }: Pair<'_>) -> Option<Stall> {
+pub(super) fn snapshot_does_not_help(pair @ Pair { period, leader, member }: Pair<'_>) -> Option<Stall> {
     if !lags(period, leader, member) {
         return None;
     }
@@ -92,7 +108,7 @@ pub(super) fn snapshot_does_not_help(Pair { period, leader, member }: Pair<'_>) 
             "{stays}. Leader {} has compacted its log up to {base}, but does not send a snapshot",
             leader.id
         );
-        return Some(Stall::during(period, &seen, SENDS_SNAPSHOT));
+        return Some(pair.blame(leader, stuck::SNAPSHOT_NOT_SENT, seen));
     }
     let snapshots = arrived.iter().filter(|message| message.known_kind().has_snapshot()).collect::<Vec<_>>();
     let [.., _, last] = snapshots[..] else { return None };
@@ -102,15 +118,18 @@ pub(super) fn snapshot_does_not_help(Pair { period, leader, member }: Pair<'_>) 
         last.message,
         snapshots.len()
     );
-    let rule = if is_needed {
-        "a follower installs a snapshot that is ahead of its log (paper, Figure 13)"
+    Some(if is_needed {
+        let stall = pair.blame(member, stuck::SNAPSHOT_NOT_INSTALLED, seen);
+        stall.unless(format_args!("{} sends an old or incomplete snapshot", leader.id))
+    } else if pair.is_whole_log_acknowledged() {
+        pair.blame(leader, stuck::SNAPSHOT_REPEATED, seen)
     } else {
-        "a follower acknowledges a snapshot, and the leader then sends the entries that follow it (paper, §7)"
-    };
-    Some(Stall::during(period, &seen, rule))
+        let stall = pair.blame(member, stuck::SNAPSHOT_REPEATED, format!("{seen}, which it does not need"));
+        stall.unless(format_args!("{} never sends the entries that fit its log", leader.id))
+    })
 }
 
-pub(super) fn entries_do_not_help(Pair { period, leader, member }: Pair<'_>) -> Option<Stall> {
+pub(super) fn entries_do_not_help(pair @ Pair { period, leader, member }: Pair<'_>) -> Option<Stall> {
     let arrived = period.arrived(leader.id, member.id);
     let last = arrived.last().filter(|_| lags(period, leader, member))?;
     let sends = match arrived.iter().all(|message| message.words == last.words) {
@@ -118,32 +137,37 @@ pub(super) fn entries_do_not_help(Pair { period, leader, member }: Pair<'_>) -> 
         false => format!("{} messages", arrived.len()),
     };
     let own = member.state.last;
-    let seen = format!(
-        "leader {} sends {} {sends} and receives replies, but {}'s log is stuck at {own}",
-        leader.id, member.id, member.id
-    );
     let leaders_term = leader.durable.as_ref().and_then(|log| log.term_at(own.index));
     let conflicts = leader.state.last.index <= own.index || leaders_term.is_some_and(|term| term != own.term);
-    if conflicts {
-        let rule = "after a rejection, the leader backs up until the logs match, and the follower replaces \
-                    its conflicting entries (paper, §5.3)";
-        return Some(Stall::during(period, &format!("{seen}, an entry that the leader does not have"), rule));
+    let comparison = match conflicts {
+        true => ", an entry that the leader does not have".to_owned(),
+        false => format!("; the leader's log ends at {}", leader.state.last),
+    };
+    let seen = format!(
+        "leader {} sends {} {sends} and receives replies, but {}'s log is stuck at {own}{comparison}",
+        leader.id, member.id, member.id
+    );
+    if arrived.iter().all(|message| message.known_kind() == MessageKind::Heartbeat) {
+        return Some(pair.blame(leader, stuck::ENTRIES_NOT_SENT, format!("{seen}. All are heartbeats")));
     }
-    let rule = "a leader finds the end of a follower's log and sends the next entries, and the follower \
-                appends them. This also applies after a snapshot (paper, §5.3)";
-    Some(Stall::during(period, &format!("{seen}; the leader's log ends at {}", leader.state.last), rule))
+    Some(if pair.is_whole_log_acknowledged() {
+        let stall = pair.blame(leader, stuck::ENTRIES_NOT_SENT, seen);
+        stall.unless(format_args!("{} drops entries that these messages carry", member.id))
+    } else {
+        let stall = pair.blame(leader, stuck::ENTRIES_REJECTED, seen);
+        stall.unless(format_args!("{} rejects a request that fits its log", member.id))
+    })
 }
 
-pub(super) fn commit_is_not_passed_on(Pair { period, leader, member }: Pair<'_>) -> Option<Stall> {
+pub(super) fn commit_is_not_passed_on(pair @ Pair { period, leader, member }: Pair<'_>) -> Option<Stall> {
     (member.state.last == leader.state.last && lacks_commit(period, leader, member)).then(|| {
         let seen = format!(
             "{}'s commit index is stuck at {}, although it has the same log as leader {}, whose commit \
              index is {}",
             member.id, member.state.commit, leader.id, leader.state.commit
         );
-        let rule = "a leader sends its commit index even in heartbeats, and followers update theirs to match \
-                    (paper, Figure 2)";
-        Stall::during(period, &seen, rule)
+        let stall = pair.blame(leader, stuck::COMMIT_NOT_PASSED_ON, seen);
+        stall.unless(format_args!("{} ignores the commit index in its messages", member.id))
     })
 }
 

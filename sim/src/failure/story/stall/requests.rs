@@ -16,8 +16,8 @@ use wavetank_process::{
 };
 
 use super::{
-    Stall, changes_leadership,
-    period::{MAX_TIMEOUTS, Period, arrival, states},
+    Stall, changes_leadership, diagnoses as stuck,
+    period::{MAX_TIMEOUTS, Period, acknowledged, arrival, states},
 };
 
 /// A client sends a request again after this many replies only if they are refusals.
@@ -36,15 +36,46 @@ pub(super) fn entry_is_not_committed(period: &Period<'_>, leader: &HealthyServer
     let peers = period.peers(leader).into_iter().filter(holds).map(|peer| peer.id);
     let mut holders = peers.chain([*id]).filter(|holder| members.votes(*holder)).collect::<Vec<_>>();
     holders.sort_unstable();
-    members.is_quorum(|voter| holders.contains(&voter)).then(|| {
-        let seen = format!(
-            "leader {id} does not commit {entry}, although it is durable on {}, a majority of {members}",
-            listed(&holders)
-        );
-        let rule = "followers acknowledge the entries they store, and a leader commits an entry from its own \
-                    term once a majority of voters, including itself, has stored it (paper, §5.3)";
-        Stall::during(period, &seen, rule)
-    })
+    if !members.is_quorum(|voter| holders.contains(&voter)) {
+        return None;
+    }
+    let seen = format!(
+        "leader {id} does not commit {entry}, although it is durable on {}, a majority of {members}",
+        listed(&holders)
+    );
+    let acknowledgement = |holder: NodeId| {
+        period.trace.iter().rposition(|event| {
+            arrival(event).is_some_and(|reply| {
+                (reply.from, reply.to, reply.term) == (holder.into(), (*id).into(), Some(state.term))
+                    && Some(entry.index) <= acknowledged(reply)
+            })
+        })
+    };
+    // A leader may have abandoned the call that was acknowledged, and then depends on the reply to its retry.
+    let rejects = |holder| {
+        let is_of_entries = |reply: &&Message| reply.known_kind() == MessageKind::AppendEntriesReply;
+        let last = period.arrived(holder, *id).into_iter().rfind(is_of_entries);
+        last.is_some_and(|reply| acknowledged(reply).is_none())
+    };
+    let has_told = |holder| holder == *id || acknowledgement(holder).is_some() && !rejects(holder);
+    let stall = match holders.iter().find(|holder| !has_told(**holder)) {
+        Some(silent) if !members.is_quorum(has_told) && describes_acknowledgements(period) => {
+            let seen = format!("{seen}. The replies of {silent} do not acknowledge it");
+            let stall =
+                Stall::new(stuck::ENTRY_NOT_ACKNOWLEDGED, *silent, seen).between(period, *id, *silent);
+            stall.unless(format_args!("the requests of {id} do not ask for it"))
+        }
+        _ => {
+            let evidence = holders.iter().filter_map(|holder| acknowledgement(*holder)).collect();
+            Stall { evidence, ..Stall::new(stuck::ENTRY_NOT_COMMITTED, *id, seen) }
+        }
+    };
+    Some(stall.during(period))
+}
+
+/// Whether any message shows what it acknowledges. Otherwise a missing acknowledgement proves nothing.
+fn describes_acknowledgements(period: &Period<'_>) -> bool {
+    period.trace.iter().filter_map(|event| event.what.message()).any(|it| acknowledged(it).is_some())
 }
 
 pub(super) fn entries_are_not_applied(period: &Period<'_>, leader: &HealthyServer) -> Option<Stall> {
@@ -57,7 +88,7 @@ pub(super) fn entries_are_not_applied(period: &Period<'_>, leader: &HealthyServe
         "{id}'s applied index is stuck at {}, although its commit index is {}",
         state.applied, state.commit
     );
-    Some(Stall::during(period, &seen, "a server applies every committed entry, in order (paper, Figure 2)"))
+    Some(Stall::new(stuck::ENTRY_NOT_APPLIED, *id, seen).during(period))
 }
 
 pub(super) fn stays_joint(period: &Period<'_>, leader: &HealthyServer) -> Option<Stall> {
@@ -65,9 +96,7 @@ pub(super) fn stays_joint(period: &Period<'_>, leader: &HealthyServer) -> Option
     let is_idle = state.applied == state.last.index && !period.changes_log(*id);
     (members.is_joint() && members.leaves_by_itself && is_idle).then(|| {
         let seen = format!("leader {id} appends no entries, although its joint configuration is committed");
-        let rule = "once a joint configuration is committed, the current leader appends the new \
-                    configuration (paper, §6)";
-        Stall::during(period, &seen, rule)
+        Stall::new(stuck::JOINT_NOT_LEFT, *id, seen).during(period)
     })
 }
 
@@ -84,41 +113,42 @@ pub(super) fn request_is_not_served(
 
     let request =
         term.events().iter().rev().filter_map(arrival).find(|request| request.from == client.into())?;
-    let is_try = |event: &Event| arrival(event) == Some(request) && request.to == id.into();
+    // A client may try each server in turn.
+    let to_leader = Message { to: id.into(), ..request.clone() };
+    let is_try = |event: &Event| arrival(event) == Some(&to_leader);
     let first_try = elected + 1 + term.events().iter().position(is_try)?;
     let waiting = period.since(first_try);
     let is_reply = |reply: &&Message| (reply.from, reply.to) == (Endpoint::from(id), Endpoint::from(client));
     let replies = waiting.events().iter().filter_map(arrival).filter(is_reply).count();
     let words = format!("`{}` from {client}", request.words);
+    let last_try = period.trace.iter().rposition(is_try)?;
+    let stall = |diagnosis, seen| Stall { evidence: vec![last_try], ..Stall::new(diagnosis, id, seen) };
 
     if replies == 0 {
         let is_idle = leader.state.applied == leader.state.last.index;
         let seen = format!("leader {id} does not reply to {words}, although it has applied its entire log");
-        let rule = "a leader appends a command and replies after applying it. It serves a read once it has \
-                    committed an entry in its term and heard from a majority (paper, §8)";
-        return (is_idle && waiting.is_long()).then(|| Stall::during(&waiting, &seen, rule));
+        return (is_idle && waiting.is_long())
+            .then(|| stall(stuck::REQUEST_UNANSWERED, seen).during(&waiting));
     }
     if replies < REFUSALS && !period.end.refused.contains(&client) {
         return None;
     }
     let seen = format!("leader {id} rejects {words}");
-    let Some((order, to)) = term.events().iter().rev().find_map(|event| Some((event, transfer(event)?)))
+    let Some((order, to)) = term.events().iter().rev().find_map(|event| Some((event, transfer(event)?.1)))
     else {
-        let rule = "a leader accepts client commands and read requests (paper, §5.3, §8)";
-        return Some(Stall { seen, rule });
+        return Some(stall(stuck::REQUEST_REJECTED, seen));
     };
-    let waited = term.events().iter().rfind(|event| is_try(event))?.time.since(order.time);
+    let waited = period.trace[last_try].time.since(order.time);
+    let seen =
+        format!("{seen}, {} after being asked to transfer leadership to {to}", period.timeouts(waited));
     // A leader may refuse requests while the transfer has its time.
-    (period.timeout * 2 < waited).then(|| Stall {
-        seen: format!("{seen}, {} after being asked to transfer leadership to {to}", period.timeouts(waited)),
-        rule: "a leader aborts a leadership transfer after an election timeout, and resumes accepting \
-               commands (dissertation, §3.10)",
-    })
+    (period.timeout * 2 < waited).then(|| stall(stuck::TRANSFER_NOT_ABORTED, seen))
 }
 
 pub(super) fn transfer_fails(period: &Period<'_>) -> Option<Stall> {
     let order = period.trace.iter().rposition(|event| matches!(event.what, What::Done { .. }))?;
-    let to = period.healthy(transfer(&period.trace[order])?)?.id;
+    let (from, to) = transfer(&period.trace[order])?;
+    let leader = period.leader().map_or(from, |leader| leader.id);
     let period = period.since(order);
     let is_recent = (period.timeout..=period.timeout * MAX_TIMEOUTS).contains(&period.length());
     let is_reachable = period.end.healthy.iter().all(|other| other.id == to || period.connects(other.id, to));
@@ -127,51 +157,41 @@ pub(super) fn transfer_fails(period: &Period<'_>) -> Option<Stall> {
     {
         return None;
     }
-    let gets = |kind| {
-        let mut arrivals = period.events().iter().filter_map(arrival);
-        arrivals.any(|message| message.to == to.into() && message.known_kind() == kind)
+    let last_arrival = |kind| {
+        let is_wanted = |message: &Message| message.to == to.into() && message.known_kind() == kind;
+        period
+            .numbered()
+            .filter(|(_, event)| arrival(event).is_some_and(is_wanted))
+            .map(|(place, _)| place)
+            .last()
     };
-    let (seen, rule) = if has_role(Role::Candidate) && gets(MessageKind::RequestVoteReply) {
-        (
-            "campaigns and gets replies, but is not elected",
-            "during a leadership transfer, the leader accepts no commands, so that its target stays up to \
-             date. Voters then grant their votes even if they have an active leader (dissertation, §3.10, \
-             §4.2.3)",
-        )
+    let (told, reply) = (last_arrival(MessageKind::TimeoutNow), last_arrival(MessageKind::RequestVoteReply));
+    let stall =
+        |diagnosis, culprit, seen| Stall::new(diagnosis, culprit, format!("transfer target {to} {seen}"));
+    let stall = if has_role(Role::Candidate) && reply.is_some() {
+        stall(stuck::TARGET_DEFEATED, from, "campaigns and gets replies, but is not elected")
+            .unless(format_args!("{to} has the whole log, and does not count its votes"))
     } else if has_role(Role::Candidate) {
-        (
-            "campaigns but is not elected",
-            "during a leadership transfer, voters reply even if they have an active leader (dissertation, \
-             §4.2.3)",
-        )
+        stall(stuck::TARGET_IGNORED, leader, "campaigns but is not elected")
+            .unless(format_args!("the requests of {to} do not mention the transfer"))
     } else if has_role(Role::PreCandidate) {
-        (
-            "begins a pre-vote, but no election",
-            "a server that receives TimeoutNow starts an election immediately, without a pre-vote that a \
-             heartbeat could end (dissertation, §3.10)",
-        )
-    } else if gets(MessageKind::TimeoutNow) {
-        (
-            "receives TimeoutNow but does not campaign",
-            "a server that receives TimeoutNow campaigns immediately, without a pre-vote \
-             (dissertation, §3.10)",
-        )
+        stall(stuck::TARGET_IDLE, to, "begins a pre-vote, but no election")
+    } else if told.is_some() {
+        stall(stuck::TARGET_IDLE, to, "receives TimeoutNow but does not campaign")
     } else {
-        (
-            "never receives TimeoutNow",
-            "a leader brings the transfer target up to date and then sends it TimeoutNow \
-             (dissertation, §3.10)",
-        )
+        stall(stuck::TARGET_NOT_TOLD, leader, "never receives TimeoutNow")
     };
-    Some(Stall::during(&period, &format!("transfer target {to} {seen}"), rule))
+    let evidence = [order].into_iter().chain(told).chain(reply).collect();
+    Some(Stall { servers: vec![from, to], evidence, ..stall.during(&period) })
 }
 
-/// The successor, if a server accepts the order for a leadership transfer in this event.
-fn transfer(event: &Event) -> Option<NodeId> {
+/// The server that accepts the order for a leadership transfer in this event, and its successor.
+fn transfer(event: &Event) -> Option<(NodeId, NodeId)> {
     match &event.what {
-        What::Done { action: Action::Order { control: Control::Transfer(to), .. }, effect: Effect::Done } => {
-            Some(*to)
-        }
+        What::Done {
+            action: Action::Order { server, control: Control::Transfer(to) },
+            effect: Effect::Done,
+        } => Some((*server, *to)),
         _ => None,
     }
 }

@@ -3,13 +3,14 @@
 /// `repository` in the workspace's `Cargo.toml`, which `.ci/set_address` sets.
 const ADDRESS: &str = env!("CARGO_PKG_REPOSITORY");
 
-/// Where a reader finds the page with this file name, for this version of the command.
-pub(super) fn page(name: &str) -> String {
+/// Where a reader finds the page with this file name, for this version.
+pub(crate) fn page(name: &str) -> String {
     page_at(ADDRESS, name)
 }
 
 /// The address of the repository, once it is known.
-pub(super) fn address() -> Option<&'static str> {
+#[cfg(feature = "cli")]
+pub(crate) fn address() -> Option<&'static str> {
     (!is_placeholder(ADDRESS)).then_some(ADDRESS)
 }
 
