@@ -270,6 +270,7 @@ fn start_process(
             // at any time.
             snapshot_every_bytes: Some(LONG_LOG + (id.number() - 1) % 4 * (LONG_LOG / 4)),
             keep_entries_behind_snapshot: 200,
+            pretended_bytes: None,
             // A chunk is sent again if it is not answered within three heartbeats. Even a slow
             // connection must be able to transfer it in that time.
             snapshot_chunk_bytes: 1 << 17,

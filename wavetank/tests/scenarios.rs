@@ -109,6 +109,8 @@ fn near_misses(expectation: &Condition) -> Vec<Condition> {
         | C::LostElection(_)
         | C::Converged
         | C::UsualTraffic
+        | C::LoadEnded
+        | C::KeepsUpWith(..)
         | C::HoldsLogOf(..)
         | C::CommitsLogOf(..) => {
             vec![contrary()]

@@ -87,6 +87,12 @@ pub fn message_in(frame: &[u8]) -> Option<&[u8]> {
     (first % KINDS == MESSAGE).then_some(message)
 }
 
+/// If the frame is a chunk, returns how many bytes it has of its snapshot, and the length of that snapshot.
+pub fn chunk_in(frame: &[u8]) -> Option<(u64, u64)> {
+    let Ok(Frame::Chunk(chunk)) = Frame::decode(frame) else { return None };
+    Some((chunk.bytes.len() as u64, chunk.snapshot_len))
+}
+
 /// Marks a frame of format 1 as a frame of another format.
 #[inline]
 pub(crate) fn in_format(frame: Bytes, format: u8) -> Bytes {

@@ -96,7 +96,7 @@ pub use wavetank_fs as fs;
 pub use {
     adapter::Internals,
     declaration::DeclaredFields,
-    frame::message_in,
+    frame::{chunk_in, message_in},
     integration::{Integration, Visible},
     server::BlackBox,
     service::{LastError, Service, ServiceProcess},

@@ -117,6 +117,10 @@ pub struct SnapshotOptions {
     pub keep_entries_behind_snapshot: u64,
     /// The maximum number of snapshot bytes per message. Must be at least 1.
     pub snapshot_chunk_bytes: u64,
+    /// The size that every snapshot is pretended to have, so that its transfer takes time on a link with a
+    /// bandwidth. `snapshot_chunk_bytes` then refers to this size. This is meant for simulations.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub pretended_bytes: Option<u64>,
 }
 
 impl Default for SnapshotOptions {
@@ -127,6 +131,7 @@ impl Default for SnapshotOptions {
             snapshot_every_bytes: None,
             keep_entries_behind_snapshot: 0,
             snapshot_chunk_bytes: 1 << 16,
+            pretended_bytes: None,
         }
     }
 }

@@ -71,8 +71,18 @@ pub(crate) enum Overdue {
 pub(crate) struct Pace {
     /// The most bytes in one chunk.
     pub(crate) chunk_bytes: u64,
+    /// See [`SnapshotOptions::pretended_bytes`](crate::SnapshotOptions::pretended_bytes).
+    pub(crate) pretended_bytes: Option<u64>,
     /// A chunk is sent again after this many nanoseconds without a reply.
     pub(crate) repeat_after: u64,
+}
+
+impl Pace {
+    /// The most real bytes in one chunk of a snapshot with this real length.
+    fn real_chunk_bytes(self, snapshot_len: u64) -> u64 {
+        let scaled = |pretended: u64| self.chunk_bytes.saturating_mul(snapshot_len) / pretended.max(1);
+        self.pretended_bytes.map_or(self.chunk_bytes, scaled).max(1)
+    }
 }
 
 impl Outgoing {
@@ -168,7 +178,7 @@ impl Transfer {
     /// how much the receiver has.
     fn chunk(&self, pace: Pace) -> Bytes {
         let start = self.received as usize;
-        let len = usize::try_from(pace.chunk_bytes.max(1)).unwrap_or(usize::MAX);
+        let len = usize::try_from(pace.real_chunk_bytes(self.len())).unwrap_or(usize::MAX);
         let end = start.saturating_add(len).min(self.snapshot.len());
         let chunk = Chunk {
             last: self.last,
@@ -264,7 +274,7 @@ impl Incoming {
 mod tests {
     use super::*;
 
-    const PACE: Pace = Pace { chunk_bytes: 2, repeat_after: 10 };
+    const PACE: Pace = Pace { chunk_bytes: 2, pretended_bytes: None, repeat_after: 10 };
     const TERM: Term = Term(3);
 
     fn node(number: u64) -> NodeId {

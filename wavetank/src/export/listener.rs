@@ -157,6 +157,7 @@ impl Listener {
                 | Step::Lift(_)
                 | Step::ResetCounts
                 | Step::StartLoad { .. }
+                | Step::StartOpenLoad { .. }
                 | Step::StopLoad
                 | Step::Delay { .. }
                 | Step::Partition(..)

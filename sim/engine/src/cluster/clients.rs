@@ -1,5 +1,7 @@
 //! Schedules the clients of a simulated cluster and handles their requests and responses.
 
+use std::collections::VecDeque;
+
 use bytes::Bytes;
 use linearizability::OperationId;
 use wavetank_process::{ClientId, Outcome, RequestId, raft_core::NodeId};
@@ -30,6 +32,8 @@ pub(super) struct SimulatedClient {
     /// Whether a request was refused only after most of an election timeout. Such a request was
     /// lost on its way through the cluster.
     pub(super) was_refused_late: bool,
+    /// The positions of its [senders](ClientOptions::interval). The first has had no operation for the longest time.
+    senders: VecDeque<usize>,
 }
 
 impl Cluster {
@@ -38,7 +42,12 @@ impl Cluster {
         let place = self.clients.len();
         let servers = self.world.view.contacts(&self.world);
         let client = Client::new(ClientId(place as u64 + 1), servers, options);
-        self.clients.push(SimulatedClient { client, timer: Timer::default(), was_refused_late: false });
+        self.clients.push(SimulatedClient {
+            client,
+            timer: Timer::default(),
+            was_refused_late: false,
+            senders: VecDeque::new(),
+        });
         self.reschedule_client(place);
     }
 
@@ -151,6 +160,10 @@ impl Cluster {
         if !simulated.timer.fires(self.world.now()) {
             return;
         }
+        if simulated.client.is_open_loop() {
+            self.hand_out_operation(place);
+            return self.reschedule_client(place);
+        }
         // A server that joined after the client was created may have become the leader.
         simulated.client.learn_of(|| self.world.view.members(&self.world));
         let mut open = self.open_operation(place);
@@ -165,6 +178,30 @@ impl Cluster {
         }
         self.note_timeout(place, open);
         self.reschedule_client(place);
+    }
+
+    /// Passes the due operation of an open-loop client to an idle sender, or to a new one.
+    #[cold]
+    fn hand_out_operation(&mut self, place: usize) {
+        if !self.clients[place].client.take_due_operation(self.world.now()) {
+            return;
+        }
+        let sender = match self.clients[place].senders.front() {
+            Some(&oldest) if self.client(oldest).is_done() => {
+                self.clients[place].senders.pop_front();
+                oldest
+            }
+            _ => {
+                let options = self.client(place).options_of_sender();
+                self.record(|| Action::AddClient(options.clone()));
+                self.add_client(options);
+                self.clients.len() - 1
+            }
+        };
+        self.clients[place].senders.push_back(sender);
+        let leader = self.world.view.leader(&self.world);
+        self.clients[sender].client.add_operation(leader);
+        self.reschedule_client(sender);
     }
 
     /// A client receives an answer.

@@ -1,10 +1,10 @@
 //! The data sent over the simulated network.
 
 use bytes::Bytes;
-use wavetank_process::{Description, MessageKind, Outcome, RequestId, TypedMessage, request_in};
+use wavetank_process::{Description, MessageKind, Outcome, RequestId, TypedMessage, chunk_in, request_in};
 
 use super::implementation::Implementation;
-use crate::environment::client::Recorder;
+use crate::environment::{client::Recorder, network::Size, time::scale};
 
 /// The payload of a network packet.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -55,6 +55,32 @@ impl Packet {
     /// Returns the kind that corresponds to the message's type name.
     pub fn known_kind(&self) -> MessageKind {
         MessageKind::of(self.kind())
+    }
+
+    /// Returns what the message puts on a link, if snapshots are `pretended` to have this many bytes.
+    ///
+    /// A chunk counts as its share of that size. wavetank cannot look into an `InstallSnapshot`, so that counts as
+    /// a whole snapshot.
+    #[cold]
+    pub fn size(&self, pretended: Option<u64>) -> Size {
+        let real = || match &self.parcel {
+            Parcel::Peer(bytes) | Parcel::Request { bytes, .. } => bytes.len() as u64,
+            // It has no encoding, but its `Debug` text grows with its content as one would.
+            Parcel::Typed(message) => format!("{message:?}").len() as u64,
+            Parcel::Reply { .. } => 0,
+        };
+        if !self.known_kind().has_snapshot() {
+            return Size::Message(real());
+        }
+        let chunk = match &self.parcel {
+            Parcel::Peer(frame) if self.known_kind() == MessageKind::SnapshotChunk => chunk_in(frame),
+            _ => None,
+        };
+        Size::Snapshot(match (pretended, chunk) {
+            (Some(pretended), Some((part, whole))) => scale(pretended, part, whole.max(1)),
+            (Some(pretended), None) => pretended,
+            (None, _) => real(),
+        })
     }
 
     /// The content in words. `sender` is `None` for a client.

@@ -136,7 +136,8 @@ impl World {
         let kind = packet.kind();
         let lost = self.journal.keeps_trace().then(|| packet.clone());
         let before = self.counters_if_down(to);
-        let sent = self.network.send((event, now), ends, packet, &mut self.choices);
+        let size = |packet: &Packet| packet.size(self.options.raft.snapshots.pretended_bytes);
+        let sent = self.network.send((event, now), ends, packet, size, &mut self.choices);
         self.count_unnoticed(&before);
         if let Some(server) = from.server() {
             let id = sent.in_flight().next().map(|(id, _)| id);

@@ -432,6 +432,32 @@ impl Client {
         }
     }
 
+    /// Whether this client only hands out operations at a [fixed interval](ClientOptions::interval).
+    pub(crate) fn is_open_loop(&self) -> bool {
+        self.options.interval.is_some()
+    }
+
+    /// Returns `true` if such an operation is due, and schedules the next one.
+    pub(crate) fn take_due_operation(&mut self, now: Time) -> bool {
+        let is_due = self.wants_more() && self.rested_at.is_none_or(|due| due <= now);
+        let Some(interval) = self.options.interval.filter(|_| is_due) else { return false };
+        self.begun += 1;
+        self.rested_at = Some(now + interval);
+        true
+    }
+
+    /// The options of a client that sends these operations.
+    pub(crate) fn options_of_sender(&self) -> ClientOptions {
+        let (think_min, think_mean) = (Span::ZERO, Span::ZERO);
+        ClientOptions { interval: None, operations: 0, think_min, think_mean, ..self.options.clone() }
+    }
+
+    /// Lets a sender start one more operation, which it sends to this server first.
+    pub(crate) fn add_operation(&mut self, leader: Option<NodeId>) {
+        self.options.operations += 1;
+        self.leader = leader;
+    }
+
     fn wants_more(&self) -> bool {
         !self.stopped && self.begun < self.options.operations
     }

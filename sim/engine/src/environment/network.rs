@@ -1,5 +1,5 @@
 //! The simulated network between servers and clients. It models latency, loss, duplication, limited
-//! link capacity and cut links.
+//! link capacity, bandwidth and cut links.
 //!
 //! The caller supplies the current time with each message. The network makes its random decisions
 //! using [`Choices`] and returns the time at which the message is due, and the caller is
@@ -14,9 +14,11 @@
 //!
 //! [`NetworkCounters`] records how often each fault took effect.
 
+mod bandwidth;
 mod counters;
 mod ends;
 mod interceptor;
+mod options;
 
 use std::{fmt, sync::Arc};
 
@@ -31,9 +33,13 @@ use crate::environment::{
     time::{Span, Time},
 };
 
+use bandwidth::Queues;
+pub use bandwidth::Size;
 pub use counters::NetworkCounters;
 use ends::Ends;
 pub use interceptor::{Filter, Interceptor, Treatment};
+use options::PRIORITIES;
+pub use options::{NetworkOptions, Priorities};
 
 /// A sender or receiver.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -166,64 +172,6 @@ pub struct InFlight<P> {
     pub held: bool,
 }
 
-/// Configures the behaviour of a network.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-pub struct NetworkOptions {
-    /// The minimum latency of a message.
-    pub latency_min: Span,
-    /// The average latency of a message. This only has an effect if it is greater than the minimum.
-    pub latency_mean: Span,
-    /// The number of messages per thousand that take 10 to 50 times longer than usual.
-    pub tail_permille: u64,
-    /// The number of messages per thousand that are lost.
-    pub loss_permille: u64,
-    /// The number of messages per thousand that are duplicated, unless the link is full.
-    pub duplicate_permille: u64,
-    /// The maximum number of in-flight messages per link and direction, or `None` for no limit.
-    /// Excess messages are dropped.
-    pub capacity: Option<u64>,
-    /// Whether in-flight messages are still delivered after their link is cut. This is enabled in a
-    /// quarter of random runs. It is disabled in the rest, because a message delayed by three
-    /// seconds could keep a deposed leader alive during a partition.
-    pub cuts_spare_messages: bool,
-    /// Specifies how priorities are assigned to messages, if at all.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub priorities: Option<Priorities>,
-}
-
-/// Specifies whether priorities are assigned per link or per message. A priority multiplies the
-/// message latency by a power of two, up to 64. This produces message orderings that are rare when
-/// all latencies are similar.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Priorities {
-    /// Each direction of a link has its own priority.
-    OfLinks,
-    /// Each message has its own priority.
-    OfMessages,
-}
-
-/// The number of different priorities.
-const PRIORITIES: u64 = 7;
-
-impl Default for NetworkOptions {
-    /// Returns options for a fault-free network, where every message takes one millisecond and is
-    /// delivered once, in order.
-    fn default() -> Self {
-        Self {
-            latency_min: Span::from_millis(1),
-            latency_mean: Span::from_millis(1),
-            tail_permille: 0,
-            loss_permille: 0,
-            duplicate_permille: 0,
-            capacity: None,
-            cuts_spare_messages: false,
-            priorities: None,
-        }
-    }
-}
-
 /// The result of sending a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Sent {
@@ -292,6 +240,7 @@ struct Link {
     /// [number](Slot::number) of the one that arrived last.
     latest_due: Time,
     latest_arrived: u64,
+    queues: Queues,
 }
 
 /// A message in flight, with data that only the network needs.
@@ -419,11 +368,13 @@ impl<P: Clone> Network<P> {
     }
 
     /// Sends a message during the given event. Returns its due time, or the reason it was dropped.
+    /// `size` is only called if the link has a bandwidth.
     pub fn send(
         &mut self,
         (event, now): (u64, Time),
         [from, to]: [Endpoint; 2],
         payload: P,
+        size: impl FnOnce(&P) -> Size,
         choices: &mut Choices,
     ) -> Sent {
         self.counters.sent += 1;
@@ -451,14 +402,18 @@ impl<P: Clone> Network<P> {
         let duplicate_permille = if may_repeat { self.options.duplicate_permille } else { 0 };
         let twice = choices.chance(site(labels::NET_DUPLICATE), duplicate_permille, 1_000);
         let latency = self.latency(link, site, choices);
-        let due = self.in_turn(link, now + latency);
+        let leaves = match self.options.bandwidth.filter(|_| between_servers) {
+            Some(bandwidth) => self.links[link.0].queues.transmit(size(&payload), now, bandwidth),
+            None => now,
+        };
+        let due = self.in_turn(link, leaves + latency);
         let message = InFlight { id, from, to, sent: now, due, payload, held: false };
         let slot = Arc::new(Slot { message, number: self.counters.sent, link });
         let copy = twice.then(|| Arc::clone(&slot));
         self.insert(slot);
         let copy = copy.filter(|_| !self.is_full(link)).map(|original| {
             let mut copy = Slot::clone(&original);
-            let due = now + self.latency(link, site, choices);
+            let due = leaves + self.latency(link, site, choices);
             copy.message.due = due;
             (self.insert_copy(copy), due)
         });
@@ -526,8 +481,15 @@ impl<P: Clone> Network<P> {
     pub fn heal_all(&mut self) -> bool {
         let mut has_mended = false;
         // Every field is named, so that the compiler asks whether a new fault of links ends here.
-        for Link { cut, priority: _, in_flight: _, latest_delivered: _, latest_due: _, latest_arrived: _ } in
-            &mut self.links
+        for Link {
+            cut,
+            priority: _,
+            in_flight: _,
+            latest_delivered: _,
+            latest_due: _,
+            latest_arrived: _,
+            queues: _,
+        } in &mut self.links
         {
             has_mended |= *cut;
             *cut = false;
@@ -565,7 +527,10 @@ impl<P: Clone> Network<P> {
     ) -> Vec<(MessageId, Time)> {
         let under_way = self.in_flight().filter(|message| !message.held);
         let under_way = under_way.map(|message| (message.id, message.from)).collect::<Vec<_>>();
-        self.links.iter_mut().for_each(|link| link.latest_due = now);
+        for link in &mut self.links {
+            link.latest_due = now;
+            link.queues = Queues::default();
+        }
         let redrawn = under_way.into_iter().map(|(id, from)| {
             let site = |label| Site { label, subject: [from.subject(), id.to.subject()] };
             let link = self.link_index(from, id.to);

@@ -116,9 +116,14 @@ pub enum Condition {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         at_most: Option<u64>,
     },
-    /// No client of `start_load` has ever waited longer than this for a request to succeed:
+    /// No background client has ever waited longer than this for a request to succeed:
     /// `outage_at_most("50ms")`. This includes retries, and a wait that has not ended.
     OutageAtMost(Span),
+    /// The server's log agrees with that of the second server, and has every entry that the second one has
+    /// committed: `keeps_up_with(n3, leader)`. Unlike `holds_log_of`, this can hold while clients keep writing.
+    KeepsUpWith(Server, Server),
+    /// The background clients have no open request, and will send no more: `load_ended`.
+    LoadEnded,
 }
 
 impl Condition {
@@ -167,6 +172,7 @@ impl Condition {
             | Self::LaterTerm(server, other)
             | Self::Follows(server, other)
             | Self::HoldsLogOf(server, other)
+            | Self::KeepsUpWith(server, other)
             | Self::CommitsLogOf(server, other) => {
                 vec![EndpointName::Server(*server), EndpointName::Server(*other)]
             }
@@ -178,7 +184,11 @@ impl Condition {
             Self::Queued(Messages { from, to, .. }) | Self::Sent { from, to, .. } => {
                 from.iter().chain(to).copied().collect()
             }
-            Self::NoLeader | Self::Converged | Self::UsualTraffic | Self::OutageAtMost(_) => Vec::new(),
+            Self::NoLeader
+            | Self::Converged
+            | Self::UsualTraffic
+            | Self::OutageAtMost(_)
+            | Self::LoadEnded => Vec::new(),
         }
     }
 }

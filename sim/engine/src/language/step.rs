@@ -356,7 +356,8 @@ pub enum Step {
     /// Ends filters, and releases the held messages that match them. `lift()` ends all filters, and
     /// `lift(to: n3)` those that have `to: n3`.
     Lift(Messages),
-    /// Restarts the counts of the condition `sent` from zero: `reset_counts`.
+    /// Restarts the counts of the condition `sent` from zero: `reset_counts`. `wavetank costs` measures what
+    /// follows the last such step.
     ResetCounts,
     /// Adds background clients that keep writing to the key `k1` while time passes: `start_load()`,
     /// `start_load(clients: 2, pause: "5ms")`. Each finds the leader by itself, and retries after one
@@ -369,6 +370,20 @@ pub enum Step {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pause: Option<Span>,
         /// Whether they read instead of writing; by default `false`.
+        #[serde(default, skip_serializing_if = "is_default")]
+        reads: bool,
+    },
+    /// Sends writes to the key `k1` at a fixed rate, without waiting for responses:
+    /// `start_open_load(interval: "500us", requests: 200)`. Each request goes to the current leader, and is only
+    /// repeated after a refusal, once for each other server. The step adds as many background clients as the
+    /// rate needs.
+    StartOpenLoad {
+        /// The time between two requests, at least 1 µs.
+        interval: Span,
+        /// The number of requests; by default, they continue until `stop_load`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        requests: Option<u64>,
+        /// Whether they are reads instead of writes; by default `false`.
         #[serde(default, skip_serializing_if = "is_default")]
         reads: bool,
     },
@@ -477,6 +492,7 @@ impl Step {
             Self::Delay { by: span, .. }
             | Self::Slow(_, span)
             | Self::Skew { forward: span, .. }
+            | Self::StartOpenLoad { interval: span, .. }
             | Self::RunFor(span)
             | Self::RunUntil { within: span, .. }
             | Self::RunUntilDisk { within: span, .. } => Some(*span),
@@ -616,6 +632,7 @@ impl Step {
             | Self::Recover
             | Self::ResetCounts
             | Self::StartLoad { .. }
+            | Self::StartOpenLoad { .. }
             | Self::StopLoad
             | Self::Expect(_)
             | Self::ExpectRule(..) => (),

@@ -155,6 +155,7 @@ table! {
     Lift          "lift"           Order   Other      Moment Automatic "lift()";
     ResetCounts   "reset_counts"   Routine Other      Moment Any       "reset_counts";
     StartLoad     "start_load"     Routine Other      Moment Automatic r#"start_load(clients: 2, pause: "5ms")"#;
+    StartOpenLoad "start_open_load" Routine Other     Moment Automatic r#"start_open_load(interval: "500us", requests: 200)"#;
     StopLoad      "stop_load"      Routine Other      Moment Automatic "stop_load";
 }
 

@@ -136,7 +136,11 @@ impl<S> Snapshots<S> {
         let options = boot.options.snapshots.clone();
         let repeat_after = tick.saturating_mul(3 * boot.options.heartbeat_ticks.max(1));
         Self {
-            pace: Pace { chunk_bytes: options.snapshot_chunk_bytes, repeat_after },
+            pace: Pace {
+                chunk_bytes: options.snapshot_chunk_bytes,
+                pretended_bytes: options.pretended_bytes,
+                repeat_after,
+            },
             step: usize::try_from(boot.options.tuning.snapshot_step_bytes.unwrap_or(STEP))
                 .unwrap_or(usize::MAX),
             log_per_snapshot: boot.options.tuning.log_per_snapshot.unwrap_or(4),

@@ -273,6 +273,7 @@ fn raft(chosen: &ChosenAmounts) -> RaftOptions {
             snapshot_every_bytes: unless_zero(chosen.snapshot_every_bytes),
             keep_entries_behind_snapshot: chosen.keep_entries_behind_snapshot,
             snapshot_chunk_bytes: chosen.snapshot_chunk_bytes,
+            pretended_bytes: None,
         },
         tuning: Tuning {
             max_inflight_bytes: unless_zero(chosen.max_inflight_bytes),
@@ -360,6 +361,7 @@ fn network(chosen: &ChosenAmounts) -> NetworkOptions {
             1 => Some(Priorities::OfLinks),
             _ => Some(Priorities::OfMessages),
         },
+        bandwidth: None,
     }
 }
 

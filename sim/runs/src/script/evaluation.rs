@@ -39,6 +39,8 @@ pub(super) fn evaluate(condition: &Condition, scene: &Scene<'_>) -> Evaluation {
         Condition::LaterTerm(server, other) => scene.is_in_later_term(*server, *other),
         Condition::HoldsLogOf(server, other) => scene.holds_log_of(*server, *other),
         Condition::CommitsLogOf(server, other) => scene.commits_log_of(*server, *other),
+        Condition::KeepsUpWith(server, other) => scene.keeps_up_with(*server, *other),
+        Condition::LoadEnded => scene.has_load_ended(),
         Condition::Converged => scene.has_converged(),
         Condition::UsualTraffic => scene.has_usual_traffic(),
         Condition::Down(server) => scene.has_status(*server, |status| *status == Status::Down),

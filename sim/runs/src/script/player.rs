@@ -412,6 +412,9 @@ impl Player {
             Step::StartLoad { clients, pause, reads } => {
                 self.start_load(clients.unwrap_or(1), *pause, *reads)
             }
+            Step::StartOpenLoad { interval, requests, reads } => {
+                self.start_open_load(*interval, *requests, *reads)
+            }
             Step::StopLoad => self.stop_load(),
             Step::Delay { kind, from, to, nth, by } => {
                 let messages =

@@ -1,5 +1,7 @@
 //! A view of the cluster at one point in a script, used to evaluate conditions.
 
+use std::ops::Range;
+
 use wavetank_process::{ClientId, Observation, Role, raft_core::NodeId};
 
 use super::{ClientName, RoleName, Server};
@@ -31,8 +33,6 @@ pub(super) struct PastSteps {
     pub(super) refusal: Option<(usize, String)>,
     /// The traffic of each `run_for` step so far.
     pub(super) traffic: Vec<Traffic>,
-    /// The positions of the clients that `start_load` has added.
-    pub(super) background: Vec<usize>,
     /// The counts of each server before the latest step that is not an expectation.
     campaigns: Vec<CampaignCounts>,
 }
@@ -85,13 +85,8 @@ fn equal<T: PartialEq>(actual: T, expected: T, instead: impl FnOnce(T) -> String
 impl<'a> Scene<'a> {
     /// Creates the scene for a cluster on which no step has been taken.
     pub fn of(cluster: &'a Cluster) -> Self {
-        static NO_STEPS: PastSteps = PastSteps {
-            last_crashed: None,
-            refusal: None,
-            traffic: Vec::new(),
-            background: Vec::new(),
-            campaigns: Vec::new(),
-        };
+        static NO_STEPS: PastSteps =
+            PastSteps { last_crashed: None, refusal: None, traffic: Vec::new(), campaigns: Vec::new() };
         Self { cluster, past: &NO_STEPS }
     }
 
@@ -310,6 +305,19 @@ impl Scene<'_> {
         self.has_committed(server, |commit| last.index.0 <= commit)
     }
 
+    pub(super) fn keeps_up_with(&self, server: Server, other: Server) -> Evaluation {
+        let (id, own) = self.observation(server)?;
+        let (other, theirs) = self.observation(other)?;
+        // Two logs that end in the same term are both a beginning of that term's leader's log (paper, §5.3).
+        let keeps_up = own.last.term == theirs.last.term && theirs.commit <= own.last.index;
+        equal(keeps_up, true, |_| {
+            format!(
+                "the log of {id} ends at {}, and that of {other} at {}, with commit index {}",
+                own.last, theirs.last, theirs.commit
+            )
+        })
+    }
+
     pub(super) fn has_converged(&self) -> Evaluation {
         self.cluster.missing(Demand::Agreement).map_or(Ok(()), |words| Err(Instead::Otherwise(words)))
     }
@@ -332,8 +340,23 @@ impl Scene<'_> {
         }))
     }
 
+    /// The positions of the background clients, which follow those that the cluster began with.
+    pub(super) fn background(&self) -> Range<usize> {
+        self.cluster.options().clients.len()..self.cluster.clients()
+    }
+
+    pub(super) fn has_load_ended(&self) -> Evaluation {
+        if self.background().is_empty() {
+            return Err(Instead::Unjudged("no step has started a load".to_owned()));
+        }
+        // This is asked after every event, and the newest clients usually end last.
+        let mut clients = self.background().rev().map(|position| self.cluster.client(position));
+        let busy = clients.find(|client| !client.is_done());
+        busy.map_or(Ok(()), |client| Err(Instead::Otherwise(format!("{} has not finished", client.id()))))
+    }
+
     pub(super) fn has_outage_at_most(&self, limit: Span) -> Evaluation {
-        let clients = self.past.background.iter().map(|position| self.cluster.client(*position));
+        let clients = self.background().map(|position| self.cluster.client(position));
         let outages =
             clients.filter_map(|client| Some((client.longest_outage(self.cluster.now())?, client.id())));
         let Some((Outage { length, since }, id)) = outages.max() else {

@@ -77,6 +77,10 @@ pub struct ScenarioCluster {
     pub tick: Span,
     /// How long a message takes to arrive, in steps that let time pass.
     pub latency: Span,
+    /// The bytes per second that a link between servers carries. A message then takes longer the larger it is, and
+    /// waits for earlier ones. Snapshots have a queue of their own, and count with the `pretended_bytes` in `snapshots`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub bandwidth: Option<u64>,
     /// How long a client waits for an answer before it times out.
     pub client_timeout: Span,
     /// Adds random latency, message loss and clock drift, as in a random run.
@@ -155,6 +159,7 @@ impl ScenarioCluster {
             timer_seed: 0,
             tick: cluster.tick,
             latency: NetworkOptions::default().latency_mean,
+            bandwidth: None,
             client_timeout: Span::from_secs(2),
             environment: Environment::default(),
             settings: cluster.settings.clone(),
@@ -192,6 +197,7 @@ impl ScenarioCluster {
                 latency_mean: Span(self.latency.0.saturating_add(latency_spread.0)),
                 tail_permille,
                 loss_permille,
+                bandwidth: self.bandwidth,
                 ..NetworkOptions::default()
             },
             disk: DiskOptions {

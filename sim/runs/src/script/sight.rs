@@ -69,7 +69,9 @@ fn row(condition: &Condition) -> (Sight<'_>, Needed, Trend) {
         | Condition::AutoLeave(_) => (Sight::Members, Always, Either),
         Condition::Commit(..) => (Sight::CommitIndex, Always, Either),
         Condition::CommitAtLeast(..) => (Sight::CommitIndex, IfFalse, BecomesTrue),
-        Condition::HoldsLogOf(..) | Condition::CommitsLogOf(..) => (Sight::LastEntry, Always, Either),
+        Condition::HoldsLogOf(..) | Condition::CommitsLogOf(..) | Condition::KeepsUpWith(..) => {
+            (Sight::LastEntry, Always, Either)
+        }
         Condition::Log(..) | Condition::DurableLog(..) => (Sight::Disk, Always, Either),
         Condition::Follows(..) => (Sight::NamedLeader, Always, Either),
         Condition::Queued(messages) => {
@@ -88,7 +90,9 @@ fn row(condition: &Condition) -> (Sight<'_>, Needed, Trend) {
         | Condition::Unknown(_)
         | Condition::Refused(_)
         | Condition::Down(_) => (Sight::Nothing, Always, Either),
-        Condition::Halted(_) | Condition::Refuses(..) => (Sight::Nothing, Always, BecomesTrue),
+        Condition::Halted(_) | Condition::Refuses(..) | Condition::LoadEnded => {
+            (Sight::Nothing, Always, BecomesTrue)
+        }
         Condition::OutageAtMost(_) => (Sight::Nothing, Always, BecomesFalse),
         Condition::UsualTraffic => (Sight::Nothing, Always, Stays),
         Condition::Not(inner) => {

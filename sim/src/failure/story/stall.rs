@@ -180,6 +180,7 @@ fn is_progress(condition: &Condition) -> bool {
         | Condition::Voters(..)
         | Condition::HoldsLogOf(..)
         | Condition::CommitsLogOf(..)
+        | Condition::KeepsUpWith(..)
         | Condition::CommitAtLeast(..) => true,
         _ => false,
     }

@@ -40,6 +40,11 @@ pub struct ClientOptions {
     /// again. It then finds the leader even if refusals name no leader, or the wrong one.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub tries_every_server: bool,
+    /// If set, an operation starts at each such interval, without waiting for earlier responses. Must be
+    /// nonzero. A client has at most one outstanding operation, so each goes to an idle *sender*: another client
+    /// with the same options, which is added when it is needed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub interval: Option<Span>,
 }
 
 impl Default for ClientOptions {
@@ -58,6 +63,7 @@ impl Default for ClientOptions {
             attempts: 12,
             only: None,
             tries_every_server: false,
+            interval: None,
         }
     }
 }

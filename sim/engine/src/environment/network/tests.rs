@@ -13,6 +13,10 @@ fn quiet() -> Choices {
     Choices::quiet()
 }
 
+fn small<P>(_: &P) -> Size {
+    Size::Message(1)
+}
+
 /// The name of the message to n2 that this event sent, or of a copy of it.
 fn to_n2(event: u64, copy: u32) -> MessageId {
     MessageId { event, to: server(2), nth: 0, copy }
@@ -20,7 +24,7 @@ fn to_n2(event: u64, copy: u32) -> MessageId {
 
 /// Sends on a link without faults. The payload is the event.
 fn send(network: &mut Network<u64>, from: u64, to: u64, payload: u64) -> MessageId {
-    match network.send((payload, Time::ZERO), [server(from), server(to)], payload, &mut quiet()) {
+    match network.send((payload, Time::ZERO), [server(from), server(to)], payload, small, &mut quiet()) {
         Sent::InFlight { message: (id, _), copy: None } => id,
         sent => panic!("{sent:?}"),
     }
@@ -37,7 +41,8 @@ fn deliver(network: &mut Network<u64>, id: MessageId) -> u64 {
 fn without_faults_it_delivers_everything_once_after_a_millisecond() {
     let mut network = Network::new(NetworkOptions::default());
     let client = Endpoint::Client(ClientId(1));
-    let sent = network.send((7, Time(5)), [client, server(1)], "put", &mut Choices::new(Random::new(1)));
+    let sent =
+        network.send((7, Time(5)), [client, server(1)], "put", small, &mut Choices::new(Random::new(1)));
     let id = MessageId { event: 7, to: server(1), nth: 0, copy: 0 };
     assert_eq!(sent.in_flight().collect::<Vec<_>>(), [(id, Time(1_000_005))]);
     let message = network.message(id).unwrap().clone();
@@ -56,7 +61,7 @@ fn a_cut_drops_the_messages_of_one_direction_while_it_lasts() {
     let back = send(&mut network, 2, 1, 3);
     network.cut(server(1), server(2));
     assert!(network.is_cut(server(1), server(2)) && !network.is_cut(server(2), server(1)));
-    let refused = network.send((4, Time(1)), [server(1), server(2)], 4, &mut quiet());
+    let refused = network.send((4, Time(1)), [server(1), server(2)], 4, small, &mut quiet());
     assert_eq!(refused, Sent::Dropped(DropReason::Cut));
     assert_eq!(refused.in_flight().count(), 0);
     assert_eq!(network.deliver(early, Time(1)), Delivery::Cut);
@@ -86,13 +91,16 @@ fn a_full_link_drops_and_takes_no_second_copy() {
     let options =
         NetworkOptions { capacity: Some(2), duplicate_permille: 1_000, ..NetworkOptions::default() };
     let mut network = Network::new(options);
-    let sent = network.send((1, Time::ZERO), [server(1), server(2)], 1, &mut quiet());
+    let sent = network.send((1, Time::ZERO), [server(1), server(2)], 1, small, &mut quiet());
     assert_eq!(sent.in_flight().count(), 2);
-    let full = network.send((2, Time::ZERO), [server(1), server(2)], 2, &mut quiet());
+    let full = network.send((2, Time::ZERO), [server(1), server(2)], 2, small, &mut quiet());
     assert_eq!(full, Sent::Dropped(DropReason::QueueFull));
-    assert_eq!(network.send((3, Time::ZERO), [server(2), server(1)], 3, &mut quiet()).in_flight().count(), 2);
+    assert_eq!(
+        network.send((3, Time::ZERO), [server(2), server(1)], 3, small, &mut quiet()).in_flight().count(),
+        2
+    );
     deliver(&mut network, to_n2(1, 1));
-    let half = network.send((4, Time::ZERO), [server(1), server(2)], 4, &mut quiet());
+    let half = network.send((4, Time::ZERO), [server(1), server(2)], 4, small, &mut quiet());
     assert_eq!(half.in_flight().count(), 1);
     assert_eq!(network.counters().queue_full, 1);
 }
@@ -102,7 +110,7 @@ fn a_duplicate_counts_once_it_is_seen_twice() {
     let options = NetworkOptions { duplicate_permille: 1_000, ..NetworkOptions::default() };
     let mut network = Network::new(options);
     for payload in 0..2 {
-        network.send((payload, Time::ZERO), [server(1), server(2)], payload, &mut quiet());
+        network.send((payload, Time::ZERO), [server(1), server(2)], payload, small, &mut quiet());
     }
     assert_eq!(deliver(&mut network, to_n2(0, 1)), 0);
     assert_eq!(network.counters().duplicated, 0, "one copy alone is the message itself");
@@ -173,10 +181,11 @@ fn latencies_are_drawn_per_link_and_reorder() {
         let mut choices = Choices::new(Random::new(5));
         let mut due = Vec::new();
         for payload in 0..100 {
-            let sent = network.send((payload, Time::ZERO), [server(1), server(2)], payload, &mut choices);
+            let sent =
+                network.send((payload, Time::ZERO), [server(1), server(2)], payload, small, &mut choices);
             due.extend(sent.in_flight());
             for _ in 0..disturbance {
-                network.send((payload, Time::ZERO), [server(2), server(1)], payload, &mut choices);
+                network.send((payload, Time::ZERO), [server(2), server(1)], payload, small, &mut choices);
             }
         }
         due.iter().map(|(_, due)| *due).collect::<Vec<_>>()
@@ -193,8 +202,9 @@ fn latencies(priorities: Priorities) -> [BTreeSet<Time>; 2] {
         Network::new(NetworkOptions { priorities: Some(priorities), ..NetworkOptions::default() });
     let mut choices = Choices::new(Random::new(3));
     [2, 3].map(|to| {
-        let due =
-            |event| network.send((event, Time::ZERO), [server(1), server(to)], 0, &mut choices).in_flight();
+        let due = |event| {
+            network.send((event, Time::ZERO), [server(1), server(to)], 0, small, &mut choices).in_flight()
+        };
         (0..100).flat_map(due).map(|(_, due)| due).collect()
     })
 }
@@ -225,7 +235,9 @@ fn every_kind_of_fault_takes_effect_about_as_often_as_asked() {
     let mut due = Vec::new();
     for payload in 0..10_000 {
         let now = Time::ZERO + Span::from_millis(1) * payload;
-        due.extend(network.send((payload, now), [server(1), server(2)], payload, &mut choices).in_flight());
+        due.extend(
+            network.send((payload, now), [server(1), server(2)], payload, small, &mut choices).in_flight(),
+        );
     }
     due.sort_by_key(|(id, due)| (*due, *id));
     for (id, due) in due {
@@ -245,7 +257,7 @@ fn a_tail_takes_ten_to_fifty_times_longer() {
     let mut network = Network::new(options);
     let mut choices = Choices::new(Random::new(9));
     for payload in 0..1_000 {
-        network.send((payload, Time::ZERO), [server(1), server(2)], payload, &mut choices);
+        network.send((payload, Time::ZERO), [server(1), server(2)], payload, small, &mut choices);
     }
     let millis = |span: u64| Time::ZERO + Span::from_millis(span);
     let latest = network.in_flight().map(|message| message.due).max().unwrap();
@@ -267,7 +279,7 @@ fn a_message_is_named_by_its_cause() {
     let mut choices = Choices::new(Random::new(3));
     let mut names = Vec::new();
     for (event, to) in [(1, 2), (1, 3), (1, 2), (1, 2), (2, 3), (2, 2)] {
-        let sent = network.send((event, Time::ZERO), [server(1), server(to)], 0, &mut choices);
+        let sent = network.send((event, Time::ZERO), [server(1), server(to)], 0, small, &mut choices);
         names.extend(sent.in_flight().map(|(id, _)| (id.event, id.to, id.nth)));
     }
     // A lost message does not change the names of others.
@@ -285,4 +297,23 @@ fn endpoints_are_written_as_they_are_displayed() {
     for text in ["", "n", "n0", "x1", "c-1"] {
         assert!(Endpoint::try_from(text.to_owned()).is_err(), "{text}");
     }
+}
+
+#[test]
+fn with_a_bandwidth_a_message_waits_for_earlier_ones_of_its_queue() {
+    let mut network = Network::new(NetworkOptions { bandwidth: Some(1_000), ..NetworkOptions::default() });
+    let mut due_millis = |event, sent_millis, ends, size| {
+        let now = Time::ZERO + Span::from_millis(sent_millis);
+        let sent = network.send((event, now), ends, (), |()| size, &mut quiet());
+        sent.in_flight().next().unwrap().1.0 / 1_000_000
+    };
+    let link = [server(1), server(2)];
+    assert_eq!(due_millis(1, 0, link, Size::Snapshot(500)), 501);
+    assert_eq!(due_millis(2, 0, link, Size::Message(10)), 11, "it does not wait for the snapshot");
+    assert_eq!(due_millis(3, 5, link, Size::Message(10)), 21);
+    assert_eq!(due_millis(4, 5, link, Size::Snapshot(100)), 601);
+    assert_eq!(due_millis(5, 5, [server(2), server(1)], Size::Message(10)), 16);
+    assert_eq!(due_millis(6, 90, link, Size::Message(10)), 101, "an idle link saves up nothing");
+    let from_client = [Endpoint::Client(ClientId(1)), server(1)];
+    assert_eq!(due_millis(7, 90, from_client, Size::Message(10)), 91);
 }

@@ -168,6 +168,7 @@ fn validate_raft(raft: &RaftOptions) -> Result<(), Unrunnable> {
     not_zero("cluster.raft.snapshots.snapshot_every_entries", snapshots.snapshot_every_entries.unwrap_or(1))?;
     not_zero("cluster.raft.snapshots.snapshot_every_bytes", snapshots.snapshot_every_bytes.unwrap_or(1))?;
     not_zero("cluster.raft.snapshots.snapshot_chunk_bytes", snapshots.snapshot_chunk_bytes)?;
+    not_zero("cluster.raft.snapshots.pretended_bytes", snapshots.pretended_bytes.unwrap_or(1))?;
     not_zero("cluster.raft.tuning.max_message_entries", tuning.max_message_entries.unwrap_or(1))?;
     not_zero("cluster.raft.tuning.snapshot_step_bytes", tuning.snapshot_step_bytes.unwrap_or(1))?;
     not_zero("cluster.raft.tuning.max_inflight_bytes", tuning.max_inflight_bytes.unwrap_or(1))?;
@@ -244,6 +245,7 @@ fn validate_network(network: &NetworkOptions) -> Result<(), Unrunnable> {
     within("cluster.network.tail_permille", network.tail_permille, 0, 1_000)?;
     within("cluster.network.loss_permille", network.loss_permille, 0, 1_000)?;
     within("cluster.network.duplicate_permille", network.duplicate_permille, 0, 1_000)?;
+    not_zero("cluster.network.bandwidth", network.bandwidth.unwrap_or(1))?;
     not_zero("cluster.network.capacity", network.capacity.unwrap_or(1))
 }
 
@@ -259,6 +261,7 @@ fn validate_client(client: &ClientOptions) -> Result<(), Unrunnable> {
     within("cluster.clients.retry_after", client.retry_after, Span(1), MAX_SPAN)?;
     within("cluster.clients.think_min", client.think_min, Span::ZERO, client.think_mean)?;
     within("cluster.clients.think_mean", client.think_mean, Span::ZERO, MAX_SPAN)?;
+    within("cluster.clients.interval", client.interval.unwrap_or(Span(1)), Span(1), MAX_SPAN)?;
     not_zero("cluster.clients.attempts", client.attempts)
 }
 

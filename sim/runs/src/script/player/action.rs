@@ -141,6 +141,7 @@ impl Scene<'_> {
             | Step::Lift(_)
             | Step::ResetCounts
             | Step::StartLoad { .. }
+            | Step::StartOpenLoad { .. }
             | Step::StopLoad
             | Step::Expect(_)
             | Step::ExpectRule(..) => {

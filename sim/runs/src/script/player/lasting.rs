@@ -12,6 +12,9 @@ use wavetank_engine::{
 /// Without a pause, a client could keep time from passing.
 const MIN_PAUSE: Span = Span::from_millis(1);
 
+/// The same for an open load. Requests at this interval are a burst.
+const MIN_INTERVAL: Span = Span::from_micros(1);
+
 impl Player {
     pub(super) fn interceptor(&mut self) -> &mut Interceptor {
         self.cluster.interceptor_mut().get_or_insert_default()
@@ -60,28 +63,46 @@ impl Player {
         let pause = pause.unwrap_or(cluster.tick.max(MIN_PAUSE));
         possible(MIN_PAUSE <= pause, "expected a pause of at least 1ms")?;
         let options = ClientOptions {
+            retry_after: cluster.tick * cluster.raft.heartbeat_ticks,
+            think_min: pause,
+            think_mean: pause,
+            ..self.background_client(reads)
+        };
+        (0..clients).try_for_each(|_| self.act(Action::AddClient(options.clone())))
+    }
+
+    pub(super) fn start_open_load(&mut self, interval: Span, requests: Option<u64>, reads: bool) -> Played {
+        possible(MIN_INTERVAL <= interval, "expected an interval of at least 1us")?;
+        possible(requests != Some(0), "expected at least 1 request")?;
+        let usual = self.background_client(reads);
+        self.act(Action::AddClient(ClientOptions {
+            interval: Some(interval),
+            operations: requests.unwrap_or(u64::MAX),
+            // Retries would raise the rate, so a request is only repeated after a refusal.
+            retry_after: usual.timeout,
+            attempts: self.cluster.options().servers(),
+            ..usual
+        }))
+    }
+
+    /// A client that keeps writing or reading one key.
+    fn background_client(&self, reads: bool) -> ClientOptions {
+        ClientOptions {
             keys: 1,
             read_percent: if reads { 100 } else { 0 },
             cas_percent: 0,
             append_percent: 0,
-            retry_after: cluster.tick * cluster.raft.heartbeat_ticks,
-            think_min: pause,
-            think_mean: pause,
             operations: u64::MAX,
             attempts: u64::MAX,
             tries_every_server: true,
-            ..cluster.clients.first().cloned().unwrap_or_default()
-        };
-        for _ in 0..clients {
-            self.act(Action::AddClient(options.clone()))?;
-            self.past.background.push(self.cluster.clients() - 1);
+            ..self.cluster.options().clients.first().cloned().unwrap_or_default()
         }
-        Ok(())
     }
 
     pub(super) fn stop_load(&mut self) -> Played {
-        let is_running = self.past.background.iter().any(|client| !self.cluster.client(*client).is_done());
-        self.past.background.iter().for_each(|client| self.cluster.stop_client(*client));
+        let background = self.scene().background();
+        let is_running = background.clone().any(|client| !self.cluster.client(client).is_done());
+        background.for_each(|client| self.cluster.stop_client(client));
         possible(is_running, "no background client is running")
     }
 }
