@@ -57,6 +57,7 @@ mod explain;
 mod run;
 mod export;
 mod model_check;
+mod costs;
 mod diff;
 mod check;
 mod new;
@@ -140,6 +141,8 @@ enum Subcommands {
     Export(export::Arguments),
     /// Check every possible run within a small scope
     ModelCheck(model_check::Arguments),
+    /// Measure the time, messages and disk operations that a Raft needs
+    Costs(costs::Arguments),
     /// Show how two builds or two runs differ
     Diff(diff::Arguments),
     /// Check whether recorded histories are linearizable
@@ -264,6 +267,7 @@ fn do_as_asked(subcommand: &Subcommands, json: bool, output: &mut Output) -> Res
         Subcommands::Run(arguments) => run::run(arguments, output),
         Subcommands::Export(arguments) => export::export(arguments, output),
         Subcommands::ModelCheck(arguments) => model_check::model_check(arguments, output),
+        Subcommands::Costs(arguments) => costs::costs(arguments, output),
         Subcommands::Diff(arguments) => diff::diff(arguments, output),
         Subcommands::Check(arguments) => check::check(arguments, output),
         Subcommands::New(arguments) => new::new(arguments, output),

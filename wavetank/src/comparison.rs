@@ -39,6 +39,7 @@ use wavetank_sim::{
 };
 
 use crate::{
+    costs::{Costs, workloads},
     exam::{Answer, catalogue::Question},
     known::Gate,
     minimize::Effort,
@@ -133,6 +134,23 @@ impl Builds {
         results.lacks_questions = found.asked.is_hopeless;
         results.is_cut_off = interrupt.is_due() || results.amount.seeds < wanted_seeds;
         results
+    }
+
+    /// Adds the figures that differ between the [profiles](crate::costs) of the builds.
+    pub(crate) fn compare_costs(&self, results: &mut Results, interrupt: &Cutoff) {
+        // The profiles would be meaningless, or would hang too.
+        if results.unrepeatable.is_some() || results.is_cut_off || results.lacks_questions {
+            return;
+        }
+        let workloads = workloads::named(&[]);
+        let measure = || [&self.old, &self.new].map(|build| Costs::measure(build, &workloads, None));
+        match interrupt.apply(measure) {
+            Some([old, new]) => {
+                results.costs = Some(old.changes_to(&new));
+                results.unmeasured = old.undecided_with(&new).into_iter().map(str::to_owned).collect();
+            }
+            None => results.is_cut_off = true,
+        }
     }
 
     /// Finds a build that differs from itself in one of the runs that the report would show.

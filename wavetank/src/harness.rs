@@ -189,6 +189,7 @@ mod cluster;
 mod exhaustive;
 mod subcommands;
 mod exam;
+mod costs;
 mod diff;
 mod amendment;
 mod application;
@@ -251,7 +252,7 @@ pub use wavetank_sim::{
     },
 };
 
-pub use crate::{minimize::Account, model_check::Unsearched};
+pub use crate::{costs::Costs, minimize::Account, model_check::Unsearched};
 
 /// The number of seeds that a test runs by default.
 const SEEDS: u64 = 200;

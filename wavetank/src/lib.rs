@@ -71,6 +71,7 @@ mod hangs;
 mod exam;
 mod exit;
 mod search;
+mod costs;
 mod comparison;
 #[cfg(feature = "cli")]
 mod export;

@@ -70,7 +70,17 @@ pub fn play(scenario: &Scenario, subject: Subject<'_>) -> Outcome {
 
 /// Like [`play`], and also returns the counters of the run, which include its warnings.
 pub(crate) fn play_warned(scenario: &Scenario, subject: Subject<'_>, journal: Journal) -> (Outcome, Tally) {
-    let (outcome, watched) = play_with(scenario, subject, journal, &as_written);
+    play_taking(scenario, subject, journal, &as_written)
+}
+
+/// The same, but this function takes the steps of `script`.
+pub(crate) fn play_taking(
+    scenario: &Scenario,
+    subject: Subject<'_>,
+    journal: Journal,
+    take: Take<'_>,
+) -> (Outcome, Tally) {
+    let (outcome, watched) = play_with(scenario, subject, journal, take);
     (Outcome { verdict: outcome.verdict.or_else(unless_endless), ..outcome }, watched.tally)
 }
 

@@ -10,7 +10,8 @@
 //! - `variants`: other cases of the scenario. Each says how it differs in `about`, and replaces some
 //!   sections or adds steps in `more`;
 //! - `may`: what can happen after the script. `wavetank model-check` uses this to try every
-//!   possible run from that point.
+//!   possible run from that point;
+//! - `costs`: the figures that [`Harness::costs_of`](crate::Harness::costs_of) and `wavetank costs` measure.
 //!
 //! Only the events in the script happen. There are no random faults, disk requests complete
 //! immediately, and messages stay queued until a step delivers them explicitly or advances time.

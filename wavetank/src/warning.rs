@@ -95,6 +95,20 @@ impl Warning {
         warnings.into_iter().filter_map(described).collect()
     }
 
+    /// The warning of a profile of costs, with a line for each finding that breaks the rule.
+    pub(crate) fn of_costs(
+        rule: &str,
+        findings: &[String],
+        implementation: &dyn Implementation,
+    ) -> Option<Self> {
+        Some(Self {
+            run: Some("the profile".to_owned()),
+            message: findings.join("; "),
+            report: findings.iter().flat_map(|finding| report::indented(finding)).collect(),
+            ..Self::of_rule(rule, implementation)?
+        })
+    }
+
     /// `None` for a rule that this version does not know, from the summary of a later one.
     fn of_rule(rule: &str, implementation: &dyn Implementation) -> Option<Self> {
         let text = invariants::find(rule).ok()?.text;
@@ -120,7 +134,6 @@ impl Warning {
         })
     }
 
-    #[cfg(feature = "cli")]
     pub(crate) fn rule(&self) -> &str {
         &self.rule
     }

@@ -49,7 +49,8 @@ use super::{
 /// Show how two builds or two runs differ
 ///
 /// Without RUN, this command gives the old build (--implementation) and the new build (--with) the same
-/// inputs, in the exam and in random runs. It groups what they do differently by role and input.
+/// inputs, in the exam and in random runs. It groups what they do differently by role and input, and ends with the
+/// figures of `wavetank costs` that have changed by more than a quarter.
 ///
 /// With RUN, it shows the first difference. Scenarios are compared step by step. After each step, this command compares the server states,
 /// the committed entries and the responses to clients. This lets you compare a buggy implementation

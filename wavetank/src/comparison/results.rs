@@ -14,6 +14,7 @@ use super::{
     run_name::RunName,
 };
 use crate::{
+    costs::changes::CostChange,
     evidence::{Evidence, JobVerdict, Lack, Reason, Topic},
     figures::count,
 };
@@ -88,6 +89,10 @@ pub(crate) struct Results {
     first_seed: Option<u64>,
     /// What only the old build declares, and what only the new build does. `None` if they declare the same.
     pub(crate) declarations: Option<[Vec<String>; 2]>,
+    /// The figures that have changed. `None` if the costs were not compared.
+    pub(crate) costs: Option<Vec<CostChange>>,
+    /// The workloads of the profile that neither build completes.
+    pub(super) unmeasured: Vec<String>,
     pub(crate) unrepeatable: Option<Unrepeatable>,
     /// Whether the exam has ended early.
     pub(crate) lacks_questions: bool,
@@ -187,11 +192,12 @@ impl Results {
         ranked.into_iter().map(|(_, change)| change).collect()
     }
 
-    /// The number of groups in a report. All timers are one.
+    /// The number of groups in a report. All timers are one, and so are all costs.
     pub(crate) fn kinds(&self) -> usize {
         let timers = self.changes.keys().filter(|change| change.effect.area == Area::Timer).count();
         let declarations = usize::from(self.declarations.is_some());
-        self.verdicts.len() + declarations + self.changes.len() - timers + timers.min(1)
+        let costs = usize::from(self.costs.as_ref().is_some_and(|changes| !changes.is_empty()));
+        self.verdicts.len() + declarations + costs + self.changes.len() - timers + timers.min(1)
     }
 
     pub(crate) fn has_unreadable_messages(&self) -> bool {
@@ -221,6 +227,13 @@ impl Results {
         evidence.saw(Topic::Input, "compared", compared_inputs);
         evidence.saw(Topic::Question, "compared", self.whole_cases);
         evidence.saw(Topic::Run, "compared", self.whole_seeds);
+        if !self.unmeasured.is_empty() {
+            let workloads = self.unmeasured.join(", ");
+            let why = format!(
+                "The costs of these workloads were not compared, since neither build completes them: {workloads}."
+            );
+            evidence.lacks(Topic::Run, "workloads", Reason::NotReached, Lack::listed(why));
+        }
         let mut doubt =
             |topic, name: &str, why: &str| evidence.lacks(topic, name, Reason::Other, Lack::doubt(why));
         if let Some(Unrepeatable { build, .. }) = self.unrepeatable {

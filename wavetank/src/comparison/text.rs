@@ -31,6 +31,8 @@ pub(crate) struct Summary {
     /// What a reader must know to interpret the groups.
     pub(crate) notes: Vec<String>,
     pub(crate) groups: Vec<Group>,
+    /// A line for each figure of the profile that has changed. `None` if the costs were not compared.
+    pub(crate) costs: Option<Vec<String>>,
 }
 
 pub(crate) struct Group {
@@ -148,7 +150,7 @@ impl Summary {
                 "The {build} build is not deterministic: it differs from itself in {run}. So a difference between \
                  the builds proves nothing. {CAUSES}"
             );
-            return Self { verdict, notes: vec![note], groups: Vec::new() };
+            return Self { verdict, notes: vec![note], groups: Vec::new(), costs: None };
         }
         let mut groups = Vec::new();
         groups.extend(
@@ -158,7 +160,16 @@ impl Summary {
         groups
             .extend(results.changes().into_iter().map(|(change, seen)| Group::of_change(change, seen, show)));
         groups.extend(Group::of_timers(&results.timers(), show));
-        Self { verdict, notes: notes(results), groups }
+        let costs = results.costs.as_ref().map(|changes| changes.iter().map(ToString::to_string).collect());
+        Self { verdict, notes: notes(results), groups, costs }
+    }
+
+    /// The sentence above the changed figures, or in their place.
+    pub(crate) fn about_costs(&self) -> Option<&'static str> {
+        Some(match self.costs.as_ref()?.is_empty() {
+            true => "no cost has changed by more than a quarter",
+            false => "costs that have changed by more than a quarter:",
+        })
     }
 
     /// The groups that a brief report lists. The last one is always among them, since it may be that of the timers.
@@ -205,6 +216,8 @@ impl Summary {
         if self.listed(examples).len() < self.groups.len() {
             lines.push(Line::hint(&format!("to see every change with its example, {for_more}")));
         }
+        lines.extend(self.about_costs().map(Line::plain));
+        lines.extend(self.costs.iter().flatten().map(|change| Line::plain(format!("  {change}"))));
         lines.push(self.verdict.clone());
         lines
     }

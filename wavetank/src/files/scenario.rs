@@ -4,6 +4,7 @@
 pub(crate) mod given;
 pub(crate) mod text;
 mod may;
+pub(crate) mod costs;
 mod steps;
 mod validate;
 pub(crate) mod folder;
@@ -20,6 +21,7 @@ use wavetank_sim::{
     script::{Messages, ScenarioCluster, Script, Step, language},
 };
 
+use costs::CostPlan;
 pub use folder::files_in;
 pub use given::Given;
 use may::May;
@@ -62,6 +64,8 @@ pub struct Scenario {
     pub(crate) variant: Option<String>,
     /// What can happen after the script, in an exhaustive search.
     may: Option<(May, Place)>,
+    /// What `wavetank costs` measures.
+    costs: Option<(CostPlan, Place)>,
     /// Whether `recover` changes the members.
     recovers_with_changes: bool,
     /// Whether `recover` transfers the leadership.
@@ -117,6 +121,8 @@ struct ScenarioFile<'a> {
     may_refuse: Option<Refuser>,
     #[serde(default, borrow)]
     may: Option<&'a RawValue>,
+    #[serde(default, borrow)]
+    costs: Option<&'a RawValue>,
     #[serde(default, borrow)]
     variants: Vec<&'a RawValue>,
 }
@@ -341,6 +347,8 @@ pub(crate) fn parse_script(path: &str, source: &str) -> Result<Scenario, Mistake
         Path::new(path).file_stem().map_or_else(String::new, |stem| stem.to_string_lossy().into_owned());
     let may_title = "cannot parse the `may` section";
     let may = file.may.map(|raw| parse_part::<May>(path, source, raw, may_title)).transpose()?;
+    let costs_title = "cannot parse the `costs` section";
+    let costs = file.costs.map(|raw| parse_part(path, source, raw, costs_title)).transpose()?;
     let mut cluster = file.cluster;
     cluster.clients = cluster.clients.saturating_add(may.as_ref().map_or(0, |(may, _)| may.clients()));
     let (seed, seed_place) = file.seed.map(|raw| parse_part(path, source, raw, title)).transpose()?.unzip();
@@ -364,6 +372,7 @@ pub(crate) fn parse_script(path: &str, source: &str) -> Result<Scenario, Mistake
         cases: Vec::new(),
         variant: None,
         may,
+        costs,
         recovers_with_changes: true,
         recovers_with_transfers: true,
         untold_settings: Vec::new(),

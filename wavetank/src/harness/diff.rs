@@ -26,7 +26,7 @@ impl Harness {
     ///
     /// Both versions get the same inputs, in the exam and in this harness's seeds. The clients, checks and faults
     /// are also taken from this harness, as are its allowed deviations, enforced rules and recovery factor. Its known
-    /// failures are ignored.
+    /// failures are ignored. The report ends with the [costs](Self::costs) that have changed by more than a quarter.
     ///
     /// # Panics
     /// Panics if anything differs, or if the comparison is inconclusive. The message is the report.
@@ -78,7 +78,11 @@ impl Harness {
         };
         let questions = catalogue::questions(&[]);
         let range = Some(seeds.start..=seeds.end - 1);
-        let results = self.on_threads(|| builds.compare(&questions, range, &Cutoff::current(), &progress));
+        let results = self.on_threads(|| {
+            let mut results = builds.compare(&questions, range, &Cutoff::current(), &progress);
+            builds.compare_costs(&mut results, &Cutoff::current());
+            results
+        });
 
         let range = format!("{}..{}", seeds.start, seeds.end);
         let summary = Summary::of(&results, &|example| {
@@ -94,6 +98,8 @@ impl Harness {
         if !cfg!(feature = "cli") && !summary.groups.is_empty() {
             report += "\nThe commands above require the `cli` feature.";
         }
-        Err(Failure::Diff { report, changes: summary.groups.into_iter().map(|group| group.words).collect() })
+        let changes =
+            summary.groups.into_iter().map(|group| group.words).chain(summary.costs.unwrap_or_default());
+        Err(Failure::Diff { report, changes: changes.collect() })
     }
 }

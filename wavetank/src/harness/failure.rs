@@ -127,6 +127,14 @@ pub enum Failure {
         /// A sentence for each change, in the order of the report. It is empty if the comparison was inconclusive.
         changes: Vec<String>,
     },
+    /// A [profile of costs](super::Harness::costs) has failed, or was inconclusive.
+    #[error("{report}")]
+    Costs {
+        /// The table, and why the profile does not pass.
+        report: String,
+        /// Whether a workload has violated a check, or a figure has broken an enforced rule.
+        has_failed: bool,
+    },
     /// The same seed produced two different runs.
     #[error(
         "seed {seed} is not deterministic: two runs produced the fingerprints {first} and {second}.\n\
@@ -233,7 +241,8 @@ impl Failure {
             // The subcommand may have found a violation, which must not be hidden.
             Self::Command { .. } => Exit::Violation,
             Self::Diff { changes, .. } if changes.is_empty() => Exit::Inconclusive,
-            Self::Diff { .. } => Exit::Violation,
+            Self::Costs { has_failed: false, .. } => Exit::Inconclusive,
+            Self::Diff { .. } | Self::Costs { .. } => Exit::Violation,
             Self::Unjudged { .. }
             | Self::Idle { .. }
             | Self::NothingJudged { .. }

@@ -57,6 +57,9 @@ pub(super) struct Options {
     /// Compare only seeds
     #[arg(long, conflicts_with_all = ["first", "only"])]
     no_exam: bool,
+    /// Compare the costs even with --only or --no-exam
+    #[arg(long, conflicts_with = "first")]
+    costs: bool,
     /// Show every change with its example
     #[arg(long, short, conflicts_with_all = ["first", "json"])]
     verbose: bool,
@@ -69,7 +72,7 @@ pub(super) struct Options {
         value_name = "EXAMPLE",
         value_parser = Shown::parse,
         requires = "html",
-        conflicts_with_all = ["first", "seeds", "only", "no_exam", "verbose", "markdown", "json"]
+        conflicts_with_all = ["first", "seeds", "only", "no_exam", "costs", "verbose", "markdown", "json"]
     )]
     show: Option<Shown>,
 }
@@ -79,7 +82,7 @@ pub(super) struct Options {
 /// # Errors
 /// When a build is missing, or cannot be compared.
 pub(super) fn diff(arguments: &super::Arguments, output: &mut Output) -> Result<Exit, Mistake> {
-    let Options { seeds, only, no_exam, verbose, markdown, show } = &arguments.builds;
+    let Options { seeds, only, no_exam, costs, verbose, markdown, show } = &arguments.builds;
     if show.is_none() && arguments.html.is_some() {
         return Err(Mistake::with_advice(
             "--html draws a single run or example",
@@ -100,8 +103,12 @@ pub(super) fn diff(arguments: &super::Arguments, output: &mut Output) -> Result<
     let bar = Mutex::new(Bar::new(seeds.map_or(0, |seeds| seeds.count)));
     let progress =
         |amount: &Amount, kinds| bar.lock().unwrap_or_else(PoisonError::into_inner).show(amount, kinds);
-    let results = builds.compare(&questions, range, &interrupt.cutoff(None), &progress);
+    let cutoff = &interrupt.cutoff(None);
+    let mut results = builds.compare(&questions, range, cutoff, &progress);
     drop(bar);
+    if *costs || (only.is_empty() && !no_exam) {
+        builds.compare_costs(&mut results, cutoff);
+    }
 
     let flags = flags(arguments, builds);
     let command =
@@ -213,4 +220,5 @@ fn json(names: [&str; 2], results: &Results, summary: &Summary, command: ShowCom
         .with("declarations", &results.declarations)
         .with("changes", Vec::from_iter(results.changes().into_iter().map(of_change)))
         .with("timers", Vec::from_iter(results.timers().into_iter().map(of_change)))
+        .with_any("costs", results.costs.as_ref())
 }

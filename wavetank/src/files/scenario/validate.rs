@@ -8,7 +8,11 @@ use wavetank_sim::{
     script::{ClientName, Condition, EndpointName, MAX_NAMED, Messages, ScenarioCluster, Server, Step},
 };
 
-use super::{Scenario, Scripted, messages};
+use super::{
+    Scenario, Scripted,
+    costs::{MAX_RUNS, Measure, PlannedFigure},
+    messages,
+};
 use crate::files::mistake::{Mistake, Place, choice};
 
 /// Finds the first mistake in a scenario.
@@ -48,6 +52,7 @@ pub(super) fn validate(scenario: &Scenario) -> Result<(), Mistake> {
         "move the decisive steps to `then`, or use `expect(..)` instead",
     )?;
     scenario.validate_scope()?;
+    scenario.validate_costs()?;
     scenario.validate_recovery()
 }
 
@@ -182,7 +187,7 @@ impl Scenario {
                 let title = "a rule applies to all matching messages";
                 self.require(is_for_all, place, title, "expected only `kind`, `from` and `to`")?;
             }
-            Step::StartLoad { .. } => (),
+            Step::StartLoad { .. } | Step::StartOpenLoad { .. } => (),
             _ => return Ok(()),
         }
         let title = format!("model checking does not support `{}`", step.name());
@@ -265,6 +270,30 @@ impl Scenario {
         });
         let expected = "expected at least one action, as in `may: (campaign: 2, put: 1)`";
         self.require(something, *place, "`may` allows no actions", expected)
+    }
+
+    /// Whether the figures of `costs` can be measured.
+    fn validate_costs(&self) -> Result<(), Mistake> {
+        let Some((plan, place)) = &self.costs else { return Ok(()) };
+        let require =
+            |holds, expected: &str| self.require(holds, *place, "invalid `costs` section", expected);
+        require((1..=MAX_RUNS).contains(&plan.runs), &format!("expected 1 to {MAX_RUNS} runs"))?;
+        require(!plan.figures.is_empty(), "expected at least one figure")?;
+        for (position, &PlannedFigure { measure, minimum, limit }) in plan.figures.iter().enumerate() {
+            let is_new = plan.figures[..position].iter().all(|other| other.measure != measure);
+            require(is_new, "expected each measure at most once")?;
+            let is_amount = |amount: f64| amount.is_finite() && 0.0 <= amount;
+            require(
+                minimum.into_iter().chain(limit).all(is_amount),
+                "expected no negative `minimum` or `limit`",
+            )?;
+            let Some(server) = measure.server() else { continue };
+            self.validate_endpoints(vec![EndpointName::Server(server.into())], 0, *place)?;
+            let has_wait = !matches!(measure, Measure::CatchUp(_)) || self.wait_for(server).is_some();
+            let wait = format!(r#"run_until(condition: keeps_up_with({server}, leader), within: "1s")"#);
+            require(has_wait, &format!("expected a step such as `{wait}` after the last `reset_counts`"))?;
+        }
+        Ok(())
     }
 
     /// `recover` must be the last step, because it heals all faults and ends the run.

@@ -33,6 +33,7 @@ struct Parts<'a> {
     more: Vec<&'a RawValue>,
     then: Option<&'a RawValue>,
     preconditions: Option<&'a RawValue>,
+    costs: Option<&'a RawValue>,
     variants: Vec<Self>,
 }
 
@@ -94,6 +95,7 @@ impl Parts<'_> {
             format!("    script: [\n{steps}    ],\n"),
             field("then", self.then.or(whole.then)),
             field("preconditions", self.preconditions.or(whole.preconditions)),
+            field("costs", self.costs.or(whole.costs)),
         ];
         format!("Scenario(\n{})\n", fields.concat())
     }

@@ -203,6 +203,23 @@ rules! {
     TIMER_KEPT = warns("timer-kept", names::LIVENESS,
         "A server does not reset its election timer when it refuses a vote to a candidate with a later term.");
 
+    // ---- Rules that only a profile of costs checks, against the limits in its workloads.
+
+    LATENCY_BOUNDED = warns("latency-bounded", names::LIVENESS,
+        "In a profile of costs, requests are answered within the limit.");
+    MESSAGES_BOUNDED = warns("messages-bounded", names::LIVENESS,
+        "In a profile of costs, the number of messages is within the limit.");
+    COPIES_BOUNDED = warns("copies-bounded", names::LIVENESS,
+        "In a profile of costs, no entry or snapshot is sent more often than the limit allows.");
+    DISK_USE_BOUNDED = warns("disk-use-bounded", names::LIVENESS,
+        "In a profile of costs, the number of disk operations is within the limit.");
+    ELECTIONS_BOUNDED = warns("elections-bounded", names::LIVENESS,
+        "In a profile of costs, the number and the duration of elections are within the limit.");
+    CATCH_UP_BOUNDED = warns("catch-up-bounded", names::LIVENESS,
+        "In a profile of costs, a follower catches up within the limit.");
+    CATCH_UP_COMPLETES = warns("catch-up-completes", names::LIVENESS,
+        "In a profile of costs, a follower catches up at all under a load that the cluster serves.");
+
     // ---- Rules for the facts of a service. A library has stricter checks, without exceptions.
 
     TERM_KEPT = fails("term-kept", names::MONOTONIC,

@@ -9,7 +9,7 @@ use crate::{
 };
 
 pub(super) fn of([old, new]: [&str; 2], summary: &Summary) -> String {
-    let Summary { verdict, notes, groups } = summary;
+    let Summary { verdict, notes, groups, costs } = summary;
     let mut blocks = vec![
         SUMMARY_MARK.to_owned(),
         format!("## Behaviour of {}, compared with {}", escaped(new), escaped(old)),
@@ -25,6 +25,11 @@ pub(super) fn of([old, new]: [&str; 2], summary: &Summary) -> String {
     }
     if listed.len() < groups.len() {
         blocks.push(format!("And {} more.", groups.len() - listed.len()));
+    }
+    if let Some((changes, about)) = costs.as_ref().zip(summary.about_costs()) {
+        blocks.extend(["### Costs".to_owned(), about.to_owned()]);
+        let items = Vec::from_iter(changes.iter().map(|change| format!("- {}", escaped(change))));
+        blocks.extend((!items.is_empty()).then(|| items.join("\n")));
     }
     blocks.join("\n\n") + "\n"
 }

@@ -1,0 +1,110 @@
+//! Decides what follows from the figures of a profile: warnings, failures and its verdict.
+
+use std::collections::BTreeMap;
+
+use wavetank_sim::checking::rules::{Consequence, Stance};
+
+use super::{
+    Costs,
+    figure::Value,
+    measurement::{Gap, Measurement},
+};
+use crate::{
+    evidence::{Evidence, JobVerdict, Lack, Reason, Topic},
+    figures::count,
+    report::{self, Line, Tone},
+    tested::Tested,
+    warning::Warning,
+};
+
+/// The most characters in a line of a violation.
+const MAX_MESSAGE: usize = 400;
+
+impl Costs {
+    /// Applies the rules that the implementation allows and enforces.
+    pub(super) fn judged(workloads: Vec<Measurement>, tested: &Tested) -> Self {
+        let declared = tested.program.declaration();
+        let mut warned = BTreeMap::<&str, Vec<String>>::new();
+        let mut enforced = Vec::new();
+        for Measurement { workload, figures, warnings, .. } in &workloads {
+            for warning in warnings {
+                warned.entry(warning.rule).or_default().push(format!("{workload}: {}", warning.message));
+            }
+            for figure in figures {
+                let Some((rule, remark)) = figure.breaks.zip(figure.remark()) else { continue };
+                let finding = format!("{workload}: {}: {}, {remark}", figure.name, figure.value);
+                // No such rule depends on a feature.
+                match Stance::of(rule, &declared.semantics, &declared.enforces).consequence(|_| None) {
+                    Consequence::Warning => warned.entry(rule.name).or_default().push(finding),
+                    Consequence::Failure => {
+                        enforced.push(format!("{finding}, and the rule {} is enforced", rule.name))
+                    }
+                    Consequence::Allowed(_) | Consequence::Inapplicable => (),
+                }
+            }
+        }
+        let warning =
+            |(rule, findings): (&&str, &Vec<String>)| Warning::of_costs(rule, findings, &*tested.program);
+        Self { warnings: warned.iter().filter_map(warning).collect(), workloads, enforced }
+    }
+
+    fn evidence(&self) -> Evidence {
+        let mut evidence = Evidence::default();
+        evidence.claim(Topic::Run);
+        for Measurement { workload, figures, gap, .. } in &self.workloads {
+            let observed = figures.iter().filter(|figure| !matches!(figure.value, Value::Unseen(_)));
+            evidence.saw(Topic::Run, workload, observed.count() as u64);
+            let (reason, lack) = match gap {
+                Some(Gap::Unsupported(why)) => (Reason::Refused, Lack::listed(format!("{workload}: {why}"))),
+                Some(Gap::Undecided(why)) => (Reason::NotReached, Lack::doubt(format!("{workload}: {why}"))),
+                Some(Gap::Failed { .. }) | None => continue,
+            };
+            evidence.lacks(Topic::Run, workload, reason, lack);
+        }
+        evidence
+    }
+
+    fn has_failed(&self) -> bool {
+        !self.enforced.is_empty()
+            || self.workloads.iter().any(|it| matches!(it.gap, Some(Gap::Failed { .. })))
+    }
+
+    pub(crate) fn verdict(&self) -> JobVerdict {
+        self.evidence().verdict(self.has_failed())
+    }
+
+    pub(crate) fn warning_lines(&self) -> Vec<Line> {
+        self.warnings.iter().flat_map(Warning::lines).collect()
+    }
+
+    /// Says why the profile does not pass. `to_trace` gives the command that prints a workload's trace.
+    pub(crate) fn objection_lines(&self, to_trace: &dyn Fn(&str) -> String) -> Vec<Line> {
+        let failed = |text: &str| report::fitting(&Line::new(Tone::Failed, "FAILED", format!(": {text}")));
+        let mut lines = Vec::new();
+        for Measurement { workload, gap, .. } in &self.workloads {
+            if let Some(Gap::Failed { check, message }) = gap {
+                lines.extend(failed(&format!("{workload} violates {check}")));
+                lines.extend(report::message_lines(message, MAX_MESSAGE));
+            }
+        }
+        lines.extend(self.enforced.iter().flat_map(|finding| failed(finding)));
+        let objection = self.evidence().objection(self.has_failed());
+        lines.extend(objection.iter().flat_map(|text| text.lines()).flat_map(report::paragraph));
+        let is_open = |it: &&Measurement| matches!(it.gap, Some(Gap::Failed { .. } | Gap::Undecided(_)));
+        if let Some(first) = self.workloads.iter().find(is_open) {
+            lines.push(Line::hint(&format!("to see every event, run {}", to_trace(&first.workload))));
+        }
+        lines
+    }
+
+    /// The last line of a report.
+    pub(crate) fn verdict_line(&self) -> Line {
+        let (tone, word) = self.verdict().words();
+        let evidence = self.evidence();
+        let figures = count(evidence.seen(Topic::Run).map(|(_, figures)| figures).sum(), "figure");
+        let measured = evidence.seen(Topic::Run).count();
+        let workloads = count(self.workloads.len() as u64, "workload");
+        let warnings = count(self.warnings.len() as u64, "warning");
+        Line::new(tone, word, format!(": {figures} in {measured} of {workloads}, {warnings}"))
+    }
+}
