@@ -24,7 +24,7 @@ const slowOdds = 8
 // newMachine picks one of the library's three interfaces for state machines.
 func newMachine(n *node) raft.FSM {
 	// Only snapshots depend on how far this machine is.
-	m := &machine{node: n, isSlow: n.Limits.SnapshotEntries > 0 && rand.N(2) == 0}
+	m := &machine{node: n, isSlow: n.addsDelays() && rand.N(2) == 0}
 	all := []raft.FSM{m, batchingMachine{m}, membersMachine{m}}
 	return all[rand.N(len(all))]
 }
