@@ -20,7 +20,7 @@ pub(super) struct Figure {
     pub(super) breaks: Option<&'static Rule>,
 }
 
-#[expect(clippy::ref_option, clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
 fn by_name<S: Serializer>(rule: &Option<&Rule>, serializer: S) -> Result<S::Ok, S::Error> {
     rule.map(|rule| rule.name).serialize(serializer)
 }
@@ -112,6 +112,6 @@ fn rule_of_limit(measure: Measure) -> &'static Rule {
         | Measure::MessagesPerHeartbeat => rules::MESSAGES_BOUNDED,
         Measure::Copies | Measure::CopiesTo(_) | Measure::Snapshots => rules::COPIES_BOUNDED,
         Measure::DiskOperations | Measure::DiskOperationsPerRequest => rules::DISK_USE_BOUNDED,
-        Measure::Failover | Measure::NewTerms => rules::ELECTIONS_BOUNDED,
+        Measure::Failover | Measure::NewTerms | Measure::DeposedLeaders => rules::ELECTIONS_BOUNDED,
     }
 }

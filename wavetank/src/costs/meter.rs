@@ -74,6 +74,8 @@ struct Mark {
     disk_operations: u64,
     /// The highest term so far.
     term: u64,
+    /// The highest term that a server leads now.
+    led_term: Option<u64>,
     /// The highest commit index of each server so far. It is kept while a server is down.
     commits: BTreeMap<NodeId, u64>,
 }
@@ -83,8 +85,10 @@ impl Mark {
         self.time = cluster.now();
         self.messages = cluster.messages().len();
         self.disk_operations = cluster.disk_requests();
+        self.led_term = None;
         for (server, shown) in cluster.ids().filter_map(|server| Some((server, cluster.shown(server)?))) {
             self.term = self.term.max(shown.term.0);
+            self.led_term = self.led_term.max((shown.role == Role::Leader).then_some(shown.term.0));
             let commit = self.commits.entry(server).or_default();
             *commit = shown.commit.0.max(*commit);
         }
@@ -246,6 +250,8 @@ impl Measured<'_> {
             Measure::DiskOperations => Reading::count(disk_operations),
             Measure::DiskOperationsPerRequest => per_request(disk_operations),
             Measure::NewTerms => Reading::count(latest.term - start.term),
+            Measure::DeposedLeaders if start.led_term.is_none() => Reading::Unseen("there was no leader"),
+            Measure::DeposedLeaders => Reading::count((latest.led_term != start.led_term).into()),
         }
     }
 

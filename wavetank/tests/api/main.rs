@@ -7,6 +7,7 @@ mod background;
 mod child;
 #[path = "../common/conditions.rs"]
 mod conditions;
+mod costs;
 mod diff;
 mod harness;
 mod input_files;

@@ -135,6 +135,9 @@ const NO_FAILURE: Cell = Cell::DoesNotApply("it needs a failing run");
 const ONE_RUN: Cell = Cell::DoesNotApply("one seed makes no claim about a feature, and its checks have run");
 const SAME_BEHAVIOUR: Cell = Cell::DoesNotApply("two builds that ignore the same request do behave alike");
 
+const NO_WORKLOAD: Cell =
+    Cell::DoesNotApply("the workloads need this request at most to elect their first leader");
+
 const MAY_WAIT: Cell =
     Cell::DoesNotApply("a scenario may leave a client waiting, unless it expects an answer");
 
@@ -244,6 +247,20 @@ const ROWS: &[Row] = &[
         Column::UnreadablePart => command("replay 0 --history=h.jsonl; check h.jsonl scenarios/part.ron"),
         Column::EmptyInput => command("check empty.ron"),
     }),
+    ("costs", |column| match column {
+        Column::Broken(_) => command("costs RAFT --only=one-write"),
+        Column::Ignores(request) => match request.name {
+            "compaction" => command("costs RAFT --only=slow-snapshot"),
+            "membership change" => command("costs RAFT --only=new-member"),
+            "read" => command("costs RAFT --only=one-read"),
+            "proposal" => command("costs RAFT --only=one-write"),
+            _ => command("costs RAFT --scenario=scenarios/request.ron"),
+        },
+        Column::UnreadablePart => {
+            command("costs --scenario=scenarios/request.ron --scenario=scenarios/part.ron")
+        }
+        Column::EmptyInput => command("costs --scenario=empty.ron"),
+    }),
     ("new", |_| NO_VERDICT),
     ("go", |_| NO_VERDICT),
     ("completions", |_| NO_VERDICT),
@@ -294,6 +311,16 @@ const ROWS: &[Row] = &[
         }
         Column::EmptyInput => {
             Cell::Test(|harness, sandbox| drop(harness.exhaustive(sandbox.0.join("empty.ron"))))
+        }
+    }),
+    ("Harness::costs", |column| match column {
+        Column::Ignores(Request { name: "transfer" | "campaign", .. }) => NO_WORKLOAD,
+        Column::Broken(_) | Column::Ignores(_) => Cell::Test(|harness, _| drop(harness.costs())),
+        Column::UnreadablePart => {
+            Cell::Test(|harness, sandbox| drop(harness.costs_of(sandbox.0.join("scenarios/part.ron"))))
+        }
+        Column::EmptyInput => {
+            Cell::Test(|harness, sandbox| drop(harness.costs_of(sandbox.0.join("empty.ron"))))
         }
     }),
     ("Harness::diff", |column| match column {
@@ -408,8 +435,15 @@ fn every_subcommand_has_a_row() {
 
 /// Whether a cell takes seconds, because a search has to run with a Raft that works.
 fn is_slow(row: &str, column: Column) -> bool {
-    let searches =
-        ["explore", "merge", "Harness::run", "Harness::exam", "Harness::diff", "diff, of two builds"];
+    let searches = [
+        "explore",
+        "merge",
+        "Harness::run",
+        "Harness::exam",
+        "Harness::costs",
+        "Harness::diff",
+        "diff, of two builds",
+    ];
     matches!(column, Column::Ignores(_) | Column::Broken(HEALTHY)) && searches.contains(&row)
 }
 

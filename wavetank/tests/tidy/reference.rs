@@ -12,6 +12,7 @@ const PAGE: &str = "docs/reference.md";
 
 const MODEL: &str = "sim/runs/src/random/model.rs";
 const STEPS: &str = "sim/engine/src/language/step.rs";
+const COSTS: &str = "wavetank/src/files/scenario/costs.rs";
 const SEMANTICS: &str = "sim/process/src/semantics.rs";
 
 /// One level of indentation.
@@ -101,6 +102,13 @@ const TABLES: &[Table] = &[
         block: "pub(super) struct May {",
         rows: argument,
     },
+    Table {
+        head: Head::Columns(&["in `costs`", "meaning"]),
+        path: COSTS,
+        block: "pub(crate) struct CostPlan {",
+        rows: argument,
+    },
+    Table { head: Head::List("measures"), path: COSTS, block: "pub(crate) enum Measure {", rows: variant },
     Table {
         head: Head::List("semantics"),
         path: SEMANTICS,

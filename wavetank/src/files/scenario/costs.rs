@@ -87,6 +87,9 @@ pub(crate) enum Measure {
     DiskOperationsPerRequest,
     /// By how much the highest term of any server has grown.
     NewTerms,
+    /// 1 if the leader of the beginning no longer leads that term at the end, and otherwise 0. Unlike `new_terms`,
+    /// this does not depend on how the elections go.
+    DeposedLeaders,
 }
 
 /// A server that is named by its number, so that it is the same throughout a run.
@@ -134,6 +137,7 @@ impl fmt::Display for Measure {
             Self::DiskOperations => f.write_str("disk operations"),
             Self::DiskOperationsPerRequest => f.write_str("disk operations per request"),
             Self::NewTerms => f.write_str("new terms"),
+            Self::DeposedLeaders => f.write_str("deposed leaders"),
         }
     }
 }

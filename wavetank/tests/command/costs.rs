@@ -1,0 +1,139 @@
+//! `wavetank costs`, and the costs in `wavetank diff`.
+
+use std::collections::BTreeMap;
+
+use serde_json::Value;
+
+use super::{examples::Edit, file, sandbox::Sandbox, wavetank};
+
+/// Every write waits for the next heartbeat.
+const WAITS_FOR_HEARTBEAT: Edit<'static> =
+    ("\"command\": command}])\n        self.replicate_to(self.peers)\n", "\"command\": command}])\n");
+
+/// Every request contains the whole log.
+const SENDS_WHOLE_LOG: Edit<'static> = ("previous = self.next[peer] - 1", "previous = 0");
+
+/// It has other timeouts, and sends to its peers in the opposite order.
+const HARMLESS: [Edit<'static>; 2] = [
+    ("random.Random(start[\"seed\"])", "random.Random(start[\"seed\"] + 1)"),
+    ("for voter in self.voters if", "for voter in reversed(self.voters) if"),
+];
+
+/// The figure of the only workload in a line of JSON.
+fn figure(profile: &Value, name: &str) -> f64 {
+    let figures = profile["workloads"][0]["figures"].as_array().unwrap();
+    figures.iter().find(|figure| figure["name"] == name).unwrap()["value"].as_f64().unwrap()
+}
+
+/// Takes no code from the meter, which reads the network's queues and never a trace.
+#[test]
+#[expect(clippy::float_arithmetic, reason = "figures are decimal numbers")]
+fn three_figures_follow_from_the_trace() {
+    const WRITES: u32 = 20;
+    const ONE_WAY_NS: u64 = 3_000_000;
+    // The loss makes the leader send some entries again. At the end, no message is under way.
+    let scenario = file(
+        "traced_costs.ron",
+        r#"Scenario(story: "A follower misses some writes.", cluster: (latency: "3ms"), script: [
+            elect(n1), settle, slow(n2, "2ms"), reset_counts, start_open_load(interval: "2ms", requests: 20),
+            run_for("10ms"), crash(n3), run_for("15ms"), restart(n3), run_for("125ms"), expect(not(queued())),
+        ])"#,
+    );
+    let mut trace = wavetank(&["costs", "--scenario", &scenario, "--json", "--trace"]).exited(0).json();
+    let profile = trace.pop().unwrap();
+
+    let (mut messages, mut commands, mut waited_ns) = (0, 0, 0);
+    let mut arrivals = BTreeMap::new();
+    for event in trace.iter().skip_while(|event| event["step"] != "reset_counts") {
+        let (Some(from), Some(to)) = (event["from"].as_str(), event["to"].as_str()) else { continue };
+        let time_ns = event["time_ns"].as_u64().unwrap();
+        if from.starts_with('c') {
+            arrivals.insert(from, time_ns);
+        } else if to.starts_with('c') {
+            waited_ns += u32::try_from(time_ns - ONE_WAY_NS - arrivals[to]).unwrap();
+        } else {
+            messages += 1;
+            commands += u32::try_from(event["text"].as_str().unwrap().matches(" put ").count()).unwrap();
+        }
+    }
+    assert!(2 * WRITES < commands, "no entry was sent again");
+    for (name, expected) in [
+        ("write latency (ms)", f64::from(waited_ns / WRITES) / 1e6),
+        ("messages", f64::from(messages)),
+        ("copies of an entry", f64::from(commands) / f64::from(2 * WRITES)),
+    ] {
+        // A figure has two significant digits.
+        let shown = figure(&profile, name);
+        assert!((shown - expected).abs() <= expected / 20.0, "{name}: {shown} instead of {expected}");
+    }
+}
+
+#[test]
+fn the_table_is_also_written_in_markdown() {
+    let sandbox = Sandbox::new("costs-in-markdown");
+    let told = sandbox.wavetank(&["costs", "--only=idle", "--markdown=costs.md"]).exited(0);
+    told.says("passed: 3 figures in 1 of 1 workload, 0 warnings");
+    let page = sandbox.read("costs.md");
+    assert!(page.contains("| idle | messages per heartbeat | 4 | 4 |"), "{page}");
+}
+
+#[test]
+fn a_mistake_in_the_costs_section_is_explained() {
+    for (costs, complaint) in [
+        ("runs: 0", "expected 1 to 1000 runs"),
+        ("figures: []", "expected at least one figure"),
+        ("figures: [(measure: time), (measure: time)]", "each measure at most once"),
+        ("figures: [(measure: time, limit: -1)]", "no negative"),
+        ("figures: [(measure: catch_up(n3))]", "keeps_up_with(n3, leader)"),
+        ("figures: [(measure: copies_to(leader))]", "by its number"),
+        ("figures: [(measure: copies_to(n7))]", "n7"),
+        ("figures: [(measure: mesages)]", "did you mean `messages`"),
+    ] {
+        let text = format!(r#"Scenario(story: "It idles.", script: [run_for("1s")], costs: ({costs}))"#);
+        wavetank(&["costs", "--scenario", &file("mistaken_costs.ron", &text)]).exited(2).complains(complaint);
+    }
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_slow_raft_gets_a_warning_that_can_be_enforced_or_allowed() {
+    let sandbox = Sandbox::with_python("slow-rafts");
+    for (edit, workload, rule) in [
+        (WAITS_FOR_HEARTBEAT, "one-write", "latency-bounded"),
+        (SENDS_WHOLE_LOG, "steady-writes", "copies-bounded"),
+    ] {
+        let raft = sandbox.raft("raft.py", &[edit]);
+        let measure =
+            |more: &[&str]| sandbox.wavetank(&[&["costs", &raft, "--only", workload], more].concat());
+        measure(&[]).exited(0).says(&format!("breaks the rule {rule}")).says("1 warning");
+        measure(&["--enforce", rule]).exited(1).says(&format!("FAILED: {workload}: "));
+        measure(&["--allow-deviation", rule]).exited(0).says("above the limit").says("0 warnings");
+    }
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_workload_that_needs_a_missing_feature_says_so() {
+    let sandbox = Sandbox::with_python("costs-without-members");
+    let raft = sandbox.raft("raft.py", &[]);
+    sandbox.wavetank(&["costs", &raft, "--only=idle,new-member"]).exited(0).says("not supported");
+    sandbox.wavetank(&["costs", &raft, "--only=new-member"]).exited(3);
+}
+
+#[test]
+#[ignore = "needs python3, and takes half a minute"]
+fn a_comparison_ends_with_the_costs_that_have_changed() {
+    let sandbox = Sandbox::with_python("compared-costs");
+    let old = sandbox.raft("old.py", &[]);
+    let changes = |edits: &[Edit<'_>]| {
+        let new = sandbox.raft("new.py", edits);
+        let flags = ["--no-exam", "--seeds=1", "--costs", "--json"];
+        let told =
+            sandbox.wavetank(&[&["diff", "--implementation", &old, "--with", &new], &flags[..]].concat());
+        told.last_json()["costs"].as_array().unwrap().clone()
+    };
+    assert_eq!(changes(&HARMLESS), [Value::Null; 0]);
+    let slower = changes(&[WAITS_FOR_HEARTBEAT]);
+    let first = ["workload", "figure", "old"].map(|field| &slower[0][field]);
+    assert_eq!(first, ["one-write", "write latency (ms)", "6"], "{slower:?}");
+}
