@@ -310,7 +310,12 @@ impl Raft {
         let Some(&next) = next.get(&to) else { return };
         let prev_index = next - 1;
         let Some(prev_term) = self.term_at(prev_index) else { return };
-        let entries = self.state.log.iter().skip(prev_index as usize).take(MAX_ENTRIES).cloned().collect();
+        let unsent = self.state.log.iter().skip(prev_index as usize);
+        let entries = Vec::from_iter(unsent.take(MAX_ENTRIES).cloned());
+        // Each entry is sent once. If it is lost, the follower refuses the next request.
+        if let Role::Leader { next, .. } = &mut self.role {
+            next.insert(to, prev_index + entries.len() as u64 + 1);
+        }
         let commit = self.commit;
         self.send(to, Body::AppendEntries { prev_term, prev_index, entries, commit });
     }
@@ -319,7 +324,8 @@ impl Raft {
         self.become_follower(self.state.term, Some(from));
         let (prev_term, prev_index) = prev;
         if self.term_at(prev_index) != Some(prev_term) {
-            let matched = Err(self.last_index().min(prev_index.saturating_sub(1)));
+            // One step skips a conflict, because committed entries agree.
+            let matched = Err(if prev_index <= self.last_index() { self.commit } else { self.last_index() });
             return self.send(from, Body::AppendEntriesReply { matched });
         }
         let last_new = prev_index + entries.len() as u64;
@@ -347,8 +353,8 @@ impl Raft {
             Ok(index) => {
                 let known = matched.entry(from).or_insert(0);
                 *known = index.min(last).max(*known);
-                *next = *known + 1;
-                let behind = *known < last;
+                *next = (*known + 1).max(*next);
+                let behind = *next <= last;
                 self.advance_commit();
                 if behind {
                     self.replicate_to(from);
