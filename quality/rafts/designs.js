@@ -147,6 +147,7 @@ function answerFetches(server, replicate, to) {
       server.send(to, { type: ANSWER, diverges: { index, term: indexTerm } });
     } else {
       peer.next = lastIndex + 1;
+      server.sent.delete(to);
       replicate(to);
     }
   }

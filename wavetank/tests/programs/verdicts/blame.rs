@@ -132,7 +132,7 @@ fn a_question_is_not_blamed_for_another_rule_of_safety() {
 #[test]
 #[ignore = "needs node"]
 fn a_follower_that_refuses_everything_is_not_blamed_for_accepting() {
-    let names_end = ("retry: Math.min(prev, this.last() + 1)", "retry: this.last() + 1");
+    let names_end = ("retry: this.retryFrom(prev)", "retry: this.last() + 1");
     let raft = command("names-its-end", &[names_end], "");
     let report = wavetank(&["exam", &raft, "--only", "previous-term-not-compared"]);
     assert!(report.contains("stopped A follower accepts entries only if"), "{report}");

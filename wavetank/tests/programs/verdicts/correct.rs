@@ -36,7 +36,8 @@ fn a_snapshot_has_every_list_of_members() {
 #[test]
 #[ignore = "needs node"]
 fn a_lone_leader_may_show_late_what_it_learnt_as_a_follower() {
-    let raft = raft("inherited", &[], "");
+    let repeats_entries = ("    this.sent.set(to, prev + entries.length);\n", "");
+    let raft = raft("inherited", &[repeats_entries], "");
     let steps = r#"campaign(n1), settle, change(remove: [n1]), deliver(to: n2),
         put(to: n1, key: "a", value: "b"), deliver(to: n1, from: c1), deliver(to: n1, from: n2),
         slow(n2, "3ms"), deliver(to: n2, nth_last: 1), campaign(n2), expect(commit(n2, 1)),
