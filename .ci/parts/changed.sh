@@ -33,7 +33,7 @@ parts_for_path() {
         wavetank/src/files/page* | wavetank/tests/command/pages*) echo more-tests smoke ;;
         wavetank/tests/command/* | wavetank/tests/programs/* | wavetank/tests/services/*) echo more-tests ;;
         quality/simulation/main.rs | quality/simulation/Cargo.toml) echo start ;;
-        wavetank/costs/* | quality/costs/*) echo more-tests ;;
+        wavetank/costs/*) echo more-tests ;;
         wavetank/src/*) echo more-tests python-guide ;;
         # The mutants of the Raft must still apply.
         raft-core/* | adapters/raft-core/*) echo more-tests ;;

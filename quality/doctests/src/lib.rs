@@ -67,6 +67,9 @@ struct AnyLanguage;
 #[doc = include_str!("../../../docs/diff.md")]
 struct Diff;
 
+#[doc = include_str!("../../../docs/costs.md")]
+struct Costs;
+
 #[doc = include_str!("../../../raft-core/README.md")]
 struct Core;
 
