@@ -525,6 +525,16 @@ fn background_clients_find_each_leader_and_measure_the_outage() {
     play("timer_seed: 1", LOAD);
 }
 
+const OPEN_LOAD: &str = r#"elect(n1), settle, partition([[n1]]), reset_counts,
+    start_open_load(interval: "1ms", requests: 20), run_for("30ms"),
+    expect(sent(kind: Request, at_least: 20, at_most: 20)), expect(not(load_ended)),
+    heal, run_until(condition: load_ended, within: "100ms"), expect(applied_at_least(n1, 21))"#;
+
+#[test]
+fn an_open_load_continues_without_responses() {
+    play("", OPEN_LOAD);
+}
+
 /// A step that nobody uses might as well do nothing.
 #[test]
 fn every_step_is_used_here_or_in_a_scenario() {
@@ -544,7 +554,7 @@ fn every_step_is_used_here_or_in_a_scenario() {
     for (_, script) in MESSAGES.iter().chain(&BY_HAND).chain(&MACHINES).chain(&CLIENTS).chain(&STEERING) {
         used.extend([" ", script]);
     }
-    used.extend([" ", LOAD]);
+    used.extend([" ", LOAD, " ", OPEN_LOAD]);
     used.extend([" ", SIGNAL, " ", DAMAGE]);
     used.extend([UPGRADE, " ", PREEMPTION, " ", FILE_OPERATION]);
     let words: BTreeSet<_> = used.split(|c: char| !c.is_alphanumeric() && c != '_').collect();
