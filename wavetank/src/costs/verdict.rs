@@ -37,7 +37,7 @@ impl Costs {
                 match Stance::of(rule, &declared.semantics, &declared.enforces).consequence(|_| None) {
                     Consequence::Warning => warned.entry(rule.name).or_default().push(finding),
                     Consequence::Failure => {
-                        enforced.push(format!("{finding}, and the rule {} is enforced", rule.name))
+                        enforced.push(format!("{finding}, and the rule {} is enforced", rule.name));
                     }
                     Consequence::Allowed(_) | Consequence::Inapplicable => (),
                 }

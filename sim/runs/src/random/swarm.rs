@@ -445,13 +445,15 @@ mod tests {
             let snapshots = settings!(
                 SnapshotOptions run.cluster.raft.snapshots,
                 snapshot_every_entries snapshot_every_bytes keep_entries_behind_snapshot snapshot_chunk_bytes
+                pretended_bytes
             );
             for (name, value) in core.into_iter().chain(snapshots) {
                 values.entry(name).or_default().insert(value);
             }
         }
         values.retain(|_, values| values.len() == 1);
-        let change_nothing = ["id", "keep_digests", "record_events"];
+        // A pretended size needs a bandwidth, which random runs do not have.
+        let change_nothing = ["id", "keep_digests", "pretended_bytes", "record_events"];
         let must_be_on = [
             "hand_over_slow_disk",
             "persist_commit_of_changes",
