@@ -27,7 +27,6 @@ fn figure(profile: &Value, name: &str) -> f64 {
 
 /// Takes no code from the meter, which reads the network's queues and never a trace.
 #[test]
-#[expect(clippy::float_arithmetic, reason = "figures are decimal numbers")]
 fn three_figures_follow_from_the_trace() {
     const WRITES: u32 = 20;
     const ONE_WAY_NS: u64 = 3_000_000;

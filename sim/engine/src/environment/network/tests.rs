@@ -229,6 +229,7 @@ fn every_kind_of_fault_takes_effect_about_as_often_as_asked() {
         capacity: None,
         cuts_spare_messages: false,
         priorities: None,
+        bandwidth: None,
     };
     let mut network = Network::new(options);
     let mut choices = Choices::new(Random::new(9));
