@@ -9,7 +9,6 @@
 pub(crate) mod catalogue;
 mod grading;
 mod losses;
-mod same_rules;
 mod blame;
 mod table;
 mod ending;

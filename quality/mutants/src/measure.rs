@@ -12,8 +12,6 @@ enum Found {
     AtItsStart,
     /// This question fails, and states the rule that the mutant breaks.
     ByItsRule(String),
-    /// This check ends the decisive steps of the question for its rule, which is then reported as stopped.
-    StopsItsQuestion(String),
     /// This question fails, and perhaps others.
     ByQuestion(String),
     /// This check fails in the random runs.
@@ -30,9 +28,6 @@ impl Found {
             if failed.iter().any(|failed| failed.is_blamed) {
                 return Ok(Self::ByItsRule(own.clone()));
             }
-            if let Some(stopped) = failed.into_iter().find(|failed| failed.is_decisive) {
-                return Ok(Self::StopsItsQuestion(stopped.check));
-            }
         }
         let Some(failed) = subject.failed_questions(&[], scratch)? else { return Ok(Self::AtItsStart) };
         if let Some(first) = failed.iter().find(|failed| failed.is_blamed).or(failed.first()) {
@@ -48,7 +43,6 @@ impl Found {
         match (self, origin) {
             (Self::AtItsStart, _) => "a crash at startup".to_owned(),
             (Self::ByItsRule(question), _) => format!("the question for its rule, `{question}`"),
-            (Self::StopsItsQuestion(check), _) => format!("the question for its rule, stopped by `{check}`"),
             (Self::ByQuestion(question), _) => format!("a question, `{question}`"),
             (Self::ByRun(check), _) => format!("random runs, `{check}`"),
             (Self::Missed, Origin::Generated { harmless: Some(why), .. }) => {
@@ -75,8 +69,7 @@ pub(crate) fn measure(mutants: &[&Mutant], scratch: &Scratch) -> Result<bool, St
             // A harmless mutant is a correct Raft, so detecting it is a false alarm.
             (Origin::Generated { harmless: Some(_), .. }, found) => *found == Found::Missed,
             (_, Found::Missed) => false,
-            (_, Found::ByItsRule(_)) => mutant.stopped_by.is_none(),
-            (_, Found::StopsItsQuestion(check)) => mutant.stopped_by.as_ref() == Some(check),
+            (_, Found::ByItsRule(_)) => true,
             _ => mutant.question.is_none(),
         };
         println!(
@@ -89,7 +82,7 @@ pub(crate) fn measure(mutants: &[&Mutant], scratch: &Scratch) -> Result<bool, St
             println!("  Fix this false alarm, or remove the mutant from {}, which says: {why}", by.reasons);
         }
         if !is_expected && mutant.question.is_some() {
-            println!("  This disagrees with the `Question:` or `Stopped by:` line of its file");
+            println!("  This disagrees with the `Question:` line of its file");
         }
         as_expected &= is_expected;
         rows.push((mutant, found));
@@ -107,7 +100,6 @@ fn sum(rows: &[Row<'_>]) -> String {
     let counts = [
         ("by a crash at startup", count(|found| *found == Found::AtItsStart)),
         ("by the question for their rule", count(|found| matches!(found, Found::ByItsRule(_)))),
-        ("by stopping that question", count(|found| matches!(found, Found::StopsItsQuestion(_)))),
         ("by a question", count(|found| matches!(found, Found::ByQuestion(_)))),
         ("by random runs", count(|found| matches!(found, Found::ByRun(_)))),
         ("missed", count(|found| *found == Found::Missed)),

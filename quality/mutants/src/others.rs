@@ -42,8 +42,6 @@ pub(crate) struct Mutant {
     pub(crate) origin: Origin,
     /// The question that states the rule which it breaks, if there is one that finds it.
     pub(crate) question: Option<String>,
-    /// The check that ends the decisive steps of that question, if the exam cannot blame the question's rule for it.
-    pub(crate) stopped_by: Option<String>,
     change: Change,
     /// The change as a unified diff. It is empty for a generated mutant.
     diff: String,
@@ -73,8 +71,7 @@ impl Mutant {
             _ => Change::Program(patch::edited(&String::from_utf8_lossy(&sources[file]), &edits)?),
         };
         let question = patch.field("Question:").map(str::to_owned);
-        let stopped_by = patch.field("Stopped by:").map(str::to_owned);
-        Ok(Self { name, file, origin, question, stopped_by, change, diff: patch.diff.clone() })
+        Ok(Self { name, file, origin, question, change, diff: patch.diff.clone() })
     }
 
     /// The program with this bug and another one.
@@ -200,7 +197,7 @@ impl Generator {
                 let origin = Origin::Generated { by: self, harmless: reasons.remove(&name) };
                 let change = Change::Program(source);
                 let diff = String::new();
-                mutants.push(Mutant { name, file, origin, question: None, stopped_by: None, change, diff });
+                mutants.push(Mutant { name, file, origin, question: None, change, diff });
             }
         }
         match reasons.into_keys().next() {

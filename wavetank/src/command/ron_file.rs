@@ -25,7 +25,8 @@ impl RonFile {
         };
         match &*found {
             "Scenario" | "story" | "implementation" | "cluster" | "seed" | "given" | "seen" | "breaks"
-            | "script" | "then" | "preconditions" | "may_refuse" | "may" | "variants" => Some(Self::Scenario),
+            | "also_breaks" | "builds_on" | "script" | "then" | "preconditions" | "may_refuse" | "may"
+            | "variants" => Some(Self::Scenario),
             "SavedRun" | "hash" | "options" | "done" => Some(Self::SavedRun),
             "Service" | "mounts" | "command" | "env" | "folders" | "files" | "client" | "requests" => {
                 Some(Self::Service)

@@ -1,30 +1,25 @@
 //! Decides which failed question to explain.
 //!
-//! One bug fails many questions. Only the simplest one whose own rule is broken has *failed*. The others are
-//! *stopped*: they were still setting up, another check has ended them, or they fail just like the simplest. A bug
-//! that stops many questions comes first, because it hides their results. Next come violations of
+//! One bug fails many questions. A question has *failed* if its decisive steps break a rule that its file names. It is
+//! only *stopped* if it was still setting up, if another check has ended it, or if it fails just like a question that
+//! it builds on. Two questions that merely fail alike may have found two bugs, so both have failed.
+//!
+//! A bug that stops many questions comes first, because it hides their results. Next come violations of
 //! safety, and then the rest. Among equals, the question whose own rule is broken comes first, and a
 //! simple question comes before one that builds on it.
 //!
 //! A question that is known to fail, and now fails in another way, comes after all others. Its old bug
 //! may still be the cause.
 
-use std::{
-    cmp::Reverse,
-    collections::{BTreeMap, BTreeSet},
-};
+use std::{cmp::Reverse, collections::BTreeMap};
 
 use wavetank_sim::{
     checking::{checks::Violation, names},
-    failure::story::Stall,
     script::Step,
     signature::Signature,
 };
 
-use super::{
-    grading::{Answer, is_same_failure},
-    same_rules,
-};
+use super::grading::{Answer, is_same_failure};
 
 /// Puts together what has failed in the same way. The order stays, within groups and of their first members.
 pub(crate) fn grouped<'v, T>(failed: impl IntoIterator<Item = (&'v Violation, T)>) -> Vec<Vec<T>> {
@@ -79,7 +74,11 @@ pub(super) struct Failure<'a> {
 /// The questions that have failed, the most likely cause first.
 pub(super) fn failures(answers: &[Answer]) -> Vec<Failure<'_>> {
     let failed = answers.iter().filter_map(|answer| Some((answer, answer.violation()?)));
-    let failure = |(answer, violation)| Failure { answer, violation, is_own: fits(answer, violation) };
+    let failure = |(answer, violation)| {
+        let explains =
+            |(other, its_violation)| builds_on(answer, other) && is_same_failure(violation, its_violation);
+        Failure { answer, violation, is_own: fits(answer, violation) && !failed.clone().any(explains) }
+    };
     let mut failures = Vec::from_iter(failed.clone().map(failure));
     let stopped_by = |violation: &Violation| {
         let stopped = failed.clone().filter(|(other, _)| !other.was_decisive);
@@ -96,44 +95,26 @@ pub(super) fn failures(answers: &[Answer]) -> Vec<Failure<'_>> {
         let fit = (!is_own, !answer.was_decisive, is_explained, steps);
         (answer.is_listed, is_unfinished, importance, Directness::of(check), fit)
     });
-    // The simplest question shows the bug. In the others, it may have hidden whether their rules hold.
-    let mut blamed = BTreeSet::new();
-    for failure in failures.iter_mut().filter(|failure| failure.is_own) {
-        failure.is_own = failure.cause().is_none_or(|cause| blamed.insert(cause));
-    }
     failures
-}
-
-impl Failure<'_> {
-    /// What failures with one cause have in common. `None` for an expectation that only its question has.
-    fn cause(&self) -> Option<(Signature, Option<&'static str>)> {
-        let stall = Stall::of(self.violation, &self.answer.trace).map(|stall| stall.rule);
-        (self.violation.check != names::EXPECTATION || stall.is_some())
-            .then(|| (Signature::of(self.violation), stall))
-    }
 }
 
 /// A failure that stops this many questions is explained first.
 const MANY_STOPPED: usize = 10;
 
-/// Questions that also need the rule of a longer one, each with that one.
-const BUILT_ON: [(&str, &str); 3] = [
-    ("candidate-ignores-pre-vote-requests", "pre-candidate-never-learns-the-term"),
-    ("empty-server-refuses-its-vote", "outgoing-voter-never-campaigns"),
-    ("refused-candidate-noted-as-voted-for", "log-forgotten-at-restart"),
-];
-
 fn builds_on(answer: &Answer, other: &Answer) -> bool {
-    BUILT_ON.contains(&(answer.question.name(), other.question.name()))
+    answer.question.scenario.builds_on.iter().any(|name| name == other.question.name())
 }
 
 /// Whether a question has failed at its decisive steps, in the way in which its rule is broken.
 fn fits(answer: &Answer, violation: &Violation) -> bool {
-    let breaks = answer.question.scenario.breaks();
+    let scenario = &answer.question.scenario;
+    let breaks = scenario.breaks();
     if !answer.was_decisive {
         return false;
     }
-    if same_rules::breaks_rule_of(answer.question.name(), violation) {
+    // Which check fires first depends on what a Raft reports and declares.
+    let names = [Some(&*violation.check), violation.about.rule.as_deref(), violation.about.kind.as_deref()];
+    if names.into_iter().flatten().any(|name| scenario.also_breaks(name)) {
         return true;
     }
     if violation.check != names::EXPECTATION {

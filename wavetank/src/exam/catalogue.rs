@@ -13,6 +13,10 @@
 //!   condition there must hold for every correct Raft, unless a comment above it names the designs
 //!   that are exempt. What is a choice of design is checked with `expect_rule`, which only warns
 //!   unless the rule is enforced.
+//! - `breaks` names the check that the bug violates. `also_breaks` lists the other checks, rules and kinds of
+//!   violation by which it shows in some Rafts. With `"Expectation"`, a wait in `then` that times out counts too.
+//! - `builds_on` lists the questions whose bugs fail this one too. If one of them fails in the same way,
+//!   this one is only "stopped". Keep this list and `also_breaks` on one line each.
 //! - `even_if_refused` tolerates a lost election only if every correct Raft loses it, as without a quorum.
 //!   After any other defeat, the question can still fail, but it cannot pass.
 //! - A refused transfer makes the question "not supported", unless the question has `may_refuse`.
@@ -21,10 +25,9 @@
 //!   unless the steps guarantee it. A run that lacks one of them is "not reached" instead of
 //!   "passed".
 //! - `variants` lists other cases of the same rule, such as the other side of a comparison. Each has a
-//!   phrase in `about`, and replaces some of `cluster`, `given`, `breaks`, `may_refuse`, `seen`, `script`,
-//!   `then` and `preconditions`. Steps in `more` follow those of `script`. The question fails if any case
-//!   does. Otherwise it passes if any case is reached, and reports list the others. So a case that tests
-//!   another rule needs a question of its own.
+//!   phrase in `about`, and replaces any fields but `story`. Steps in `more` follow those of `script`.
+//!   The question fails if any case does. Otherwise it passes if any case is reached, and reports list the
+//!   others. So a case that tests another rule needs a question of its own.
 //! - A correct Raft does not fail it with any timer seed. A server's timer may fire at any time from
 //!   one to two election timeouts after it was reset. A candidate may become a follower between its
 //!   attempts. To require that a timer fires, restart its server first, and then expect `campaigned`.
@@ -127,12 +130,18 @@ struct QuestionFile {
     text: &'static str,
 }
 
+/// The fields that only decide which question is blamed for a failure.
+const BLAME_FIELDS: [&str; 2] = ["also_breaks:", "builds_on:"];
+
 impl QuestionFile {
-    /// Covers the whole text, because preconditions and even comments can decide whether a question is reached.
+    /// Covers all text but the [`BLAME_FIELDS`], because preconditions and even comments can decide whether a
+    /// question is reached.
     fn fingerprint(&self) -> String {
         let mut hasher = StateHasher::default();
+        let is_about_blame =
+            |line: &str| BLAME_FIELDS.iter().any(|field| line.trim_start().starts_with(field));
         // A checkout may have other line ends.
-        hasher.add(&Vec::from_iter(self.text.lines()));
+        hasher.add(&Vec::from_iter(self.text.lines().filter(|line| !is_about_blame(line))));
         format!("{:08x}", hasher.digest() as u32)
     }
 }
@@ -465,6 +474,28 @@ mod tests {
         let stems = files.iter().filter_map(|path| path.file_stem()?.to_str()).collect::<BTreeSet<_>>();
         assert_eq!(names().into_iter().collect::<BTreeSet<_>>(), stems);
         assert_eq!(questions(&[]).len(), stems.len());
+    }
+
+    /// Questions that built on each other would both be stopped, and neither would be blamed.
+    #[test]
+    fn questions_build_on_existing_ones_and_never_in_a_circle() {
+        let mut left = Vec::from_iter(questions(&[]).iter().flat_map(Question::cases));
+        let mut founded = BTreeSet::new();
+        while !left.is_empty() {
+            let waits = |case: &&Question| !case.scenario.builds_on.iter().all(|name| founded.contains(name));
+            let waiting = BTreeSet::from_iter(left.iter().filter(waits).map(|case| case.name().to_owned()));
+            let ready = Vec::from_iter(left.extract_if(.., |case| !waiting.contains(case.name())));
+            assert!(!ready.is_empty(), "these build on a circle, or on an unknown question: {waiting:?}");
+            founded.extend(ready.iter().map(|case| case.name().to_owned()));
+        }
+    }
+
+    #[test]
+    fn a_fingerprint_ignores_blame_and_nothing_else() {
+        let fingerprint = |text| QuestionFile { chapter: "", name: "", text }.fingerprint();
+        let plain = fingerprint("  breaks: Votes,\n");
+        assert_eq!(fingerprint("  breaks: Votes,\n  also_breaks: [Panic],\n  builds_on: [\"a\"],\n"), plain);
+        assert_ne!(fingerprint("  breaks: Panic,\n"), plain);
     }
 
     #[test]

@@ -52,6 +52,10 @@ pub struct Scenario {
     /// Implementations that have made the mistake, each with a link.
     seen: Vec<String>,
     breaks: Option<(String, Place)>,
+    /// Other checks, rules and kinds of violation that show the bug of an exam question.
+    also_breaks: Vec<(String, Place)>,
+    /// The exam questions whose bugs fail this one too.
+    pub(crate) builds_on: Vec<String>,
     pub(crate) script: Vec<Scripted>,
     pub(crate) then: Vec<Scripted>,
     /// The states and events without which an exam question is not reached.
@@ -111,6 +115,10 @@ struct ScenarioFile<'a> {
     seen: Vec<String>,
     #[serde(default, borrow)]
     breaks: Option<&'a RawValue>,
+    #[serde(default, borrow)]
+    also_breaks: Vec<&'a RawValue>,
+    #[serde(default)]
+    builds_on: Vec<String>,
     #[serde(default, borrow)]
     script: Vec<&'a RawValue>,
     #[serde(default, borrow)]
@@ -180,6 +188,11 @@ impl Scenario {
     /// bug.
     pub fn breaks(&self) -> Option<&str> {
         self.breaks.as_ref().map(|(check, _)| check.as_str())
+    }
+
+    /// Whether `also_breaks` lists this check, rule or kind of violation.
+    pub(crate) fn also_breaks(&self, name: &str) -> bool {
+        self.also_breaks.iter().any(|(listed, _)| listed == name)
     }
 
     /// Returns references for the bug that this scenario tests for: implementations that had it, or
@@ -339,10 +352,10 @@ pub(crate) fn parse_script(path: &str, source: &str) -> Result<Scenario, Mistake
     let preconditions = file.preconditions.into_iter().map(|raw| parse_part(path, source, raw, title));
     let preconditions = preconditions.collect::<Result<_, _>>()?;
     let [script, then] = [file.script, file.then].map(|list| steps::parse(path, source, &list));
-    let breaks = file.breaks.map(|raw| {
+    let name_in = |raw: &RawValue| {
         let (place, _) = Place::of(source, raw.get_ron());
         (place.text(source).trim_matches('"').to_owned(), place)
-    });
+    };
     let name =
         Path::new(path).file_stem().map_or_else(String::new, |stem| stem.to_string_lossy().into_owned());
     let may_title = "cannot parse the `may` section";
@@ -364,7 +377,9 @@ pub(crate) fn parse_script(path: &str, source: &str) -> Result<Scenario, Mistake
         seed_place,
         given,
         seen: file.seen,
-        breaks,
+        breaks: file.breaks.map(name_in),
+        also_breaks: file.also_breaks.into_iter().map(name_in).collect(),
+        builds_on: file.builds_on,
         script: script?,
         then: then?,
         preconditions,

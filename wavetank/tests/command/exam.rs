@@ -134,7 +134,9 @@ fn a_broken_invariant_comes_last_and_a_question_without_its_premise_is_not_reach
     assert_narrow(&told);
     assert_eq!(told.stdout.matches("\nFAILED  ").count(), 1, "{told:?}");
     told.says("\nFAILED  up-to-date-check-dropped: ").says("votes n3, with its log ending at 1@3");
-    told.says("\n  stopped        refused-candidate-noted-as-voted-for and 4 more (LeaderCompleteness)\n");
+    told.says("\n  stopped        entry-alone-forgotten-at-restart and 3 more (LeaderCompleteness)\n");
+    // The bug that this question tests for is part of the missing comparison.
+    told.says("\n  FAILED         longer-log-of-an-older-term-wins (LeaderCompleteness)\n");
     assert!(ending(&told).ends_with("--only up-to-date-check-dropped --trace\n"), "{told:?}");
     assert!(!told.stdout.contains("random runs"), "{told:?}");
     let refused = sandbox.wavetank(&["exam", &program, "--only", "vote-granted-to-earlier-term"]);

@@ -601,12 +601,14 @@ fn oversized_input_is_refused_immediately_and_briefly() {
     let long = "x".repeat(1_000_000);
     let name = PASSES.replace("campaign", &long);
     let check = PASSES.replace("cluster:", &format!("breaks: {long}, cluster:"));
+    let other_check = PASSES.replace("cluster:", &format!("also_breaks: [Votes, {long}], cluster:"));
     let jump = PASSES.replace("expect(", "skew(server: n2, forward: \"3601s\"), expect(");
     for (arguments, complaint) in [
         (["run", &file("long.ron", &long)], "long.ron:1:1: "),
         (["replay", &file("long_run.ron", &long)], "long_run.ron:1:1: "),
         (["run", &file("long_name.ron", &name)], "unknown name `xxx"),
         (["run", &file("long_check.ron", &check)], "unknown check `xxx"),
+        (["run", &file("long_other_check.ron", &other_check)], "unknown check `xxx"),
         (["run", &file("jump.ron", &jump)], "expected at most 3600s"),
         (["check", &file("long.jsonl", &format!("{{\"event\":\"{long}\"}}"))], "unknown variant `xxx"),
         (["check", &file("long.edn", &format!("{{:{long} 1}}"))], "expected a `:process`"),

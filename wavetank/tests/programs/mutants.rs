@@ -173,5 +173,5 @@ fn a_bug_that_needs_applying_to_lag_is_found() {
 #[ignore = "needs node"]
 fn the_store_does_not_forgive_a_reversed_range() {
     let (_, line) = ask(&mutant("reversed-range-removed", None), "entries-taken-after-a-gap");
-    assert!(line["decisive"] == true && line.to_string().contains("wrote entries after index"), "{line}");
+    assert!(line["result"] == "FAILED" && line.to_string().contains("wrote entries after index"), "{line}");
 }

@@ -226,19 +226,23 @@ impl Scenario {
         self.require(span <= MAX_SPAN, place, format!("{span} is too long"), expected)
     }
 
-    /// Whether the check in `breaks` exists. Checks that are not built in are named in quotes, and
-    /// are not looked up.
+    /// Whether the checks in `breaks` and `also_breaks` exist, and `then` has one.
     fn validate_breaks(&self) -> Result<(), Mistake> {
-        let Some((check, place)) = &self.breaks else {
-            let Some(first) = self.then.first() else { return Ok(()) };
+        if let (None, Some(first)) = (&self.breaks, self.then.first()) {
             let expected = "expected `breaks` to name the check that the steps in `then` violate";
             return Err(self.mistake(first.place, "`then` requires `breaks`", expected));
-        };
+        }
+        let mut named = self.breaks.iter().chain(&self.also_breaks);
+        named.try_for_each(|(check, place)| self.validate_check(check, *place))
+    }
+
+    /// Whether a check exists. Anything but a built-in check is named in quotes, and is not looked up.
+    fn validate_check(&self, check: &str, place: Place) -> Result<(), Mistake> {
         if place.text(&self.source).starts_with('"') || invariants::of(check).is_some() {
             return Ok(());
         }
         let checks = invariants::checks().collect::<Vec<_>>();
-        Err(self.mistake(*place, format!("unknown check `{check}`"), choice(check, &checks)))
+        Err(self.mistake(place, format!("unknown check `{check}`"), choice(check, &checks)))
     }
 
     /// Whether a search can take the steps of `may`.

@@ -27,6 +27,8 @@ struct Parts<'a> {
     cluster: Option<&'a RawValue>,
     given: Option<&'a RawValue>,
     breaks: Option<&'a RawValue>,
+    also_breaks: Option<&'a RawValue>,
+    builds_on: Option<&'a RawValue>,
     may_refuse: Option<&'a RawValue>,
     script: Option<Vec<&'a RawValue>>,
     /// Steps that follow those of `script`.
@@ -91,6 +93,8 @@ impl Parts<'_> {
             field("cluster", self.cluster.or(whole.cluster)),
             field("given", self.given.or(whole.given)),
             field("breaks", self.breaks.or(whole.breaks)),
+            field("also_breaks", self.also_breaks.or(whole.also_breaks)),
+            field("builds_on", self.builds_on.or(whole.builds_on)),
             field("may_refuse", self.may_refuse.or(whole.may_refuse)),
             format!("    script: [\n{steps}    ],\n"),
             field("then", self.then.or(whole.then)),

@@ -107,13 +107,32 @@ fn a_pass_lists_the_cases_that_were_not_reached() {
 
 #[test]
 #[ignore = "needs node"]
-fn one_bug_fails_one_question_and_stops_the_others() {
+fn a_bug_stops_the_questions_that_build_on_its_own() {
     let half = (".length > voters.length / 2", ".length >= voters.length / 2");
     let raft = command("half-is-enough", &[half], "");
     let only = ["--only", "restart-ignores-changes-in-log", "--only", "quorum-off-by-one"];
     let report = wavetank(&[&["exam", &raft][..], &only].concat());
     assert!(report.contains("FAILED quorum-off-by-one: broken rule"), "{report}");
     assert!(report.contains("stopped A restarted server restores its configuration"), "{report}");
+}
+
+#[test]
+#[ignore = "needs node"]
+fn two_bugs_that_violate_one_check_each_fail_their_question() {
+    let joins_round = (
+        "    this.round += 1;\n    this.reads.push",
+        "    if (this.reads.length === 0) this.round += 1;\n    this.reads.push",
+    );
+    let counts_itself = (
+        "this.majority((id) => id === this.id || this.peer(id).round >= read.round)",
+        "(1 + this.members.voters.filter((id) => id !== this.id && this.peer(id).round >= read.round).length \
+         > this.members.voters.length / 2)",
+    );
+    let raft = command("two-read-bugs", &[joins_round, counts_itself], "confirms_answers: true");
+    let only = ["--only", "read-joins-round-under-way", "--only", "removed-leader-confirms-its-own-read"];
+    let lines = wavetank(&[&["exam", &raft, "--json"][..], &only].concat());
+    assert_eq!(lines.matches(r#""check":"FreshAnswers""#).count(), 2, "{lines}");
+    assert_eq!(lines.matches(r#""result":"FAILED""#).count(), 2, "{lines}");
 }
 
 #[test]
