@@ -4,7 +4,7 @@
 //! [*script*](crate::script) consists of higher-level steps such as `settle`, each of which can
 //! stand for many inputs. Scripts are easier to read, so the search operates on them:
 //!
-//! 1. The recording is converted to a script that reproduces the run exactly.
+//! 1. The recording is converted to a script that reproduces the run exactly (`beginning.rs`).
 //! 2. The search (`walk.rs`) proposes simpler scripts. One is kept if the *oracle* (`oracle.rs`)
 //!    confirms that it still fails with the same [`Signature`].
 //!
@@ -35,21 +35,21 @@ mod sketch;
 mod best;
 mod walk;
 mod recovery;
+mod beginning;
 mod renumber;
 #[cfg(feature = "services")]
 mod black_box;
 
 use std::{ops::ControlFlow, time::Duration};
 
-pub(crate) use budget::{BATCH, Budget};
+use beginning::{Beginning, failing_recording};
+pub(crate) use budget::Budget;
 pub use budget::{Progress, Work, first};
 pub(crate) use delta::without_needless_inputs;
+use oracle::Failing;
 pub use oracle::FailingRun;
 pub(crate) use oracle::Oracle;
-use oracle::{Attempt, Failing};
 pub use oracle::{Shrunk, signature_of, violates};
-use outline::Outline;
-use sketch::Model;
 use wavetank_engine::{
     checking::{checks::Violation, names},
     cluster::{Entry, MAX_EVENT, Subject},
@@ -61,9 +61,6 @@ use wavetank_runs::{
 };
 
 use crate::signature::Signature;
-
-/// The most sketches for a run whose own script does not fail, if its recording can be reduced instead.
-const SKETCHES_TO_BEGIN: u64 = 1_000;
 
 /// How long after the cutoff a script may still be renumbered. A scenario cannot name high numbers, so
 /// without this, a search that is interrupted could lose its result.
@@ -174,34 +171,17 @@ pub(crate) fn search(
     if recording.iter().any(|input| MAX_EVENT < input.event) {
         return None;
     }
-    let oracle = &oracle.for_faults_of(recording);
-    let (given, lenient) = given.and_then(|script| failing_given(script, *oracle, budget)).unzip();
-    let oracle = &lenient.unwrap_or(*oracle);
-    let whole = given
-        .clone()
-        .or_else(|| counted(oracle.attempt_recording(&recovery::own(recording, oracle.check)), budget));
-    let has_leases = oracle.needs_equal_clocks(&oracle.options.cluster);
-    // The search for a sketch may use up the time in which this could be played.
-    let played = (whole.is_none() && has_leases).then(|| failing_recording(recording, oracle)).flatten();
-    let may_fail_otherwise =
-        (played.is_some() || oracle.check == names::LIVENESS) && Method::of(oracle.subject).builds_other_runs;
-    let whole = match whole {
-        None if may_fail_otherwise => match another_beginning(recording, oracle, budget) {
-            ControlFlow::Continue(found) => found,
-            // Always reproduce the failure, even with no run budget left.
-            ControlFlow::Break(()) if budget.is_of_runs() => with_any_recovery(recording, oracle, budget),
-            ControlFlow::Break(()) => None,
-        },
-        whole => whole,
-    };
+    let oracle = oracle.for_faults_of(recording);
+    let Beginning { oracle, given, whole, played } = Beginning::find(recording, given, oracle, budget);
     let signature = whole.as_ref().map(|whole| whole.signature.clone());
-    let oracle = &signature.as_ref().map_or(*oracle, |signature| oracle.only(signature));
-    let simplest = whole.map(|whole| simplified(&whole, &oracle.stuck_like(&whole), budget)).map(
-        |simplified| match given {
-            Some(given) if given.script.steps.len() < simplified.script.steps.len() => given,
-            Some(_) | None => simplified,
-        },
-    );
+    let oracle = &signature.as_ref().map_or(oracle, |signature| oracle.only(signature));
+
+    let simplify = Method::of(oracle.subject).simplify;
+    let simplified = whole.map(|whole| simplify(&whole, &oracle.stuck_like(&whole), budget));
+    let simplest = simplified.map(|simplified| match given {
+        Some(given) if given.script.steps.len() < simplified.script.steps.len() => given,
+        Some(_) | None => simplified,
+    });
     let is_rebuilt = simplest.as_ref().is_some_and(|simplest| simplest.is_rebuilt);
     let script = simplest.map(|simplest| simplest.script);
 
@@ -214,7 +194,7 @@ pub(crate) fn search(
         // There was no time to record the script, or its recording is longer than that of the run.
         (Some(_), None) => Shrunk::of(oracle.options, recording.to_vec()),
         // An input takes the time of its server with it. With a clock that lags, a correct lease fails too.
-        (None, Some(failing)) if has_leases => failing,
+        (None, Some(failing)) if oracle.has_leases() => failing,
         (None, Some(failing)) => without_needless_inputs(failing, oracle, budget),
         // The failure does not happen again: the implementation is not deterministic, or the time is over.
         (None, None) => return None,
@@ -227,85 +207,6 @@ pub(crate) fn search(
         is_rebuilt,
         others: Vec::new(),
     })
-}
-
-/// Plays the script of a run, and returns it with the oracle that accepts it. A user's scenario may break an
-/// assumption of Raft on purpose, such as the bound on clock drift.
-fn failing_given<'s, 'a>(
-    script: &'s Script,
-    strict: Oracle<'s, 'a>,
-    budget: &mut Budget<'_>,
-) -> Option<(Failing, Oracle<'s, 'a>)> {
-    let mut attempt = |oracle: Oracle<'s, 'a>| Some((counted(oracle.attempt(script), budget)?, oracle));
-    attempt(strict).or_else(|| attempt(strict.with_exception(script)?))
-}
-
-/// The failing script of an attempt that is made whatever is left of the budget.
-fn counted(attempt: Attempt, budget: &mut Budget<'_>) -> Option<Failing> {
-    budget.count_run(attempt.events);
-    attempt.failing
-}
-
-/// A failing script for a run whose own script passes. With equal clocks, the steps of a run with leases
-/// have different effects, and a cluster that was stuck may recover with other choices. So half of the events
-/// go to other recoveries, and half to sketches.
-fn another_beginning(
-    recording: &[Entry],
-    oracle: &Oracle<'_, '_>,
-    budget: &mut Budget<'_>,
-) -> ControlFlow<(), Option<Failing>> {
-    let own = recovery::own(recording, oracle.check);
-    let Some(script) = oracle.script_of(oracle.options, &own) else { return ControlFlow::Break(()) };
-    let outline = Outline::of(&script, oracle);
-    let model = Model::of(&script, oracle.means(&script), outline.as_ref());
-    let whole = Shrunk::of(oracle.options, recording.to_vec());
-    let progress = Progress::of_recording(&whole);
-    let mut variants = recovery::variants(recording, oracle.check).skip(1).peekable();
-    // A recording with leases is never reduced, so no budget has to be left for that.
-    let most = if oracle.needs_equal_clocks(&oracle.options.cluster) { u64::MAX } else { SKETCHES_TO_BEGIN };
-    let mut numbers = (0..most).peekable();
-    let mut events_of_sketches = 0;
-    while variants.peek().is_some() || numbers.peek().is_some() {
-        let events_before = budget.events();
-        let is_turn_of_sketches = 2 * events_of_sketches < events_before || variants.peek().is_none();
-        let found = if is_turn_of_sketches && numbers.peek().is_some() {
-            let batch = numbers.by_ref().take(BATCH).collect::<Vec<_>>();
-            let found = budget.try_scripts(progress, &batch, |number| model.attempt(*number, oracle))?;
-            events_of_sketches += budget.events() - events_before;
-            found
-        } else {
-            let batch = variants.by_ref().take(BATCH).collect::<Vec<_>>();
-            budget.try_scripts(progress, &batch, |variant| oracle.attempt_recording(variant))?
-        };
-        if let Some((_, failing)) = found {
-            return ControlFlow::Continue(Some(failing));
-        }
-    }
-    ControlFlow::Continue(None)
-}
-
-/// The script of the run with the first other recovery that fails, whatever is left of the budget.
-fn with_any_recovery(
-    recording: &[Entry],
-    oracle: &Oracle<'_, '_>,
-    budget: &mut Budget<'_>,
-) -> Option<Failing> {
-    let others = recovery::variants(recording, oracle.check).skip(1);
-    others
-        .take_while(|_| !cutoff::has_come())
-        .find_map(|variant| counted(oracle.attempt_recording(&variant), budget))
-}
-
-/// The recording of the run, if it fails in the same way when it is played.
-fn failing_recording(recording: &[Entry], oracle: &Oracle<'_, '_>) -> Option<Shrunk> {
-    // A search for a script has tried the later ones.
-    let mut variants = recovery::variants(recording, oracle.check).take(BATCH);
-    variants.find_map(|variant| oracle.failing_inputs(oracle.options, &variant))
-}
-
-/// The simplest script that is found from this one, made pleasant to read.
-fn simplified(whole: &Failing, oracle: &Oracle<'_, '_>, budget: &mut Budget<'_>) -> Failing {
-    (Method::of(oracle.subject).simplify)(whole, oracle, budget)
 }
 
 /// The parts of shrinking that depend on what an implementation shows.

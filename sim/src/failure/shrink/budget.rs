@@ -8,7 +8,7 @@ use wavetank_process::waiting::hangs;
 use wavetank_runs::script::Script;
 
 use super::{
-    oracle::{Attempt, Failing, Shrunk},
+    oracle::{Attempt, Failing, Shrunk, end_of_faults},
     simplicity::is_simpler,
 };
 
@@ -23,6 +23,10 @@ const LEAST_STEPS_TO_WAIT_FOR: u64 = 7;
 
 /// An event of a Raft that can be copied is this many times as quick as one behind a pipe or on tokio.
 const QUICK_EVENTS_FOR_ONE: u64 = 8;
+
+/// While the best script has more steps, events count more, in proportion to its length. The events of such a
+/// script are slower, and a search that has not left it behind early seldom reaches a readable one.
+const LONG_SCRIPT: u64 = 2_000;
 
 /// A run in which a program hangs takes seconds, and few events. So a search ends after this many.
 const MOST_HANGS: u64 = 24;
@@ -68,6 +72,11 @@ impl<'p> Progress<'p> {
     pub(super) fn of_recording(recording: &'p Shrunk) -> Self {
         Self { left: recording.done.len(), list: Some(recording), ..Self::default() }
     }
+
+    /// The steps or inputs of the best result, without the recovery phase. A script has only one step for that.
+    fn length(&self) -> usize {
+        self.list.and_then(|recording| end_of_faults(&recording.done)).unwrap_or(self.left)
+    }
 }
 
 /// The budget for a search. Unlike a time limit, it gives the same result on every machine.
@@ -75,8 +84,8 @@ impl<'p> Progress<'p> {
 pub enum Work {
     /// Approximately this many runs.
     Runs(u64),
-    /// Approximately this many events, as counted for a slow implementation. The search ends sooner
-    /// if it stops making progress.
+    /// Approximately this many events, as counted for a slow implementation and a short run. The search
+    /// ends sooner if it stops making progress.
     Events(u64),
 }
 
@@ -96,6 +105,10 @@ pub(crate) struct Budget<'b> {
     events_for_one: u64,
     runs: u64,
     events: u64,
+    /// What these events count in addition, because the best script was [long](LONG_SCRIPT).
+    surcharge: u64,
+    /// The length of the best script when the last batch began.
+    length: u64,
     hangs: u64,
     /// The fewest steps so far, and after how many events the search had them.
     fewest_steps: usize,
@@ -115,6 +128,8 @@ impl<'b> Budget<'b> {
             events_for_one: 1,
             runs: 0,
             events: 0,
+            surcharge: 0,
+            length: 0,
             hangs: 0,
             fewest_steps: usize::MAX,
             events_at_gain: 0,
@@ -159,12 +174,13 @@ impl<'b> Budget<'b> {
     /// Counts a run that is made whatever is left.
     pub(super) fn count_run(&mut self, events: u64) {
         self.runs += 1;
-        self.events += events;
+        self.count_events(events);
     }
 
-    /// Counts the events of a run that only confirms another one.
+    /// Counts events without counting a run.
     pub(super) fn count_events(&mut self, events: u64) {
         self.events += events;
+        self.surcharge += events * self.length.saturating_sub(LONG_SCRIPT) / LONG_SCRIPT;
     }
 
     pub(super) fn end_if_cut_off(&mut self) {
@@ -182,7 +198,8 @@ impl<'b> Budget<'b> {
         if self.is_out_of_patience(steps) {
             return Some(Ending::NoGain);
         }
-        (most_events <= self.weighted_events() || MOST_HANGS <= self.hangs).then_some(Ending::Early)
+        let charged = (self.events + self.surcharge) / self.events_for_one;
+        (most_events <= charged || MOST_HANGS <= self.hangs).then_some(Ending::Early)
     }
 
     fn weighted_events(&self) -> u64 {
@@ -215,6 +232,7 @@ impl<'b> Budget<'b> {
         candidates: &[C],
         attempt: impl Fn(&C) -> Option<R> + Sync,
     ) -> ControlFlow<(), Option<(usize, R)>> {
+        self.length = best.length() as u64;
         self.end_if_cut_off();
         self.ending = self.ending.or_else(|| self.ending_with(best.left));
         if !self.is_over() && (self.go_on)(Progress { runs: self.runs, ..best }).is_break() {
@@ -257,7 +275,7 @@ impl<'b> Budget<'b> {
         let tried = found.as_ref().map_or(noted.len(), |(position, _)| position + 1);
         for (other, events) in noted.into_iter().take(tried).filter_map(|(_, note)| note.into_inner()) {
             // A script for an impossible cluster has no events, but the search must still end.
-            self.events += events.max(1);
+            self.count_events(events.max(1));
             if let Some(other) = other {
                 self.note_other(other);
             }

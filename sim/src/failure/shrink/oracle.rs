@@ -273,6 +273,11 @@ impl<'s, 'a> Oracle<'s, 'a> {
         self.has_own_lease || cluster.needs_equal_clocks(self.check)
     }
 
+    /// Whether that holds for the cluster of the whole run.
+    pub(super) fn has_leases(&self) -> bool {
+        self.needs_equal_clocks(&self.options.cluster)
+    }
+
     /// Finds out what the scripts of a search may ask of the implementation, whose whole run is `script`.
     pub(super) fn means(&self, script: &Script) -> Means {
         Means {

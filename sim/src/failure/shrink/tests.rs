@@ -18,7 +18,13 @@ use wavetank_engine::{
 };
 use wavetank_process::{Boot, Description, Process};
 
-use super::{best::Best, oracle::played, *};
+use super::{
+    best::Best,
+    oracle::{Attempt, played},
+    outline::Outline,
+    sketch::Model,
+    *,
+};
 
 fn script(steps: &[&str]) -> Script {
     let steps = steps.iter().map(|step| step.parse().unwrap_or_else(|error| panic!("{step}: {error}")));
@@ -331,6 +337,23 @@ fn the_default_budget_is_extended_while_shrinking_progresses() {
     assert_eq!(runs_with(u64::MAX, |runs| if runs < 3 { 11 } else { 10 }), (3 + stuck, false));
     assert!(stuck < runs_with(u64::MAX, |_| 20).0, "a long script is worth more");
     assert_eq!(runs_with(50_000, |_| 1_000), (5, true));
+}
+
+#[test]
+fn a_long_script_uses_up_the_default_budget_sooner() {
+    let runs_with = |steps_after: fn(u64) -> usize| {
+        let go_on = &mut |_: Progress<'_>| ControlFlow::Continue(());
+        let mut budget = Budget::new(Work::Events(1_000_000), go_on);
+        let in_vain = |(): &()| Attempt { events: 10_000, ..Attempt::default() };
+        let best = |runs| Progress { left: steps_after(runs), ..Progress::default() };
+        while budget.try_scripts(best(budget.runs()), &[()], in_vain).is_continue() {}
+        assert!(budget.has_ended_early());
+        budget.runs()
+    };
+    assert_eq!(runs_with(|_| 2_000), 100);
+    assert_eq!(runs_with(|_| 20_000), 10);
+    // A script that has become short gets the rest at the usual price.
+    assert_eq!(runs_with(|runs| if runs < 5 { 20_000 } else { 1_000 }), 5 + 50);
 }
 
 #[test]
