@@ -561,7 +561,12 @@ impl Harness {
     /// The error has the whole report, which suggests what to do next. No part of it is printed.
     #[track_caller]
     pub fn try_run(&self) -> Result<Summary, Failure> {
-        Self { expects_failure: true, ..self.clone() }.test(Place::here(), None)
+        self.expecting_failure().test(Place::here(), None)
+    }
+
+    /// The same harness for a caller that gets the failure, and decides whether to print it.
+    fn expecting_failure(&self) -> Self {
+        Self { expects_failure: true, ..self.clone() }
     }
 
     /// Plays the test's scenarios and then runs its seeds, or does what the environment variables

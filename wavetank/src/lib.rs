@@ -63,6 +63,7 @@ mod play;
 mod model_check;
 mod minimize;
 mod report;
+mod early_report;
 mod evidence;
 mod known;
 mod warning;

@@ -97,6 +97,9 @@ pub(crate) trait Observer: Sync {
     /// Gets the failures before they are shrunk, which can take minutes.
     fn grouped(&mut self, _groups: &mut [Group], _summary: &Summary) {}
 
+    /// Gets those of them that are shrunk next, in that order.
+    fn about_to_shrink(&mut self, _groups: &[&Group]) {}
+
     fn shrinking(&mut self, outcome: &Outcome, progress: Progress<'_>);
 
     fn shrunk(&mut self, _group: &Group) {}

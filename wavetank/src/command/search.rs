@@ -33,7 +33,7 @@ use super::{
     output::Output,
     progress::Progress,
     render::{self, Object, count},
-    shrink::{ShrinkTime, effort, so_far},
+    shrink::{ShrinkTime, announce, effort, so_far},
     stored::writer::ExplorationJournal,
     style::FAILED,
 };
@@ -374,11 +374,20 @@ impl Observer for Terminal<'_> {
         self.write_journal(ExplorationJournal::flush);
     }
 
+    fn about_to_shrink(&mut self, groups: &[&Group]) {
+        for group in groups {
+            announce(&format!("seed {}", group.seed()), group.violation());
+        }
+    }
+
     fn shrinking(&mut self, outcome: &Outcome, shrink::Progress { runs, left, .. }: shrink::Progress<'_>) {
         let mut bar = locked(&self.bar);
         let bar = bar.get_or_insert_with(|| Bar::of(Progress::without_end("runs")));
-        let found = so_far(&format!("seed {}", outcome.seed), outcome.check().unwrap_or_default(), left);
-        bar.progress.update(runs, &found, bar.stopwatch.elapsed());
+        bar.progress.update(
+            runs,
+            &format!("seed {} {}", outcome.seed, so_far(left)),
+            bar.stopwatch.elapsed(),
+        );
     }
 
     /// Saves the scenario, in case the command is killed while it shrinks the others. The report saves it again, and

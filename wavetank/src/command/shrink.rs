@@ -7,6 +7,7 @@ use std::{
 };
 
 use crate::{
+    early_report,
     files::{
         generated,
         page::{self, Drawing},
@@ -17,6 +18,7 @@ use crate::{
     play, report, service_report,
 };
 use clap::Args;
+use linearizability::printable::printable;
 use wavetank_sim::{
     checking::{checks::Violation, names},
     failure::shrink::{self, Work},
@@ -345,7 +347,10 @@ fn from_script(
     limit: &Limit,
     shown: Shown,
 ) -> Option<ShrunkFailure> {
-    let check = &whole.verdict.violation()?.check;
+    let violation = whole.verdict.violation()?;
+    if !limit.cutoff.is_due() && !minimize::is_wrong_from_the_start(whole, &target.programs) {
+        announce(&target.name, violation);
+    }
     let stopwatch = Stopwatch::start();
     let mut progress = match limit.work {
         Work::Runs(most) if most < u64::MAX => Progress::up_to(most, "runs"),
@@ -355,7 +360,7 @@ fn from_script(
     let mut next_preview = PREVIEW_INTERVAL;
     let show = &mut |shrink::Progress { runs, left, script, .. }: shrink::Progress<'_>| {
         let elapsed = stopwatch.elapsed();
-        progress.update(runs, &so_far(&target.name, check, left), elapsed);
+        progress.update(runs, &so_far(left), elapsed);
         let is_due = shown == Shown::Previews && left < previewed_steps && next_preview <= elapsed;
         if let Some(script) = script
             && is_due
@@ -378,9 +383,17 @@ fn from_script(
     )
 }
 
-/// What shrinking has achieved, for a line of progress.
-pub(super) fn so_far(run: &str, check: &str, steps: usize) -> String {
-    format!("{run} violates {check}; shrunk to {}", count(steps as u64, "step"))
+/// Prints a violation that is about to be shrunk. It goes with the progress, since the report repeats it.
+pub(super) fn announce(run: &str, violation: &Violation) {
+    for line in early_report::lines(run, violation) {
+        // If standard error is closed, the line is dropped.
+        _ = writeln!(anstream::stderr(), "{}", report::inert(&printable(&line.to_string())));
+    }
+}
+
+/// What shrinking has achieved, for a line of progress. It has to fit a terminal of 80 columns.
+pub(super) fn so_far(steps: usize) -> String {
+    format!("shrunk to {}; Ctrl-C stops, --shrink TIME extends", count(steps as u64, "step"))
 }
 
 /// The fewest steps so far, while the search goes on.

@@ -45,7 +45,7 @@ impl Harness {
     /// Returns an error if a run violates a check, or if the file cannot be model checked.
     #[track_caller]
     pub fn try_exhaustive(&self, scope: impl AsRef<Path>) -> Result<Searched, Failure> {
-        self.model_check(scope.as_ref(), Place::here())
+        self.expecting_failure().model_check(scope.as_ref(), Place::here())
     }
 
     fn model_check(&self, path: &Path, place: Place) -> Result<Searched, Failure> {

@@ -18,6 +18,7 @@ use wavetank_sim::{
 use super::{Failure, Harness, Origin, Place, directions, notes::Pace};
 use crate::{
     determinism::Divergence,
+    early_report::MESSAGE_LINES,
     evidence::{Evidence, JobVerdict, Missing, Reason, Topic, Weight, messages, runs::OPEN_RUNS, untested},
     exam::catalogue::Question,
     exit::Exit,
@@ -33,9 +34,6 @@ use crate::{
     },
     tested::Tested,
 };
-
-/// The most lines of a violation's message in the overview of failures.
-const MESSAGE_LINES: usize = 3;
 
 /// A correct Raft that waits for the response to each request seldom fills a link. So a test only gets
 /// a note if this fault is idle.

@@ -10,7 +10,7 @@ use std::{
 
 use wavetank_sim::{failure::shrink::Progress, limits::stopwatch::Stopwatch};
 
-use super::Harness;
+use super::{Harness, directions::SHRINK};
 use crate::report::Line;
 
 /// The time between two lines of progress.
@@ -36,7 +36,9 @@ impl<'h> Pace<'h> {
     }
 
     pub(super) fn show_shrinking(&mut self, check: &str, Progress { runs, left, .. }: Progress<'_>) {
-        self.show(format_args!(" violates {check}; shrunk to {left} steps after {runs} runs"));
+        self.show(format_args!(
+            " violates {check}; shrunk to {left} steps after {runs} runs. {SHRINK}=SECONDS limits or extends this"
+        ));
     }
 }
 

@@ -23,6 +23,7 @@ use super::{
     WrittenFile, directions, notes::Pace, place,
 };
 use crate::{
+    early_report,
     files::{generated, scenario::Scenario},
     minimize::{self, ACCOUNT_LINES, Account, ShrunkFailure},
 };
@@ -128,9 +129,15 @@ impl Harness {
     ) -> Option<ShrunkFailure> {
         let limit = directions::shrink_effort().ok()?.limit(&Cutoff::current());
         let whole = limit.cutoff.apply(|| play(Keep { recording: true, ..Keep::default() }))??;
-        let check = &whole.verdict.violation()?.check;
+        let violation = whole.verdict.violation()?;
+        if !self.expects_failure {
+            let name = self.tested.name();
+            let run =
+                seed.map_or_else(|| format!("a run of {name}"), |seed| format!("seed {seed} of {name}"));
+            self.announce_lines(&early_report::lines(&run, violation));
+        }
         let mut pace = Pace::of(self);
-        let show = &mut |progress: Progress<'_>| pace.show_shrinking(check, progress);
+        let show = &mut |progress: Progress<'_>| pace.show_shrinking(&violation.check, progress);
         self.on_threads(|| {
             minimize::of_report(&whole, options, &|| self.tested.subject(), seed, script, &limit, show)
         })

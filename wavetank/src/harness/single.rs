@@ -68,7 +68,7 @@ impl Harness {
     /// message.
     #[track_caller]
     pub fn play(&self, script: impl Into<Playable>) -> Run {
-        passed(self.try_play(script))
+        passed(self.play_at(script.into(), Place::here()))
     }
 
     /// Like [`play`](Self::play), but returns the failure instead of panicking.
@@ -78,9 +78,12 @@ impl Harness {
     /// is invalid.
     #[track_caller]
     pub fn try_play(&self, script: impl Into<Playable>) -> Result<Run, Failure> {
-        let place = Place::here();
+        self.expecting_failure().play_at(script.into(), Place::here())
+    }
+
+    fn play_at(&self, script: Playable, place: Place) -> Result<Run, Failure> {
         self.obey_variables(&place)?;
-        self.play_script(script.into(), &place, false)
+        self.play_script(script, &place, false)
     }
 
     /// Runs a script once for each seed, with different timers and latencies. Seed 0 is the script as
@@ -163,7 +166,7 @@ impl Harness {
     /// message.
     #[track_caller]
     pub fn replay(&self, seed: u64) -> Run {
-        passed(self.try_replay(seed))
+        passed(self.replay_at(seed, Place::here()))
     }
 
     /// Like [`replay`](Self::replay), but returns the failure instead of panicking.
@@ -172,7 +175,10 @@ impl Harness {
     /// Returns an error if the run fails or is inconclusive, or if the fault model is invalid.
     #[track_caller]
     pub fn try_replay(&self, seed: u64) -> Result<Run, Failure> {
-        let place = Place::here();
+        self.expecting_failure().replay_at(seed, Place::here())
+    }
+
+    fn replay_at(&self, seed: u64, place: Place) -> Result<Run, Failure> {
         self.obey_variables(&place)?;
         let is_shown = matches!(Directions::from_environment()?, Directions::Seed(named) if named == seed);
         let (report, _) = self.run_seed(seed, place, None, is_shown)?;

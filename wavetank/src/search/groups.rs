@@ -123,14 +123,22 @@ impl Search<'_> {
 
         let explained = if is_of_all { groups.len() } else { groups.len().min(usize::from(!has_cause)) };
         self.reuse_scenarios(&mut groups);
+        let needs_shrinking = |group: &Group| {
+            let check = &group.violation().check;
+            // What wavetank refuses is no bug to keep among a test's scenarios.
+            let is_refused = ends_early && check == names::UNSUPPORTED;
+            group.shrunk.is_none() && check != names::DETERMINISM && !is_refused
+        };
+        if !effort.is_none() && !self.interrupt.is_due() {
+            observer.about_to_shrink(&Vec::from_iter(
+                groups[..explained].iter().filter(|it| needs_shrinking(it)),
+            ));
+        }
         let stopwatch = Stopwatch::start();
         let end = self.cutoff(if effort.is_none() { Some(TIME_WITHOUT_SHRINKING) } else { effort.time() });
         let mut kept_events = 0;
         for (place, group) in groups.iter_mut().take(explained).enumerate() {
-            let check = &group.violation().check;
-            // What wavetank refuses is no bug to keep among a test's scenarios.
-            let is_refused = ends_early && check == names::UNSUPPORTED;
-            if group.shrunk.is_some() || check == names::DETERMINISM || is_refused {
+            if !needs_shrinking(group) {
                 continue;
             }
             // The first group is reported in full, so it gets the most.

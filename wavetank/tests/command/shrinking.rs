@@ -1,5 +1,10 @@
 //! What shrinking makes of a failure: the same failure, in fewer steps, on every computer.
 
+use std::{
+    io::{BufRead as _, BufReader},
+    process::Stdio,
+};
+
 use super::{
     examples, needs,
     sandbox::{Sandbox, VOTES_TWICE},
@@ -68,6 +73,25 @@ fn the_usual_work_gives_one_result_with_any_number_of_threads() {
     assert!(shrunk["steps"].as_u64().is_some_and(|steps| steps <= 5), "{scenario}");
     assert_eq!(shrunk["ended_early"], false);
     assert_eq!(result("3"), (shrunk, scenario));
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_command_that_is_killed_while_it_shrinks_has_printed_the_violation() {
+    let sandbox = Sandbox::with_python("violation-first");
+    let program = sandbox.raft("raft.py", &[VOTES_TWICE]);
+    let subcommands: [&[&str]; 3] =
+        [&["shrink", "6"], &["replay", "6"], &["explore", "--first-seed", "6", "--seeds", "1"]];
+    for subcommand in subcommands {
+        let mut command = sandbox.command(&[subcommand, &[&program, "--threads", "1"]].concat());
+        let mut child = command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().expect("it starts");
+        let lines = BufReader::new(child.stderr.take().expect("a pipe")).lines().map_while(Result::ok);
+        let told = Vec::from_iter(lines.skip_while(|line| !line.starts_with("shrinking ")).take(2));
+        child.kill().and_then(|()| child.wait()).expect("it is ours");
+        assert_eq!(told.first().map(String::as_str), Some("shrinking seed 6, which violates Monotonic:"));
+        assert!(told[1].contains("vote"), "{told:?}");
+        assert_eq!(sandbox.read("found/monotonic-6.ron"), "", "{subcommand:?} had not finished");
+    }
 }
 
 #[test]

@@ -85,6 +85,20 @@ fn each_kind_of_failure_is_listed_and_safety_is_reported() {
 }
 
 #[test]
+fn a_single_seed_prints_its_violation_before_it_is_shrunk() {
+    if env::var("WAVETANK_SHRINK").is_ok() {
+        let harness = harness(Wrong::PanicsIn("observe"));
+        harness.try_replay(4).expect_err("it fails");
+        harness.replay(3);
+    }
+    let name = "first_failure::a_single_seed_prints_its_violation_before_it_is_shrunk";
+    let (_, told) = this_test_with(name, &[("WAVETANK_SHRINK", "1")]);
+    let (before, _) = told.split_once("seed 3 of faulty violates Panic").expect(&told);
+    assert_says(before, &["shrinking seed 3 of faulty, which violates Panic:", "no observe"]);
+    assert!(!told.contains("seed 4"), "a failure that is returned is not printed: {told}");
+}
+
+#[test]
 fn the_exam_writes_all_reports_and_reasons_to_a_file() {
     if env::var("WAVETANK_SHRINK").is_ok() {
         Harness::implementation(planted::adapter::<adapters::ForgetsVoteAtRestart>()).exam();
@@ -93,6 +107,9 @@ fn the_exam_writes_all_reports_and_reasons_to_a_file() {
     let (_, told) = this_test_with(name, &[("WAVETANK_SHRINK", "0")]);
     let path = told.lines().find_map(|line| line.strip_prefix("all results")).expect(&told);
     let file = fs::read_to_string(Path::new(path.trim())).unwrap();
-    assert_says(&file, &["FAILED  vote-forgotten-at-restart", "stopped        A server remembers its term"]);
+    assert_says(
+        &file,
+        &["FAILED  vote-forgotten-at-restart", "stopped        A server remembers an entry that"],
+    );
     assert!(file.lines().any(|line| line.starts_with("  not reached") && line.ends_with(')')), "{file}");
 }
