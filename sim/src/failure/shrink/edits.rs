@@ -3,18 +3,13 @@
 //!
 //! An edit does not have to preserve the failure: the result is run, and discarded unless it still
 //! fails. To add a new kind of edit, add a function to [`EDITS`], along with a test that shows a
-//! script before and after the edit.
+//! script before and after the edit. Keep it only if `mutants --shrink` gets worse without it.
 
 use std::{mem, num::NonZeroUsize};
 
-use wavetank_engine::environment::{
-    disk::{Fate, Fates},
-    time::Span,
-};
-use wavetank_process::MessageKind;
+use wavetank_engine::environment::disk::{Fate, Fates};
 use wavetank_runs::script::{
-    Change, ClientOperation, EndpointName, Messages, ScenarioCluster, Script, Server, Shrinking, Step,
-    TransitionName,
+    Change, ClientOperation, EndpointName, ScenarioCluster, Script, Server, Shrinking, Step, TransitionName,
 };
 
 use super::{
@@ -27,19 +22,13 @@ use super::{
 pub(super) type Edit = fn(&mut Part<'_>) -> Option<Script>;
 
 /// Each edit with its weight.
-const EDITS: [(Edit, usize); 15] = [
+const EDITS: [(Edit, usize); 9] = [
     (left_out, 2),
     (thinned, 4),
     (settled, 2),
     (with_one_election, 1),
-    (with_elect, 2),
-    (as_one_step, 2),
-    (with_another_step, 1),
     (with_a_simpler_step, 1),
     (with_a_long_value, 1),
-    (with_early_snapshots, 1),
-    (with_a_wait, 1),
-    (asked_once, 1),
     (with_automatic_scheduling, 1),
     (without_a_server, 1),
     (in_a_plainer_cluster, 1),
@@ -55,9 +44,6 @@ pub(super) const LONG_VALUE: usize = 32;
 
 /// A long value is doubled up to this many times.
 const MOST_DOUBLINGS: usize = 6;
-
-/// A wait that is longer than any timeout of a usual cluster.
-const LONG_WAIT: Span = Span::from_secs(5);
 
 /// The most requests that a disk completes before it stalls.
 const MOST_REQUESTS: usize = 12;
@@ -137,60 +123,11 @@ fn settled(part: &mut Part<'_>) -> Option<Script> {
 /// that sleeps in short turns until its timeout has passed: it needs every turn, so none can be left out.
 fn with_one_election(part: &mut Part<'_>) -> Option<Script> {
     let wake @ Step::Wake(server) = part.rng.pick(part.steps())? else { return None };
-    merged(part, &|step| *step == wake, Step::Campaign(server))
-}
-
-/// `elect` stands for the messages of a server's elections, and for the steps that begin them.
-fn with_elect(part: &mut Part<'_>) -> Option<Script> {
-    let ballots = part.steps().iter().filter_map(ballot).collect::<Vec<_>>();
-    let (server, _) = part.rng.pick(&ballots).filter(|_| part.script.cluster.by_hand.is_none())?;
-    let voters = (1..=part.script.cluster.servers()).map(Server::Number);
-    let by = voters.filter(|voter| ballots.contains(&(server, *voter))).collect();
-    let is_of_election = |step: &Step| match step {
-        Step::Wake(other) | Step::Campaign(other) => *other == server,
-        _ => ballot(step).is_some_and(|(candidate, _)| candidate == server),
-    };
-    merged(part, &is_of_election, Step::Elect { server, by, even_if_refused: false })
-}
-
-/// The candidate and the voter, if this step delivers a message of an election.
-fn ballot(step: &Step) -> Option<(Server, Server)> {
-    let (Step::Deliver(messages) | Step::Redeliver(messages)) = step else { return None };
-    let (EndpointName::Server(from), EndpointName::Server(to)) = (messages.from?, messages.to?) else {
-        return None;
-    };
-    match MessageKind::of(&messages.kind.as_ref()?.0) {
-        MessageKind::RequestPreVote | MessageKind::RequestVote => Some((from, to)),
-        MessageKind::RequestPreVoteReply | MessageKind::RequestVoteReply => Some((to, from)),
-        _ => None,
-    }
-}
-
-/// One step replaces the last of these steps of the part. The others are left out, and perhaps those before
-/// the part too.
-fn merged(part: &mut Part<'_>, goes: &dyn Fn(&Step) -> bool, instead: Step) -> Option<Script> {
-    let last = part.range.start + part.steps().iter().rposition(goes)?;
+    let last = part.range.start + part.steps().iter().rposition(|step| *step == wake)?;
     let first = if part.rng.coin() { 0 } else { part.range.start };
     let mut script = part.script.clone();
-    script.steps[last] = instead;
-    Some(without(&mut Part { script: &script, range: first..last, means: part.means, rng: part.rng }, goes))
-}
-
-/// A plain step replaces the part, perhaps with `settle` after it.
-fn as_one_step(part: &mut Part<'_>) -> Option<Script> {
-    let mut steps = vec![part.random_step()?];
-    if part.rng.coin() {
-        steps.push(part.random_settle());
-    }
-    Some(part.replaced(steps))
-}
-
-/// A plain step comes before the part, or replaces its first step.
-fn with_another_step(part: &mut Part<'_>) -> Option<Script> {
-    let replaced_steps = part.rng.below(2);
-    part.range.end = part.range.end.min(part.range.start + replaced_steps);
-    let step = part.random_step()?;
-    Some(part.replaced([step]))
+    script.steps[last] = Step::Campaign(server);
+    Some(without(&mut Part { script: &script, range: first..last, rng: part.rng }, &|step| *step == wake))
 }
 
 /// Any one step of the script is said in a simpler way.
@@ -243,46 +180,6 @@ fn with_a_long_value(part: &mut Part<'_>) -> Option<Script> {
     Some(part.replaced([Step::Put(write)]))
 }
 
-/// Snapshots come after very few entries. The requests of the part are left out, since they only led to one.
-fn with_early_snapshots(part: &mut Part<'_>) -> Option<Script> {
-    if !part.means.has_snapshots {
-        return None;
-    }
-    let cluster = settings::with_early_snapshots(part.script.cluster.clone(), part.rng);
-    Some(Script { cluster, ..without(part, &|step| step.shrinking() == Shrinking::Request) })
-}
-
-/// A wait replaces the end of the script. This suits violations that consist in something that never
-/// happens. Messages may be lost before the wait, or a server may hear no others during it.
-fn with_a_wait(part: &mut Part<'_>) -> Option<Script> {
-    part.range.end = part.script.steps.len();
-    let server = part.random_server();
-    let mut steps = match part.rng.below(3) {
-        0 => vec![Step::Drop(Messages::default())],
-        1 => vec![Step::Partition(vec![vec![server]])],
-        _ => Vec::new(),
-    };
-    let wait = if part.rng.coin() { part.random_time() } else { LONG_WAIT };
-    steps.push(Step::RunFor(wait));
-    Some(automatic(part.replaced(steps)))
-}
-
-/// A client sends its request to the right server at once, instead of to another one first.
-fn asked_once(part: &mut Part<'_>) -> Option<Script> {
-    let mut script = part.script.clone();
-    let is_retry = |step: &Step| matches!(step, Step::Retry { .. });
-    let retry_place = part.range.start + script.steps[part.range.start..].iter().position(is_retry)?;
-    let Step::Retry { client, to } = script.steps.remove(retry_place) else { return None };
-    let is_request =
-        |step: &Step| !is_input(step) && step.endpoints().contains(&EndpointName::Client(client));
-    let request_place = script.steps[..retry_place].iter().rposition(is_request)?;
-    let mut request = script.steps.remove(request_place);
-    request.for_each_server(&mut |server| *server = to);
-    // The request takes the place of the retry, which has moved up by one.
-    script.steps.insert(retry_place - 1, request);
-    Some(script)
-}
-
 /// Disks answer and timers fire by themselves. One disk may stall at the beginning of the part.
 fn with_automatic_scheduling(part: &mut Part<'_>) -> Option<Script> {
     part.range.end = part.range.start;
@@ -292,22 +189,17 @@ fn with_automatic_scheduling(part: &mut Part<'_>) -> Option<Script> {
     if part.rng.coin() {
         stall = Some(Step::Stall(part.random_server(), requests));
     }
-    let mut script = automatic(part.replaced(stall));
-    // With manual scheduling, most skews only let time pass.
-    let was_manual = part.script.cluster.by_hand.is_some();
-    if was_manual && !part.rng.coin() {
-        script.steps.retain(|step| !matches!(step, Step::Skew { .. }));
+    let mut script = part.replaced(stall);
+    if script.cluster.by_hand.take().is_some() {
+        // With manual scheduling, most skews only let time pass.
+        let keeps_skews = part.rng.coin();
+        script.steps.retain(|step| match step {
+            Step::Choose(_) => false,
+            Step::Skew { .. } => keeps_skews,
+            _ => true,
+        });
     }
     Some(script)
-}
-
-/// The script without manual scheduling. A step `complete` is then impossible, unless its disk stalls.
-fn automatic(mut script: Script) -> Script {
-    if script.cluster.by_hand.is_some() {
-        script.cluster.by_hand = None;
-        script.steps.retain(|step| !matches!(step, Step::Choose(_)));
-    }
-    script
 }
 
 /// A server and the steps about it are left out. The servers after it are renumbered.

@@ -311,7 +311,7 @@ fn may_end_pre_vote(step: &Step) -> bool {
 }
 
 /// Whether this step is a request that may make the log of a leader longer.
-pub(super) fn may_write(step: &Step) -> bool {
+fn may_write(step: &Step) -> bool {
     matches!(step, Step::Put(_) | Step::Cas(_) | Step::Append(_) | Step::Ask { .. })
 }
 

@@ -1,50 +1,18 @@
-//! Selects a random part of a script, and generates random steps that can replace it.
+//! Selects a random part of a script, and generates the `settle` steps that can replace its inputs.
 
 use std::ops::Range;
 
 use wavetank_engine::environment::time::Span;
-use wavetank_runs::script::{EndpointName, Messages, ScenarioCluster, Script, Server, Shrinking, Step};
+use wavetank_runs::script::{EndpointName, Script, Server, Shrinking, Step};
 
-use super::{rng::Rng, settings::Means};
+use super::rng::Rng;
 
 /// A part of a script that is to be edited.
 pub(super) struct Part<'p> {
     pub(super) script: &'p Script,
     pub(super) range: Range<usize>,
-    pub(super) means: Means,
     pub(super) rng: &'p mut Rng,
 }
-
-/// The kinds of steps that an edit may add. None stops a server or breaks a disk: the implementation need
-/// not tolerate that, unless the run had it.
-#[derive(Clone, Copy)]
-enum NewStep {
-    Settle,
-    Campaign,
-    Wake,
-    Skew,
-    RunFor,
-    Deliver,
-    Drop,
-    Isolate,
-    Snapshot,
-    /// A step that the script has elsewhere.
-    Copy,
-}
-
-/// Each kind with its weight.
-const NEW_STEPS: [(NewStep, usize); 10] = [
-    (NewStep::Settle, 3),
-    (NewStep::Campaign, 2),
-    (NewStep::Wake, 1),
-    (NewStep::Skew, 1),
-    (NewStep::RunFor, 1),
-    (NewStep::Deliver, 1),
-    (NewStep::Drop, 1),
-    (NewStep::Isolate, 1),
-    (NewStep::Snapshot, 1),
-    (NewStep::Copy, 1),
-];
 
 /// The most servers that are drawn for a `settle_among`.
 const MOST_SETTLING: usize = 4;
@@ -52,21 +20,15 @@ const MOST_SETTLING: usize = 4;
 /// Time passes too in one of this many steps that let messages arrive.
 pub(super) const RUN_ONE_IN: usize = 4;
 
-/// The shortest random time is this fraction of an election timeout.
-const SHORTEST_FRACTION: u64 = 16;
-
-/// It is doubled up to this many times, which makes four election timeouts.
-const MOST_DOUBLINGS: usize = 6;
-
 impl<'p> Part<'p> {
     /// A part with at most this many steps, and about half as many at least.
-    pub(super) fn random(script: &'p Script, most: usize, means: Means, rng: &'p mut Rng) -> Self {
+    pub(super) fn random(script: &'p Script, most: usize, rng: &'p mut Rng) -> Self {
         let steps = script.steps.len();
         let size = most.max(1) - rng.below(most.div_ceil(2));
         // A part may reach beyond either end, so that all steps are as likely to be in it.
         let end = 1 + rng.below(steps + size - 1);
         let start = end.saturating_sub(size);
-        Self { script, range: start.min(steps)..end.min(steps), means, rng }
+        Self { script, range: start.min(steps)..end.min(steps), rng }
     }
 
     pub(super) fn steps(&self) -> &'p [Step] {
@@ -84,10 +46,6 @@ impl<'p> Part<'p> {
     pub(super) fn random_server(&mut self) -> Server {
         let servers = self.script.cluster.servers() as usize;
         Server::Number(1 + self.rng.below(servers) as u64)
-    }
-
-    pub(super) fn random_time(&mut self) -> Span {
-        random_time(&self.script.cluster, self.rng)
     }
 
     /// A step that lets messages arrive.
@@ -111,41 +69,6 @@ impl<'p> Part<'p> {
         }
         if among.is_empty() { Step::Settle } else { Step::SettleAmong(among) }
     }
-
-    /// A plain step, or one that the script has elsewhere.
-    pub(super) fn random_step(&mut self) -> Option<Step> {
-        let server = self.random_server();
-        let endpoint = Some(EndpointName::Server(server));
-        let messages = if self.rng.coin() {
-            Messages { from: endpoint, ..Messages::default() }
-        } else {
-            Messages { to: endpoint, ..Messages::default() }
-        };
-        Some(match self.rng.weighted(&NEW_STEPS) {
-            NewStep::Settle => self.random_settle(),
-            NewStep::Campaign => Step::Campaign(server),
-            NewStep::Wake => Step::Wake(server),
-            NewStep::Skew => Step::Skew { server, ppm: None, forward: self.random_time() },
-            NewStep::RunFor => Step::RunFor(self.random_time()),
-            NewStep::Deliver => Step::Deliver(messages),
-            NewStep::Drop => Step::Drop(messages),
-            NewStep::Isolate => Step::Partition(vec![vec![server]]),
-            NewStep::Snapshot => Step::Snapshot(server),
-            NewStep::Copy => self.rng.pick(&self.script.steps).filter(|step| !destroys(step))?,
-        })
-    }
-}
-
-/// A time from a fraction of an election timeout to a few of them.
-pub(super) fn random_time(cluster: &ScenarioCluster, rng: &mut Rng) -> Span {
-    let timeout = cluster.cluster_options().longest_election_timeout();
-    let shortest = timeout.as_nanos() / SHORTEST_FRACTION;
-    let doublings = rng.below(MOST_DOUBLINGS + 1);
-    rounded(Span::from_nanos(shortest << doublings))
-}
-
-pub(super) fn destroys(step: &Step) -> bool {
-    step.shrinking() == Shrinking::Destroys
 }
 
 pub(super) fn is_input(step: &Step) -> bool {

@@ -130,20 +130,20 @@ impl Retelling {
 }
 
 /// A number that is as likely to be small as to be large.
-pub(super) fn random_count(many: usize, rng: &mut Rng) -> usize {
+fn random_count(many: usize, rng: &mut Rng) -> usize {
     let least = 1 << rng.below(many.ilog2() as usize + 1);
     least + rng.below(least)
 }
 
 /// The disk of this server stalls, at once or after some requests.
-pub(super) fn random_stall(server: Server, rng: &mut Rng) -> Step {
+fn random_stall(server: Server, rng: &mut Rng) -> Step {
     let bound = STALL_REQUESTS[rng.below(STALL_REQUESTS.len())];
     Step::Stall(server, rng.below(bound) as u64)
 }
 
 /// The steps in which a server wins a pre-vote, and begins a term that no other server knows yet. The other
 /// voters time out first, or leader stickiness would make them refuse.
-pub(super) fn new_term(server: Server, voters: &[Server], timeout: Span) -> Vec<Step> {
+fn new_term(server: Server, voters: &[Server], timeout: Span) -> Vec<Step> {
     let skew = |server| Step::Skew { server, ppm: None, forward: timeout };
     let end = Some(EndpointName::Server(server));
     let mut steps = voters.iter().copied().filter(|voter| *voter != server).map(skew).collect::<Vec<_>>();

@@ -21,6 +21,7 @@ use wavetank_engine::{
     environment::{
         disk::{Fate, Fates},
         network::InFlight,
+        time::Span,
     },
 };
 use wavetank_process::raft_core::NodeId;
@@ -28,9 +29,9 @@ use wavetank_runs::script::{EndpointName, Messages, ScenarioCluster, Script, Ser
 
 use super::{
     oracle::{Attempt, Oracle},
-    outline::{Outline, may_write},
-    part::{RUN_ONE_IN, random_time},
-    retelling::{Freedom, Retelling, new_term, random_count, random_stall},
+    outline::Outline,
+    part::{RUN_ONE_IN, rounded},
+    retelling::{Freedom, Retelling},
     rng::Rng,
     settings::{self, Means},
     steps::name_among,
@@ -44,9 +45,6 @@ const MOST_CLIENTS: u64 = 3;
 const MOST_LEARNERS: usize = 2;
 const MOST_SPARES: u64 = 2;
 
-/// A backlog has fewer than twice this many writes.
-const MANY_WRITES: usize = 8;
-
 /// One in this many sketches is random from its beginning.
 const RANDOM_ONE_IN: u64 = 3;
 
@@ -59,11 +57,17 @@ const MOST_STEPS_BEFORE_PREEMPTION: usize = 12;
 /// How many election timeouts pass in the end, for the checks that find that something does not happen.
 const LAST_WAIT: u64 = 11;
 
+/// The shortest random wait is this fraction of an election timeout.
+const SHORTEST_FRACTION: u64 = 16;
+
+/// It is doubled up to this many times, which makes four election timeouts.
+const MOST_DOUBLINGS: usize = 6;
+
 /// Time passes and all messages arrive, so that a leader brings its followers up to date.
 const CATCH_UP: Step = Step::RunAmong { servers: Vec::new(), until: None };
 
 /// What a sketch does next.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy)]
 enum SketchMove {
     Election,
     Request,
@@ -76,15 +80,8 @@ enum SketchMove {
     Isolation,
     Wait,
     Redelivery,
-    Stall,
     /// A server is permanently lost.
     Abandonment,
-    /// A leader takes writes that some servers miss.
-    Backlog,
-    /// A server wins a pre-vote, and later moves decide who hears of its term.
-    NewTerm,
-    /// A server stops while it writes, and starts again.
-    Interruption,
 }
 
 /// The moves of every sketch, each with its weight.
@@ -96,17 +93,13 @@ const USUAL_MOVES: [(SketchMove, usize); 4] = [
 ];
 
 /// A sketch has about half of these, since a bug may hide when everything happens.
-const OTHER_MOVES: [(SketchMove, usize); 10] = [
+const OTHER_MOVES: [(SketchMove, usize); 6] = [
     (SketchMove::Candidacy, 3),
     (SketchMove::Loss, 3),
     (SketchMove::Isolation, 3),
     (SketchMove::Wait, 2),
     (SketchMove::Redelivery, 3),
-    (SketchMove::Stall, 1),
     (SketchMove::Abandonment, 2),
-    (SketchMove::Backlog, 4),
-    (SketchMove::NewTerm, 1),
-    (SketchMove::Interruption, 2),
 ];
 
 /// What sketches are made of.
@@ -144,9 +137,6 @@ impl<'m> Model<'m> {
         let mut cluster = self.cluster(&mut rng);
         let mut moves = USUAL_MOVES.to_vec();
         moves.extend(OTHER_MOVES.into_iter().filter(|_| rng.coin()));
-        // Nothing would end the stall before the last wait.
-        let stalls = |drawn: &SketchMove| matches!(drawn, SketchMove::Stall | SketchMove::Interruption);
-        moves.retain(|(drawn, _)| !stalls(drawn) || !ends_with_wait(oracle.check));
         let borrowed = self.borrowed.iter().filter(|_| rng.coin()).collect();
         let mut steps_left = if number == 0 { 0 } else { MOST_STEPS - rng.below(MOST_STEPS * 3 / 4) };
         let outline = self.outline.filter(|_| !number.is_multiple_of(RANDOM_ONE_IN));
@@ -155,6 +145,7 @@ impl<'m> Model<'m> {
             let freedom = Freedom {
                 takes_campaign: self.means.takes_campaign,
                 repeats_messages: self.repeats_messages,
+                // Nothing would end a stall before the last wait.
                 stalls_disks: !ends_with_wait(oracle.check),
             };
             Retelling::of(outline, &mut cluster, freedom, &mut rng)
@@ -286,11 +277,7 @@ impl Sketch<'_> {
             SketchMove::Isolation => Step::Partition(vec![vec![self.any_server(now)]]),
             SketchMove::Wait => return Some(vec![Step::RunFor(random_time(self.cluster, &mut self.rng))]),
             SketchMove::Abandonment => return self.abandonment(now),
-            SketchMove::Backlog => return self.backlog(now),
             SketchMove::Redelivery => self.redelivery(now)?,
-            SketchMove::Stall => random_stall(self.any_server(now), &mut self.rng),
-            SketchMove::NewTerm => return self.new_term(now),
-            SketchMove::Interruption => return self.interruption(now),
         };
         let sequel = match &step {
             Step::Crash(server) | Step::Stop(server) | Step::LosePower(server, _) => Step::Restart(*server),
@@ -325,14 +312,6 @@ impl Sketch<'_> {
             return Step::Campaign(server);
         }
         Step::Skew { server, ppm: None, forward: now.options().longest_election_timeout() }
-    }
-
-    fn new_term(&mut self, now: &Cluster) -> Option<Vec<Step>> {
-        let may_vote = |id: &NodeId| now.latest_members().incoming.contains(id) && !now.believes_to_lead(*id);
-        let voters = now.ids().filter(may_vote).map(Server::from).collect::<Vec<_>>();
-        let server =
-            self.rng.pick(&voters).filter(|_| self.model.outline.is_some_and(Outline::has_pre_votes))?;
-        Some(new_term(server, &voters, now.options().longest_election_timeout()))
     }
 
     /// The same step for other servers and clients. Orders and requests mostly go to a leader.
@@ -400,41 +379,6 @@ impl Sketch<'_> {
         Some(Step::Redeliver(name_among(sent[place..].iter(), &sent[place])))
     }
 
-    /// A leader takes writes, and some servers miss them. They may then need a snapshot, or several messages.
-    fn backlog(&mut self, now: &Cluster) -> Option<Vec<Step>> {
-        let leader = self.any_leader(now)?;
-        let write = self.write_to(leader)?;
-        let mut steps = vec![write; random_count(MANY_WRITES, &mut self.rng)];
-        let among = now.ids().map(Server::from).filter(|server| *server == leader || self.rng.coin());
-        steps.extend([Step::SettleAmong(among.collect()), Step::Drop(Messages::default())]);
-        // A server catches up, and the leader does not learn of that.
-        let from = self.any_server(now);
-        if from != leader && self.rng.coin() {
-            steps.extend([Step::Cut { from, to: leader }, CATCH_UP, Step::Heal]);
-        }
-        Some(steps)
-    }
-
-    fn interruption(&mut self, now: &Cluster) -> Option<Vec<Step>> {
-        let stops =
-            self.model.borrowed.iter().filter(|kind| matches!(kind[0], Step::Crash(_) | Step::LosePower(..)));
-        let stop = self.rng.pick(&stops.map(|kind| kind[0]).collect::<Vec<_>>())?;
-        let stop = self.renamed(stop, now)?;
-        let (Step::Crash(server) | Step::LosePower(server, _)) = stop else { return None };
-        let leader = self.any_leader(now)?;
-        let stall = random_stall(server, &mut self.rng);
-        Some(vec![stall, self.write_to(leader)?, self.settling(now), stop, Step::Restart(server)])
-    }
-
-    /// One of the model's writes.
-    fn write_to(&mut self, leader: Server) -> Option<Step> {
-        let writes = self.model.requests.iter().filter(|request| may_write(request));
-        let mut write = (*self.rng.pick(&writes.collect::<Vec<_>>())?).clone();
-        write.for_each_server(&mut |server| *server = leader);
-        write.for_each_client(&mut |client| client.0 = 1);
-        Some(write)
-    }
-
     /// One member is permanently lost, if none is yet.
     fn abandonment(&mut self, now: &Cluster) -> Option<Vec<Step>> {
         // A change that is under way may need the lost server.
@@ -459,6 +403,14 @@ impl Sketch<'_> {
     fn any_message<'c>(&mut self, now: &'c Cluster) -> Option<&'c InFlight<Packet>> {
         self.rng.pick(&now.network().in_flight().collect::<Vec<_>>())
     }
+}
+
+/// A time from a fraction of an election timeout to a few of them.
+fn random_time(cluster: &ScenarioCluster, rng: &mut Rng) -> Span {
+    let timeout = cluster.cluster_options().longest_election_timeout();
+    let shortest = timeout.as_nanos() / SHORTEST_FRACTION;
+    let doublings = rng.below(MOST_DOUBLINGS + 1);
+    rounded(Span::from_nanos(shortest << doublings))
 }
 
 /// Whether this check finds, after a wait without a recovery phase, that something does not happen.

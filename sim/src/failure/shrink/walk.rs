@@ -14,7 +14,7 @@
 //! 4. A [sketch](super::sketch) combines the run's kinds of faults and requests at random.
 //!
 //! The search descends from the whole run. Until it has a *readable* script, of at most 15 steps,
-//! it spends at least half of its events on new scripts, and descends from each one that fails.
+//! it spends about half of its events on new scripts, and descends from each one that fails.
 //! A descent that ends without a readable script is continued, and then also accepts edits that keep
 //! the length of the script. If that has not helped for a long time, the search restarts from the whole
 //! run with other random edits. It keeps its best script.
@@ -30,7 +30,7 @@ use wavetank_runs::{random::run::STEPS_UNTIL_CLIENTS_ARE_SERVED, script::Script}
 use super::{
     best::Best,
     budget::{BATCH, Budget, Progress},
-    edits::{self, Edit},
+    edits,
     oracle::{Failing, Oracle},
     outline::Outline,
     part::Part,
@@ -42,15 +42,6 @@ use super::{
 
 /// Edits get this many events before the first sketch. Their result is nearer to the run.
 const EVENTS_BEFORE_SKETCHES: u64 = 10_000;
-
-/// While a script is too long to sweep, sketches get this many times the events of edits.
-const SKETCHES_FOR_EXACT_EDIT: u64 = 3;
-
-/// They do so up to this many events. If none has failed by then, a later one seldom does.
-const EVENTS_OF_LIKELY_SKETCHES: u64 = 240_000;
-
-/// One batch of sketches in this many has all steps of the recovery phase.
-const WHOLE_RECOVERY_ONE_IN: u64 = 4;
 
 /// A script with more steps is long. Then only an edit that removes steps counts as progress.
 const MANY_STEPS: usize = 25;
@@ -67,9 +58,6 @@ const MOST_STEPS_TO_SWEEP: usize = 150;
 
 /// The most edits that are drawn to fill one batch.
 const EDITS_FOR_BATCH: usize = 60;
-
-/// How many of the moves that have helped last may be repeated.
-const RECENT_MOVES: usize = 16;
 
 /// For its smallest edits, a descent divides the script into this many parts.
 const MOST_PARTS: usize = 128;
@@ -150,21 +138,11 @@ struct Sketches {
     is_descending: bool,
 }
 
-/// An edit, and the size of the part that it changes.
-#[derive(Clone, Copy)]
-struct SizedEdit {
-    edit: Edit,
-    /// How often the script is halved to get the size.
-    halvings: usize,
-}
-
 /// What a descent remembers.
 #[derive(Default)]
 struct Descent {
     /// The scripts that were tried since the last progress. None is tried twice.
     tried: Vec<Script>,
-    /// The moves that have removed many steps, the latest last.
-    helpful: Vec<SizedEdit>,
     /// How many edits were drawn since the last progress.
     edits_in_vain: usize,
 }
@@ -206,13 +184,9 @@ impl Walk<'_, '_, '_> {
             let steps_before = self.here.script.steps.len();
             let is_long = MANY_STEPS < steps_before;
             let tried_before = descent.tried.len();
-            let moves = self.draw_simpler_scripts(&mut descent);
-            if let Some(position) = self.go_to_first_failing(&descent.tried[tried_before..])? {
+            self.draw_simpler_scripts(&mut descent);
+            if self.go_to_first_failing(&descent.tried[tried_before..])?.is_some() {
                 let removed_steps = steps_before.saturating_sub(self.here.script.steps.len());
-                // More than a hundredth of the script is many steps.
-                if steps_before / 100 < removed_steps {
-                    descent.helpful.push(moves[position]);
-                }
                 // On a plateau, edits of equal length could succeed for ever.
                 let must_remove_steps = is_long || self.accepts_equal_length();
                 if 0 < removed_steps || !must_remove_steps {
@@ -262,26 +236,31 @@ impl Walk<'_, '_, '_> {
         EDITS_FOR_EACH_STEP * (STEPS_FOR_SETTINGS + self.here.script.steps.len().min(READABLE_STEPS))
     }
 
-    /// Adds a batch of new, simpler scripts to those that are tried. Returns the move that has made each.
-    fn draw_simpler_scripts(&mut self, descent: &mut Descent) -> Vec<SizedEdit> {
-        let mut moves = Vec::new();
+    /// Adds a batch of new, simpler scripts to those that are tried.
+    fn draw_simpler_scripts(&mut self, descent: &mut Descent) {
+        let end_of_batch = descent.tried.len() + BATCH;
         for _ in 0..EDITS_FOR_BATCH {
             descent.edits_in_vain += 1;
-            let drawn = self.draw_move(&descent.helpful);
-            let most_steps = self.here.script.steps.len() >> drawn.halvings;
-            let mut part = Part::random(&self.here.script, most_steps, self.means, &mut self.rng);
-            if let Some(edited) = (drawn.edit)(&mut part).map(|edited| self.playable(edited))
+            if let Some(edited) = self.draw_edited_script()
                 && !descent.tried.contains(&edited)
                 && self.is_worth_trying(&edited)
             {
                 descent.tried.push(edited);
-                moves.push(drawn);
             }
-            if moves.len() == BATCH {
+            if descent.tried.len() == end_of_batch {
                 break;
             }
         }
-        moves
+    }
+
+    /// Applies a random edit to a random part, which is as likely to be small as to be large.
+    fn draw_edited_script(&mut self) -> Option<Script> {
+        let steps = self.here.script.steps.len();
+        let most_halvings = steps.clamp(1, MOST_PARTS).ilog2() as usize;
+        let most_steps = steps >> self.rng.below(most_halvings + 1);
+        let edit = edits::random(&mut self.rng);
+        let edited = edit(&mut Part::random(&self.here.script, most_steps, &mut self.rng))?;
+        Some(if self.means.takes_campaign { edited } else { edits::without_campaigns(edited) })
     }
 
     fn is_worth_trying(&self, edited: &Script) -> bool {
@@ -294,26 +273,6 @@ impl Walk<'_, '_, '_> {
     /// step that can be removed.
     fn accepts_equal_length(&self) -> bool {
         self.is_stuck && !self.best.is_readable()
-    }
-
-    /// A random move. A long script repeats itself, so half of its moves are ones that have helped lately.
-    fn draw_move(&mut self, helpful: &[SizedEdit]) -> SizedEdit {
-        let steps = self.here.script.steps.len();
-        let recent = self.rng.pick(&helpful[helpful.len().saturating_sub(RECENT_MOVES)..]);
-        let repeats = recent.is_some() && MANY_STEPS < steps && self.rng.coin();
-        // Also if it is not used: every result of the search depends on the order of draws.
-        let most_halvings = steps.clamp(1, MOST_PARTS).ilog2() as usize;
-        let halvings = self.rng.below(most_halvings + 1);
-        let edit = edits::random(&mut self.rng);
-        match recent {
-            Some(recent) if repeats => recent,
-            Some(_) | None => SizedEdit { edit, halvings },
-        }
-    }
-
-    /// An edited script, with steps that the implementation takes.
-    fn playable(&self, edited: Script) -> Script {
-        if self.means.takes_campaign { edited } else { edits::without_campaigns(edited) }
     }
 
     /// Tries sketches until they have had their share of the events, and descends from each one that fails.
@@ -332,10 +291,7 @@ impl Walk<'_, '_, '_> {
 
     fn is_turn_of_sketches(&self) -> bool {
         let of_edits = self.budget.events() - self.sketches.events.min(self.budget.events());
-        let is_exact = MOST_STEPS_TO_SWEEP < self.here.script.steps.len();
-        let equal_share = of_edits.saturating_sub(EVENTS_BEFORE_SKETCHES);
-        let larger_share = (SKETCHES_FOR_EXACT_EDIT * equal_share).min(EVENTS_OF_LIKELY_SKETCHES);
-        self.sketches.events < if is_exact { larger_share.max(equal_share) } else { equal_share }
+        self.sketches.events < of_edits.saturating_sub(EVENTS_BEFORE_SKETCHES)
     }
 
     /// The first of a batch of sketches that fails.
@@ -343,8 +299,7 @@ impl Walk<'_, '_, '_> {
         self.break_for_restart()?;
         let batch = self.sketches.batches;
         self.sketches.batches += 1;
-        let is_whole = batch.is_multiple_of(WHOLE_RECOVERY_ONE_IN);
-        let oracle = self.best.quick_oracle(if is_whole { usize::MAX } else { self.recovery_steps() });
+        let oracle = self.best.quick_oracle(self.recovery_steps());
         let model = Model::of(&self.here.script, self.means, self.outline.as_ref());
         let attempt = |number: &u64| model.attempt(*number, &oracle);
         let numbers = (batch * BATCH as u64..).take(BATCH).collect::<Vec<_>>();
@@ -367,7 +322,7 @@ impl Walk<'_, '_, '_> {
         ControlFlow::Continue(())
     }
 
-    /// How many steps of the recovery phase an edited script gets. If it passes the one in which the present
+    /// How many steps of the recovery phase another script gets. If it passes the one in which the present
     /// script fails, it seldom fails in a later one.
     fn recovery_steps(&self) -> usize {
         self.here.recovery_steps.max(STEPS_UNTIL_CLIENTS_ARE_SERVED)

@@ -3,7 +3,7 @@
 
 use std::ops::Range;
 
-use super::{super::part::destroys, *};
+use super::*;
 
 const DRAWS: usize = 2_000;
 
@@ -23,9 +23,8 @@ fn with(mut script: Script, change: fn(&mut ScenarioCluster)) -> Script {
 fn results(edit: Edit, before: &Script, range: Range<usize>) -> Vec<Script> {
     let mut rng = Rng::new();
     let mut results = Vec::new();
-    let means = settings::Means { takes_campaign: true, has_snapshots: true };
     for _ in 0..DRAWS {
-        let result = edit(&mut Part { script: before, range: range.clone(), means, rng: &mut rng });
+        let result = edit(&mut Part { script: before, range: range.clone(), rng: &mut rng });
         if let Some(result) = result.filter(|result| !results.contains(result)) {
             results.push(result);
         }
@@ -81,52 +80,6 @@ fn the_timers_of_a_server_become_one_election() {
 }
 
 #[test]
-fn the_messages_of_an_election_become_elect() {
-    let before = script(&[
-        "wake(n1)",
-        "deliver(kind: RequestVote, from: n1, to: n3)",
-        "deliver(kind: AppendEntries, from: n2, to: n3)",
-        "deliver(kind: RequestVoteReply, from: n3, to: n1)",
-        "crash(n1)",
-    ]);
-    let after = script(&[
-        "deliver(kind: AppendEntries, from: n2, to: n3)",
-        "elect(server: n1, by: [n3])",
-        "crash(n1)",
-    ]);
-    assert_exactly(&results(with_elect, &before, 0..5), &[after]);
-}
-
-#[test]
-fn earlier_snapshots_replace_client_requests() {
-    let put = r#"put(key: "x", value: "1")"#;
-    let before = with(script(&[put, put, "settle"]), |it| it.snapshots.keep_entries_behind_snapshot = 5);
-    let after = with(script(&[put, "settle"]), |it| {
-        it.snapshots.snapshot_every_entries = Some(1);
-        it.snapshots.keep_entries_behind_snapshot = 0;
-    });
-    assert_among(&results(with_early_snapshots, &before, 1..3), &after);
-}
-
-#[test]
-fn a_part_becomes_one_plain_step() {
-    let before = script(&["wake(n1)", "wake(n1)", "deliver(to: n2)", "crash(n1)"]);
-    let results = results(as_one_step, &before, 0..3);
-    assert_among(&results, &script(&["campaign(n1)", "crash(n1)"]));
-    assert_among(&results, &script(&["campaign(n1)", "settle", "crash(n1)"]));
-    assert!(results.iter().all(|after| after.steps.len() <= 3));
-}
-
-#[test]
-fn another_step_comes_before_a_part_or_replaces_its_first() {
-    let before = script(&["rot(n1, bit(4))", "wake(n2)", "settle"]);
-    let results = results(with_another_step, &before, 1..3);
-    assert_among(&results, &script(&["rot(n1, bit(4))", "snapshot(n3)", "wake(n2)", "settle"]));
-    assert_among(&results, &script(&["rot(n1, bit(4))", "snapshot(n3)", "settle"]));
-    assert!(results.iter().all(|after| !after.steps[1..].iter().any(destroys)));
-}
-
-#[test]
 fn a_step_is_replaced_by_a_simpler_one() {
     for (before, after) in [
         ("deliver(to: n2, nth_last: 2)", &["deliver(to: n2)", "settle"][..]),
@@ -152,22 +105,6 @@ fn one_long_value_replaces_many_writes() {
     let long = |bytes| script(&[&format!(r#"put(key: "x", value: "{}")"#, "x".repeat(bytes)), "heal"]);
     let after = [32, 64, 128, 256, 512, 1_024, 2_048].map(long);
     assert_exactly(&results(with_a_long_value, &before, 0..3), &after);
-}
-
-#[test]
-fn a_wait_replaces_the_end() {
-    let before = script(&["campaign(n1)", "wake(n1)", "wake(n2)", "settle"]);
-    let results = results(with_a_wait, &before, 1..2);
-    assert_among(&results, &script(&["campaign(n1)", r#"run_for("5s")"#]));
-    assert_among(&results, &script(&["campaign(n1)", "drop()", r#"run_for("5s")"#]));
-    assert_among(&results, &script(&["campaign(n1)", "partition([[n3]])", r#"run_for("5s")"#]));
-}
-
-#[test]
-fn a_client_asks_the_right_server_at_once() {
-    let before = script(&[r#"get(to: n1, key: "x")"#, "settle", "retry(to: n2)", "heal"]);
-    let after = script(&["settle", r#"get(to: n2, key: "x")"#, "heal"]);
-    assert_exactly(&results(asked_once, &before, 1..2), &[after]);
 }
 
 #[test]
