@@ -24,9 +24,9 @@ const LEAST_STEPS_TO_WAIT_FOR: u64 = 7;
 /// An event of a Raft that can be copied is this many times as quick as one behind a pipe or on tokio.
 const QUICK_EVENTS_FOR_ONE: u64 = 8;
 
-/// While the best script has more steps, events count more, in proportion to its length. The events of such a
-/// script are slower, and a search that has not left it behind early seldom reaches a readable one.
-const LONG_SCRIPT: u64 = 2_000;
+/// Nine in ten random runs have shorter scripts. While the best script is longer, events count more, by the
+/// square of its length: they are slower, and edits seldom get from there to a readable script.
+const LONG_SCRIPT: u64 = 5_000;
 
 /// A run in which a program hangs takes seconds, and few events. So a search ends after this many.
 const MOST_HANGS: u64 = 24;
@@ -180,7 +180,8 @@ impl<'b> Budget<'b> {
     /// Counts events without counting a run.
     pub(super) fn count_events(&mut self, events: u64) {
         self.events += events;
-        self.surcharge += events * self.length.saturating_sub(LONG_SCRIPT) / LONG_SCRIPT;
+        let charged = events.saturating_mul(self.length.pow(2)) / LONG_SCRIPT.pow(2);
+        self.surcharge += charged.saturating_sub(events);
     }
 
     pub(super) fn end_if_cut_off(&mut self) {

@@ -350,10 +350,10 @@ fn a_long_script_uses_up_the_default_budget_sooner() {
         assert!(budget.has_ended_early());
         budget.runs()
     };
-    assert_eq!(runs_with(|_| 2_000), 100);
-    assert_eq!(runs_with(|_| 20_000), 10);
+    assert_eq!(runs_with(|_| 5_000), 100);
+    assert_eq!(runs_with(|_| 25_000), 4);
     // A script that has become short gets the rest at the usual price.
-    assert_eq!(runs_with(|runs| if runs < 5 { 20_000 } else { 1_000 }), 5 + 50);
+    assert_eq!(runs_with(|runs| if runs < 2 { 25_000 } else { 1_000 }), 2 + 50);
 }
 
 #[test]
