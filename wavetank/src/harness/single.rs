@@ -221,7 +221,8 @@ impl Harness {
             return Ok(report);
         }
         let traced = self.tested.run_with(&options, seed, Keep { trace: true, ..Keep::default() });
-        Err(self.shrunk_failure(self.failed_run(options, seed, traced, Origin::Given, place), None))
+        let failed = self.failed_run(options, seed, traced, Origin::Given, place);
+        Err(self.expecting_failure().shrunk_failure(failed, None))
     }
 
     /// Whether a violation in a case of a property test is a known failure, or has just been accepted as one.
