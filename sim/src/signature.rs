@@ -54,6 +54,13 @@ impl Signature {
         Self { detail: violation.about.detail.clone(), ..Self::of(violation) }
     }
 
+    /// Whether two violations are the same failure. Two stalls that were both diagnosed also need the same diagnosis.
+    pub fn is_shared(one: &Violation, other: &Violation) -> bool {
+        let diagnosis = |violation: &Violation| violation.about.diagnosis.as_ref().map(|it| it.name.clone());
+        let diagnoses = diagnosis(one).zip(diagnosis(other));
+        Self::of(one) == Self::of(other) && diagnoses.is_none_or(|(one, other)| one == other)
+    }
+
     /// Returns the name of the check that found the violation.
     pub fn check(&self) -> &str {
         &self.base.check

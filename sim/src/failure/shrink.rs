@@ -127,8 +127,9 @@ pub fn reduce_run(
 ) -> Option<Searched> {
     let options = &scripted(&recovery::with_same_steps(run.options, run.recording));
     let signature = Signature::detailed(run.violation);
-    let mut oracle =
-        Oracle::new(options, run.subject, signature.check(), run::RECOVERY_LIMIT).only(&signature);
+    let mut oracle = Oracle::new(options, run.subject, signature.check(), run::RECOVERY_LIMIT)
+        .only(&signature)
+        .stuck_as_in(run.violation);
     oracle.reference = Some(run.reference);
     // A scenario was written to show one anomaly. Without its first write, a stale read would look like a
     // lost write. The script of a service may come from a seed.

@@ -109,7 +109,9 @@ impl StableSignature {
         let undiagnosed = Self::without_diagnosis(violation);
         match violation.about.diagnosis.as_ref().map(|diagnosed| diagnosed.name.clone()) {
             Some(name) if !name.is_empty() => {
-                Self { diagnosis: Some(name), kind: None, symptom: None, error: None, ..undiagnosed }
+                // The kind of a failed expectation is its step, which the diagnosis does not replace.
+                let kind = undiagnosed.kind.clone().filter(|_| violation.check == names::EXPECTATION);
+                Self { diagnosis: Some(name), kind, symptom: None, error: None, ..undiagnosed }
             }
             diagnosis => Self { diagnosis, ..undiagnosed },
         }

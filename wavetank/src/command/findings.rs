@@ -194,6 +194,8 @@ impl Failure {
             _ => None,
         };
         let steps = Vec::from_iter(trace.iter().filter_map(step));
+        // The first line is the cause, unless a diagnosis has taken its place.
+        let evidence = violation.finding().lines().skip(usize::from(Stall::name(violation).is_none()));
         Self {
             cause: match service_report::headline(violation, trace) {
                 // The finding of this check says the same as its headline.
@@ -202,7 +204,7 @@ impl Failure {
                 }
                 _ => finding,
             },
-            evidence: violation.finding().lines().skip(1).take(MAX_EVIDENCE).map(report::shortened).collect(),
+            evidence: evidence.take(MAX_EVIDENCE).map(report::shortened).collect(),
             kind: Some(Signature::of(violation)),
             signature: signature_of(violation),
             invariant: Stall::of(violation, trace)

@@ -284,7 +284,7 @@ fn steps_of_shorter(
     }
     let still_fails = || {
         let verdict = play::play(&present, target.subject()).verdict;
-        matches!(verdict, Ok(Verdict::Fail(again)) if Signature::of(&again) == Signature::of(violation))
+        matches!(verdict, Ok(Verdict::Fail(again)) if Signature::is_shared(&again, violation))
     };
     // Without time to play it, the shorter scenario is kept.
     cutoff.delayed(TIME_FOR_EARLIER).apply(still_fails).unwrap_or(true).then_some(steps)

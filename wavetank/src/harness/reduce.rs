@@ -112,7 +112,7 @@ impl Harness {
         // The same thread may have tested another implementation before.
         let is_still_shown = |shrunk_failure: &ShrunkFailure| {
             let again = shrunk_failure.found.describe(self.tested.subject(), ACCOUNT_LINES);
-            again.is_some_and(|again| Signature::of(&again.violation) == Signature::of(violation))
+            again.is_some_and(|again| Signature::is_shared(&again.violation, violation))
         };
         let shrunk = SHRUNK.take().filter(is_still_shown).or_else(shrink);
         SHRUNK.set(shrunk.clone());

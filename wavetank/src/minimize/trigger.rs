@@ -13,7 +13,7 @@ use wavetank_sim::{
     },
     failure::shrink,
     limits::cutoff::Cutoff,
-    script::{Script, Step},
+    script::{Script, Server, Step},
     signature::Signature,
 };
 
@@ -67,15 +67,20 @@ fn milder(step: &Step) -> Option<Vec<Step>> {
 /// What a step has done to a disk. `later` are the events after its heading.
 fn effects<'t>(step: &Step, later: &'t [Event]) -> Vec<&'t What> {
     let later = later.iter().map(|event| &event.what);
-    if matches!(step, Step::Fail(..) | Step::Fill(_)) {
-        return later.filter(|what| what.is_disk_failure()).take(1).collect();
+    if let Step::Fail(server, ..) | Step::Fill(server) = step {
+        let is_own = |what: &What| what.about().servers.iter().any(|id| Server::from(*id) == *server);
+        return later.filter(|what| what.is_disk_failure() && is_own(what)).take(1).collect();
     }
     let own = later.take_while(|what| what.step().is_none());
     own.filter(|what| matches!(what, What::File { operation: UNDONE | DAMAGED, .. })).collect()
 }
 
 fn describe(step: &Step, milder: &[Step], effects: &[&What]) -> Vec<String> {
-    let instead = if milder.is_empty() { "without it" } else { "with a mere crash" };
+    let instead = match milder {
+        [] => "without it",
+        [Step::Crash(_)] => "with a mere crash",
+        _ => "without its effect on the disks",
+    };
     let mut lines = vec![format!("the failure needs `{step}`, and does not occur {instead}:")];
     lines.extend(effects.iter().take(MAX_EFFECTS).map(|effect| format!("    {effect}")));
     if let more @ 1.. = effects.len().saturating_sub(MAX_EFFECTS) {

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, path::PathBuf};
 
-use wavetank_sim::{failure::story::Stall, signature::Signature};
+use wavetank_sim::signature::Signature;
 
 use super::{
     Search,
@@ -45,10 +45,8 @@ impl Search<'_> {
             let still_failing = candidates.into_iter().find_map(|(place, path, scenario)| {
                 let shrunk =
                     cutoff.apply(|| ShrunkFailure::of_scenario(scenario, || self.tested.subject()))??;
-                let [earlier, now] = [&shrunk.account.violation, group.violation()];
-                let is_same = Signature::of(earlier) == Signature::of(now)
-                    && Stall::name(now).is_none_or(|name| Some(name) == Stall::name(earlier));
-                is_same.then_some((place, path, shrunk))
+                Signature::is_shared(&shrunk.account.violation, group.violation())
+                    .then_some((place, path, shrunk))
             });
             if let Some((place, path, shrunk)) = still_failing
                 && (!has_own_time || shrunk.found.steps() <= MANY_STEPS)

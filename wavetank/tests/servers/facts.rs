@@ -186,7 +186,6 @@ pub(crate) fn each_bug_breaks_its_rule(raft: Raft) {
     }
 }
 
-/// `declaration` is how this kind of service allows the rule.
 pub(crate) fn assert_failure_is_explained(raft: Raft) {
     let broken = raft("clears-vote");
     play(&broken, &[N1_CAMPAIGNS, PUT]).exits(1);

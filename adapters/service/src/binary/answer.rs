@@ -175,7 +175,7 @@ pub(super) fn failed_assertion(answer: &Value) -> Option<&str> {
     error_of_type(answer, &["AssertionError"])
 }
 
-/// Returns the error of an answer if no server can have caused it: a handler, a name or a module is missing.
+/// Returns the error of an answer if it says that the client lacks a handler, a name or a module.
 pub(super) fn missing_code(answer: &Value) -> Option<&str> {
     error_of_type(
         answer,

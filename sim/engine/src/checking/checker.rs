@@ -50,8 +50,7 @@ pub struct Checker {
 
 /// The entrance.
 impl Checker {
-    /// Takes a fact about a server.
-    #[expect(clippy::inline_always, reason = "each caller then pays only for its own arm")]
+    /// Takes a fact about a server. It is inlined, so that each caller pays only for its own arm.
     #[inline(always)]
     pub(crate) fn note(&mut self, id: NodeId, fact: InternalFact<'_>, context: Context<'_>) {
         use InternalFact::*;
@@ -66,7 +65,7 @@ impl Checker {
             Crashed => self.note_crash(id, servers, process),
 
             Requested { id: request, bytes, is_new } => {
-                self.note_request(id, (request, bytes), is_new, servers, now)
+                self.note_request(id, (request, bytes), is_new, servers, now);
             }
             Arrived { from, id: message, is_up } => self.note_arrival([from, id], message, is_up, servers),
             Receives(receipt) => self.note_receipt(id, receipt, servers, process),
@@ -75,12 +74,12 @@ impl Checker {
 
             RefusesMessage => self.progress.note_refused_message(position(id)),
             Sends { to, message, is_inferred } => {
-                self.note_sent([id, to], message, is_inferred, servers, process)
+                self.note_sent([id, to], message, is_inferred, servers, process);
             }
             Replies { id: request, outcome } => self.note_reply(id, request, outcome, servers, recorder),
             Departed { to, id: message, event } => self.note_departure(id, to, message, event, servers),
             ResponseAccepted { id: request, response } => {
-                self.note_response(request, response, servers, recorder)
+                self.note_response(request, response, servers, recorder);
             }
 
             Writes(write) => self.note_write(id, write, servers, process),

@@ -9,12 +9,12 @@ use crate::{
         checks::{About, Found, Inspector, RuleWarning, Violation, ViolationDetails},
         facts::{Context, InternalFact},
         names,
-        rules::{Consequence, Rule},
+        rules::{self, Consequence, Rule},
     },
     environment::client::Explanation,
 };
 
-#[expect(clippy::inline_always, reason = "the kind of fact is known where it arises")]
+/// These are inlined, because the kind of a fact is known where it arises.
 impl World {
     /// Passes a fact to the checks, and records what they find. Facts that need the server's process go through
     /// `SimulatedServer::tell` instead.
@@ -99,6 +99,8 @@ impl World {
         if let Some(Explanation { message, operations }) = self.recorder.judge() {
             let symptom = self.recorder.symptom().or_else(|| self.recorder.anomaly());
             let allowed = response.and_then(|(id, reply)| self.checker.checks().rule_broken_by(id, reply));
+            // A response that breaks another rule was up to date, so that rule does not explain a wrong history.
+            let allowed = allowed.filter(|rule| *rule == rules::ANSWER_CURRENT.name);
             let about = About {
                 operations,
                 symptom: symptom.map(Box::from),

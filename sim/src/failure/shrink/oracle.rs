@@ -138,7 +138,7 @@ pub(crate) struct Oracle<'s, 'a> {
     /// What a client has to see, such as a stale read.
     pub(super) symptom: Option<&'s str>,
     /// Where the cluster has to be stuck.
-    diagnosis: Option<&'static str>,
+    diagnosis: Option<&'s str>,
     /// The time limit of the recovery phase, in longest election timeouts.
     pub(super) recovery_limit: u64,
     /// After how many steps of the recovery phase a script has passed.
@@ -192,8 +192,16 @@ impl<'s, 'a> Oracle<'s, 'a> {
         Self { signature: Some(signature), ..self }
     }
 
-    /// The same oracle for scripts that get stuck where this one does, if that is known.
+    /// The same oracle for scripts that get stuck where the run with this violation has, if that was diagnosed.
+    pub(super) fn stuck_as_in(self, violation: &'s Violation) -> Self {
+        Self { diagnosis: Stall::name(violation).filter(|_| Stall::is_unexplained(violation)), ..self }
+    }
+
+    /// The same oracle for scripts that get stuck where this one does, unless it has a diagnosis already.
     pub(super) fn stuck_like(self, failing: &Failing) -> Self {
+        if self.diagnosis.is_some() {
+            return self;
+        }
         let is_raft = (self.subject)().programs[0].offers(Capability::VisibleState);
         let is_stall = is_raft && Stall::is_unexplained(&failing.violation);
         Self { diagnosis: is_stall.then(|| self.diagnosis_of(&failing.script)).flatten(), ..self }

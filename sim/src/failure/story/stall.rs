@@ -110,9 +110,11 @@ impl Stall {
     /// Adds its diagnosis to a violation, if that is a stall of a Raft and `trace` is the one of its run.
     pub fn diagnose(violation: &mut Violation, trace: &[Event]) {
         let can_be_examined = Event::backdrop(trace).is_some_and(|backdrop| backdrop.end.is_some());
+        let has_waited = violation.check == names::EXPECTATION && deadline_for_progress(trace).is_some();
+        let is_stall = has_waited || Self::is_unexplained(violation);
         violation.about.diagnosis = match Self::of(violation, trace) {
             Some(Self { name, seen, .. }) => Some(Box::new(Diagnosed { name: name.to_owned(), seen })),
-            None => (can_be_examined && Self::is_unexplained(violation)).then(Box::default),
+            None => (can_be_examined && is_stall).then(Box::default),
         };
     }
 

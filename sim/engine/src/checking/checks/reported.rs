@@ -407,15 +407,19 @@ impl Group {
         self.conclusions.add(COMMITS_AGREE, commits.check(fact, position, &self.observed));
     }
 
-    /// Whether the facts show that two of these servers may belong to different groups: they have no member in
-    /// common, or two running members have the same id.
+    /// Whether the facts show that these servers may belong to different groups: two of them have no member in common,
+    /// or any two running members have the same id.
     pub(crate) fn may_be_separate(&self, servers: &BTreeSet<NodeId>) -> bool {
-        let are_separate = |one: &Member, other: &Member| match one.id == other.id {
-            true => one.is_running && other.is_running && !one.is_deleted && !other.is_deleted,
-            false => self.acquaintances.are_strangers(&one.id, &other.id),
+        let is_active = |member: &Member| member.is_running && !member.is_deleted;
+        let are_separate = |one: &Member, other: &Member| {
+            if one.id == other.id {
+                return is_active(one) && is_active(other);
+            }
+            let are_named = servers.contains(&one.server) && servers.contains(&other.server);
+            are_named && self.acquaintances.are_strangers(&one.id, &other.id)
         };
-        let named = || self.members.iter().filter(|member| servers.contains(&member.server));
-        named().any(|one| named().any(|other| one.server < other.server && are_separate(one, other)))
+        let members = || self.members.iter();
+        members().any(|one| members().any(|other| one.server < other.server && are_separate(one, other)))
     }
 
     /// Returns the server with this id, or else the id itself.

@@ -150,7 +150,6 @@ impl CheckSet {
 
     /// Shows a fact to every check that wants it. Returns the first violation. When a check finds a
     /// violation, `excuses` says whether violations of this check do not count at present.
-    #[expect(clippy::inline_always, reason = "it runs several times in each event, and has two callers")]
     #[inline(always)]
     pub(in crate::checking) fn check(
         &mut self,

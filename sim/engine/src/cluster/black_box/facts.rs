@@ -117,17 +117,14 @@ fn check(
     if conclusions.has_unknown_promise && !group.is_exempt() && !world.observed.iter().any(is_silent) {
         findings::note_lack(Lack::doubt(UNKNOWN_PROMISE), world);
     }
-    let may_be_mixed_up = |details: &ViolationDetails| {
-        name.is_empty() && group.may_be_separate(&details.about.clone().servers([server]).servers)
-    };
     for (property, finding) in conclusions.findings {
         match finding {
-            Finding::Violated(details) if may_be_mixed_up(&details) => {
-                return stop_checking(SEPARATE_GROUPS, world);
-            }
             Finding::Holds => world.statistics.count(property.counter),
             Finding::Violated(details) => violate(property, *details, name, group, server, world),
             Finding::Unconcerned | Finding::Trivial => (),
+        }
+        if world.service.facts.are_ambiguous {
+            return;
         }
     }
 }
@@ -144,9 +141,13 @@ fn violate(
         return;
     }
     let ViolationDetails { message, about } = details;
+    let about = about.servers([server]);
+    if name.is_empty() && group.may_be_separate(&about.servers) {
+        return stop_checking(SEPARATE_GROUPS, world);
+    }
     let message = if name.is_empty() { message } else { format!("{message} (group {name:?})") };
     let about = About { rule: property.rule.map(|rule| rule.name.to_owned()), state: group.state(), ..about };
-    world.violate(property.check, message, about.servers([server]));
+    world.violate(property.check, message, about);
 }
 
 /// Describes a fact for the trace.

@@ -37,7 +37,6 @@ impl Inspector for SimulatedServer {
 
 impl SimulatedServer {
     /// Passes a fact about this server to the checks, and records what they find.
-    #[expect(clippy::inline_always, reason = "the kind of fact is known where it arises")]
     #[inline(always)]
     pub(super) fn tell(&self, world: &mut World, fact: InternalFact<'_>) {
         world.pass(self.id, fact, Some(self));

@@ -46,6 +46,10 @@ pub(super) fn leaders_are_deposed(period: &Period<'_>) -> Option<Stall> {
         let seen = format!("a leader steps down {times} times without seeing a higher term, last {leader}");
         return Some(Stall::new(stuck::LEADER_RESIGNS, leader, seen).during(period));
     };
+    if cause == leader {
+        let seen = format!("a leader starts a new term by itself {times} times, last {leader}");
+        return Some(Stall::new(stuck::LEADER_RESIGNS, leader, seen).during(period));
+    }
     let seen = format!("a leader is deposed {times} times because {cause} starts a new term");
     let latest = period.end.healthy.iter().max_by_key(|server| server.state.commit)?;
     let (campaign, _) = first_in_term(period.trace, term)?;

@@ -57,7 +57,7 @@ pub(super) fn entry_is_not_committed(period: &Period<'_>, leader: &HealthyServer
         let last = period.arrived(holder, *id).into_iter().rfind(is_of_entries);
         last.is_some_and(|reply| acknowledged(reply).is_none())
     };
-    let has_told = |holder| holder == *id || acknowledgement(holder).is_some() && !rejects(holder);
+    let has_told = |holder| holder == *id || acknowledgement(holder).is_some();
     let stall = match holders.iter().find(|holder| !has_told(**holder)) {
         Some(silent) if !members.is_quorum(has_told) && describes_acknowledgements(period) => {
             let seen = format!("{seen}. The replies of {silent} do not acknowledge it");
@@ -67,7 +67,14 @@ pub(super) fn entry_is_not_committed(period: &Period<'_>, leader: &HealthyServer
         }
         _ => {
             let evidence = holders.iter().filter_map(|holder| acknowledgement(*holder)).collect();
-            Stall { evidence, ..Stall::new(stuck::ENTRY_NOT_COMMITTED, *id, seen) }
+            let stall = Stall { evidence, ..Stall::new(stuck::ENTRY_NOT_COMMITTED, *id, seen) };
+            let is_certain = |holder| has_told(holder) && !rejects(holder);
+            match holders.iter().find(|holder| has_told(**holder) && rejects(**holder)) {
+                Some(holder) if !members.is_quorum(is_certain) => {
+                    stall.unless(format_args!("{holder} has to repeat its acknowledgement"))
+                }
+                _ => stall,
+            }
         }
     };
     Some(stall.during(period))

@@ -299,4 +299,5 @@ fn servers_are_separate_until_a_configuration_connects_them() {
 
     bench.report(&[r#"4 "fact":"started","id":1,"term":1"#]);
     assert!(bench.group.may_be_separate(&servers([1, 4])), "each group has a member 1");
+    assert!(bench.group.may_be_separate(&servers([2, 3])), "so any two may be of different groups");
 }
