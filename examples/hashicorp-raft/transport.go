@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"errors"
+	"flag"
 	"io"
 	"time"
 
@@ -120,19 +121,16 @@ func (t *transport) InstallSnapshot(to raft.ServerID, _ raft.ServerAddress,
 // transfer or a lease lasts. A TCP timeout of 10s has this ratio to the default election timeout.
 const longCallTimeout = 10
 
-// measuredInterval is the snapshot interval that the workloads of `wavetank costs` set, and never reach.
-const measuredInterval = 1_000_000
-
-func (n *node) isMeasured() bool { return n.Limits.SnapshotEntries >= measuredInterval }
+var measured = flag.Bool("measured", false, "add no delays, and wait longer for a large snapshot, for wavetank costs")
 
 // addsDelays says whether the adapter may slow the library down, as it does in most random runs.
 // Questions, which set no snapshot interval, expect lost entries to be repeated soon.
-func (n *node) addsDelays() bool { return n.Limits.SnapshotEntries > 0 && !n.isMeasured() }
+func (n *node) addsDelays() bool { return n.Limits.SnapshotEntries > 0 && !*measured }
 
 func (t *transport) call(to raft.ServerID, request *wavetank.Message, response any) error {
 	timeouts := *callTimeout
 	// The TCP transport waits longer for a large snapshot. Only measured runs have one.
-	isLarge := request.Type == "InstallSnapshot" && t.node.isMeasured()
+	isLarge := request.Type == "InstallSnapshot" && *measured
 	if isLarge || request.Type == "AppendEntries" && t.node.addsDelays() {
 		timeouts = max(timeouts, longCallTimeout)
 	}

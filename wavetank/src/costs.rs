@@ -36,6 +36,9 @@ pub struct Costs {
     warnings: Vec<Warning>,
     /// The findings that break an enforced rule.
     enforced: Vec<String>,
+    /// The figures of enforced rules that were not observed.
+    #[serde(skip)]
+    unchecked: Vec<String>,
 }
 
 /// Gets the trace of a workload: that of its first run, or of the one that has not passed.

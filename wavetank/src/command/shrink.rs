@@ -393,7 +393,7 @@ pub(super) fn announce(run: &str, violation: &Violation) {
 
 /// What shrinking has achieved, for a line of progress. It has to fit a terminal of 80 columns.
 pub(super) fn so_far(steps: usize) -> String {
-    format!("shrunk to {}; Ctrl-C stops, --shrink TIME extends", count(steps as u64, "step"))
+    format!("shrunk to {}; Ctrl-C or --shrink TIME", count(steps as u64, "step"))
 }
 
 /// The fewest steps so far, while the search goes on.

@@ -23,6 +23,11 @@ impl Amount {
         Self(u64::try_from(in_steps_of(step) * step).unwrap_or(u64::MAX))
     }
 
+    /// Whether this is less than the exact quotient.
+    pub(super) fn is_below(self, dividend: u128, divisor: u128) -> bool {
+        u128::from(self.0).saturating_mul(divisor) < 10 * dividend
+    }
+
     /// Whether this differs from an `old` value by more than a quarter of that. A single tenth may be only rounding.
     pub(super) fn has_changed_from(self, old: Self) -> bool {
         let difference = self.0.abs_diff(old.0);
@@ -71,6 +76,13 @@ mod tests {
         for (dividend, divisor, text) in cases.into_iter().chain([(896, 1, "900"), (4_304, 1, "4,300")]) {
             assert_eq!(Amount::of_ratio(dividend, divisor).to_string(), text);
         }
+    }
+
+    #[test]
+    fn a_limit_is_compared_with_the_exact_value() {
+        assert!(!Amount::from(108.0).is_below(105, 1), "105 is shown as 110");
+        assert!(Amount::from(101.0).is_below(104, 1), "104 is shown as 100");
+        assert!(!Amount::from(2.5).is_below(5, 2));
     }
 
     #[test]

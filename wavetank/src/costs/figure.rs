@@ -18,6 +18,9 @@ pub(super) struct Figure {
     /// The rule that the value breaks, even if the implementation is allowed to.
     #[serde(skip_serializing_if = "Option::is_none", serialize_with = "by_name")]
     pub(super) breaks: Option<&'static Rule>,
+    /// The rule of a limit that could not be checked, because the value was not observed.
+    #[serde(skip)]
+    pub(super) unchecked: Option<&'static Rule>,
 }
 
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
@@ -30,25 +33,32 @@ pub(super) enum Value {
     Measured(Amount),
     /// In at least one run, a follower has not caught up.
     Never,
+    /// In at least one run, it was still catching up when the wait ended.
+    Late,
     /// The reason why at least one run does not show it.
     Unseen(&'static str),
+}
+
+/// The ratio of the sums, or else the first reading that is no ratio.
+fn sum(readings: &[Reading]) -> Reading {
+    let (mut dividends, mut divisors) = (0, 0);
+    for reading in readings {
+        let Reading::Ratio(dividend, divisor) = reading else { return *reading };
+        dividends += dividend;
+        divisors += divisor;
+    }
+    Reading::Ratio(dividends, divisors)
 }
 
 impl Value {
     /// The average of the readings of all runs, of which there is at least one.
     fn of(readings: &[Reading]) -> Self {
-        let (mut dividends, mut divisors) = (0, 0);
-        for reading in readings {
-            match *reading {
-                Reading::Ratio(dividend, divisor) => {
-                    dividends += dividend;
-                    divisors += divisor;
-                }
-                Reading::Never => return Self::Never,
-                Reading::Unseen(reason) => return Self::Unseen(reason),
-            }
+        match sum(readings) {
+            Reading::Ratio(dividend, divisor) => Self::Measured(Amount::of_ratio(dividend, divisor)),
+            Reading::Never => Self::Never,
+            Reading::Late => Self::Late,
+            Reading::Unseen(reason) => Self::Unseen(reason),
         }
-        Self::Measured(Amount::of_ratio(dividends, divisors))
     }
 
     pub(super) fn amount(self) -> Option<Amount> {
@@ -61,6 +71,7 @@ impl fmt::Display for Value {
         match self {
             Self::Measured(amount) => amount.fmt(f),
             Self::Never => f.write_str("never"),
+            Self::Late => f.write_str("too slow"),
             Self::Unseen(_) => f.write_str("not observed"),
         }
     }
@@ -74,6 +85,7 @@ impl Serialize for Value {
         match self {
             Self::Measured(_) => (),
             Self::Never => fields.serialize_entry("reason", "never")?,
+            Self::Late => fields.serialize_entry("reason", "too slow")?,
             Self::Unseen(reason) => fields.serialize_entry("reason", reason)?,
         }
         fields.end()
@@ -84,19 +96,32 @@ impl Figure {
     pub(super) fn of(PlannedFigure { measure, minimum, limit }: PlannedFigure, readings: &[Reading]) -> Self {
         let value = Value::of(readings);
         let limit = limit.map(Amount::from);
-        let breaks = match value {
-            Value::Measured(amount) => limit.filter(|limit| *limit < amount).map(|_| rule_of_limit(measure)),
-            Value::Never => Some(rules::CATCH_UP_COMPLETES),
-            Value::Unseen(_) => None,
+        let rule = rule_of_limit(measure);
+        // The rounded value could be on the other side of the limit.
+        let breaks = match sum(readings) {
+            Reading::Ratio(dividend, divisor) => {
+                limit.filter(|limit| limit.is_below(dividend, divisor)).map(|_| rule)
+            }
+            Reading::Never => Some(rules::CATCH_UP_COMPLETES),
+            Reading::Late => Some(rule),
+            Reading::Unseen(_) => None,
         };
-        Self { name: measure.to_string(), value, minimum: minimum.map(Amount::from), limit, breaks }
+        let unchecked = (limit.is_some() && matches!(value, Value::Unseen(_))).then_some(rule);
+        Self {
+            name: measure.to_string(),
+            value,
+            minimum: minimum.map(Amount::from),
+            limit,
+            breaks,
+            unchecked,
+        }
     }
 
     /// What a reader must know about the value, if anything.
     pub(super) fn remark(&self) -> Option<String> {
         match (self.value, self.limit.filter(|_| self.breaks.is_some())) {
             (Value::Unseen(reason), _) => Some(reason.to_owned()),
-            (Value::Never, _) => Some("still behind when the wait ends".to_owned()),
+            (Value::Never | Value::Late, _) => Some("still behind when the wait ends".to_owned()),
             (Value::Measured(_), limit) => limit.map(|limit| format!("above the limit of {limit}")),
         }
     }

@@ -37,6 +37,8 @@ pub(super) enum Reading {
     Ratio(u128, u128),
     /// A follower has not caught up, although the cluster has served its clients.
     Never,
+    /// Without a load, a follower was still catching up when the wait ended.
+    Late,
     /// The reason why the run does not show this measure.
     Unseen(&'static str),
 }
@@ -61,7 +63,7 @@ pub(super) enum Readings {
     All(Vec<Reading>),
     /// Clients have sent reads or writes, and none of these has got a response.
     Unserved(&'static str),
-    /// Snapshots have a pretended size, but no message has had it.
+    /// A follower has caught up without a message of the size that snapshots pretend to have.
     NoSnapshot,
 }
 
@@ -155,7 +157,21 @@ impl<'a> Meter<'a> {
         })
     }
 
+    /// The reason why the run shows no measure at all, if there is one.
+    fn why_unseen(&self) -> Option<&'static str> {
+        let steps = &self.scenario.script[self.scenario.first_measured()..];
+        let is_empty = self.latest.time == self.start.time && self.latest.messages == self.start.messages;
+        if steps.iter().any(|scripted| scripted.step == Step::Recover) {
+            Some("`recover` runs after the measurement, so use `run_until` instead")
+        } else {
+            is_empty.then_some("nothing happens after the last `reset_counts`")
+        }
+    }
+
     fn read(&self, cluster: &Cluster) -> Readings {
+        if let Some(reason) = self.why_unseen() {
+            return Readings::All(vec![Reading::Unseen(reason); self.measures.len()]);
+        }
         let messages = &cluster.messages()[self.start.messages..];
         let measured = Measured { meter: self, cluster, messages, requests: requests_in(messages, cluster) };
         for (is_read, kind) in [(false, "write"), (true, "read")] {
@@ -164,7 +180,9 @@ impl<'a> Meter<'a> {
                 return Readings::Unserved(kind);
             }
         }
-        if cluster.options().raft.snapshots.pretended_bytes.is_some() && measured.snapshot_bytes() == 0 {
+        let has_caught_up = !self.waits.is_empty() && self.waits.values().all(|wait| wait.ended.is_some());
+        let has_pretended_size = cluster.options().raft.snapshots.pretended_bytes.is_some();
+        if has_caught_up && has_pretended_size && measured.snapshot_bytes() == 0 {
             return Readings::NoSnapshot;
         }
         let commands = LazyCell::new(|| Commands::of(cluster.messages()));
@@ -233,8 +251,7 @@ impl Measured<'_> {
             }
             Measure::MessagesPerRequest => per_request(self.sent(|_| true)),
             Measure::MessagesPerHeartbeat => {
-                let settings = self.meter.scenario.cluster();
-                let heartbeat = settings.tick * settings.heartbeat_ticks;
+                let heartbeat = self.heartbeat();
                 Reading::per(self.sent(|_| true).saturating_mul(heartbeat.0), time.0, "no time has passed")
             }
             Measure::Copies => {
@@ -255,6 +272,11 @@ impl Measured<'_> {
         }
     }
 
+    fn heartbeat(&self) -> Span {
+        let settings = self.meter.scenario.cluster();
+        settings.tick * settings.heartbeat_ticks
+    }
+
     /// The mean latency of the reads or of the writes. `None` if there are none.
     fn latency(&self, of_reads: bool) -> Option<Reading> {
         let requests = self.requests.iter().filter(|request| request.is_read == of_reads);
@@ -269,18 +291,20 @@ impl Measured<'_> {
         let Some(ended) = ended else {
             let answered = self.requests.iter().filter(|request| request.answered.is_some()).count();
             let is_served = SERVED_PERCENT * self.requests.len() <= 100 * answered;
-            return if is_served {
-                Reading::Never
-            } else {
-                Reading::Unseen("the cluster has not served its load")
+            let is_advancing = self.meter.start.commits.get(&server) < self.meter.latest.commits.get(&server);
+            return match is_served {
+                true if self.requests.is_empty() && is_advancing => Reading::Late,
+                true => Reading::Never,
+                false => Reading::Unseen("the cluster has not served its load"),
             };
         };
-        // Counting from the step's beginning would add the wait for the next heartbeat, which is chance.
+        // The wait for the next heartbeat is chance, and does not count. A longer one is the leader's back-off.
+        let next_heartbeat = began + self.heartbeat();
         let is_contact = |message: &&InFlight<Packet>| {
             message.to == server.into() && message.from.server().is_some() && began <= message.due
         };
         match self.cluster.messages().iter().find(is_contact).filter(|_| began < ended) {
-            Some(first) => Reading::milliseconds(between(first.sent, ended), 1),
+            Some(first) => Reading::milliseconds(between(first.sent.min(next_heartbeat), ended), 1),
             None => Reading::Unseen("it was not behind"),
         }
     }

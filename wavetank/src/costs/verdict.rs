@@ -26,15 +26,23 @@ impl Costs {
         let declared = tested.program.declaration();
         let mut warned = BTreeMap::<&str, Vec<String>>::new();
         let mut enforced = Vec::new();
+        let mut unchecked = Vec::new();
+        let stance = |rule| Stance::of(rule, &declared.semantics, &declared.enforces);
         for Measurement { workload, figures, warnings, .. } in &workloads {
             for warning in warnings {
                 warned.entry(warning.rule).or_default().push(format!("{workload}: {}", warning.message));
             }
             for figure in figures {
+                if let Some(rule) = figure.unchecked.filter(|rule| stance(rule).is_demanded()) {
+                    let (name, rule) = (&figure.name, rule.name);
+                    unchecked.push(format!(
+                        "{workload}: the rule {rule} is enforced, but {name} was not observed"
+                    ));
+                }
                 let Some((rule, remark)) = figure.breaks.zip(figure.remark()) else { continue };
                 let finding = format!("{workload}: {}: {}, {remark}", figure.name, figure.value);
                 // No such rule depends on a feature.
-                match Stance::of(rule, &declared.semantics, &declared.enforces).consequence(|_| None) {
+                match stance(rule).consequence(|_| None) {
                     Consequence::Warning => warned.entry(rule.name).or_default().push(finding),
                     Consequence::Failure => {
                         enforced.push(format!("{finding}, and the rule {} is enforced", rule.name));
@@ -45,7 +53,7 @@ impl Costs {
         }
         let warning =
             |(rule, findings): (&&str, &Vec<String>)| Warning::of_costs(rule, findings, &*tested.program);
-        Self { warnings: warned.iter().filter_map(warning).collect(), workloads, enforced }
+        Self { warnings: warned.iter().filter_map(warning).collect(), workloads, enforced, unchecked }
     }
 
     fn evidence(&self) -> Evidence {
@@ -60,6 +68,9 @@ impl Costs {
                 Some(Gap::Failed { .. }) | None => continue,
             };
             evidence.lacks(Topic::Run, workload, reason, lack);
+        }
+        for why in &self.unchecked {
+            evidence.lacks(Topic::Run, why, Reason::NotReached, Lack::doubt(why.clone()));
         }
         evidence
     }

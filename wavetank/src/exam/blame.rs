@@ -75,8 +75,9 @@ pub(super) struct Failure<'a> {
 pub(super) fn failures(answers: &[Answer]) -> Vec<Failure<'_>> {
     let failed = answers.iter().filter_map(|answer| Some((answer, answer.violation()?)));
     let failure = |(answer, violation)| {
-        let explains =
-            |(other, its_violation)| builds_on(answer, other) && is_same_failure(violation, its_violation);
+        let explains = |(other, its_violation)| {
+            builds_on(answer, other) && Signature::is_shared(violation, its_violation)
+        };
         Failure { answer, violation, is_own: fits(answer, violation) && !failed.clone().any(explains) }
     };
     let mut failures = Vec::from_iter(failed.clone().map(failure));
@@ -110,6 +111,10 @@ fn fits(answer: &Answer, violation: &Violation) -> bool {
     let scenario = &answer.question.scenario;
     let breaks = scenario.breaks();
     if !answer.was_decisive {
+        return false;
+    }
+    // The later faults and requests of `recover` are not the question's.
+    if violation.check == names::PANIC && answer.has_recovered {
         return false;
     }
     // Which check fires first depends on what a Raft reports and declares.

@@ -96,26 +96,31 @@ mod tests {
     use super::*;
     use crate::{files::scenario::parse_script, minimize::ShrunkFailure, report};
 
-    fn report_of(bug: Bug, steps: &str) -> Vec<String> {
+    fn report_of(bug: Bug, steps: &str) -> Option<Vec<String>> {
         let text = format!(r#"Scenario(story: "A test.", script: [run_for("1s"), {steps}, run_for("1s")])"#);
         let service = [black_box::with(&[bug])];
         let scenario = parse_script("test.ron", &text).unwrap();
-        let shrunk = ShrunkFailure::of_scenario(scenario, || Subject::new(&service)).expect("it fails");
-        report::steps(&shrunk.account, None).iter().map(ToString::to_string).collect()
+        let shrunk = ShrunkFailure::of_scenario(scenario, || Subject::new(&service))?;
+        Some(report::steps(&shrunk.account, None).iter().map(ToString::to_string).collect())
     }
 
     #[test]
     fn a_report_begins_with_the_loss_that_the_failure_needs() {
         // The last power loss has effects too, but its server never starts again.
-        let report =
-            report_of(Bug::UnsyncedIdentity, "lose_power(n2, lost), lose_power(n3, lost), restart(n2)");
-        assert!(report[0].starts_with("the failure needs `lose_power(n2, lost)`"), "{report:#?}");
+        let keeping = |changes| {
+            let fates = "kept, ".repeat(changes);
+            let steps = format!("lose_power(n2, [{fates}lost]), lose_power(n3, lost), restart(n2)");
+            report_of(Bug::UnsyncedIdentity, &steps)
+        };
+        // The bug needs the file's new name without its contents.
+        let report = (1..8).find_map(keeping).expect("one of them fails");
+        assert!(report[0].starts_with("the failure needs `lose_power(n2, "), "{report:#?}");
         assert!(report[1].contains("n2 loses") && report[1].contains("identity"), "{report:#?}");
     }
 
     #[test]
     fn a_power_loss_is_not_blamed_if_a_crash_has_the_same_result() {
-        let report = report_of(Bug::PanicsAtRestart(1), "lose_power(n2, lost), restart(n2)");
+        let report = report_of(Bug::PanicsAtRestart(1), "lose_power(n2, lost), restart(n2)").unwrap();
         assert!(!report.iter().any(|line| line.starts_with("the failure needs")), "{report:#?}");
     }
 }

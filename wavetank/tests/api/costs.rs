@@ -118,3 +118,16 @@ fn a_workload_that_violates_a_check_fails() {
     };
     assert!(report.contains("FAILED: idle violates Promises"), "{report}");
 }
+
+#[test]
+#[should_panic(expected = "nothing was tested")]
+fn a_scenario_without_measured_steps_does_not_pass() {
+    measured(&reference(), "", "reset_counts", "(measure: messages, limit: 1)");
+}
+
+#[test]
+#[should_panic(expected = "latency-bounded is enforced, but")]
+fn an_enforced_limit_must_be_observed() {
+    let figures = "(measure: write_latency, limit: 1), (measure: time)";
+    measured(&reference().enforce("latency-bounded"), "", r#"reset_counts, run_for("10ms")"#, figures);
+}

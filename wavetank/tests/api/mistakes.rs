@@ -229,7 +229,6 @@ fn a_step_that_cannot_be_taken_fails_at_its_place() {
         ("retry(to: n1), expect(no_leader)", "no pending request"),
         ("partition([[n1], [n1]]), expect(no_leader)", "n1 is in two groups"),
         ("restart(last_crashed), expect(no_leader)", "no server has crashed"),
-        ("run_for(\"3600s\"), expect(no_leader)", "more than 500000 events"),
         ("crash(n1), campaign(n1), expect(no_leader)", "the server is not running"),
         ("campaign(n1), cut(from: n1, to: n2), deliver(to: n2), expect(no_leader)", "its link is cut"),
         ("campaign(n1), crash(n2), deliver(to: n2), expect(no_leader)", "its receiver is down"),
@@ -298,6 +297,14 @@ fn a_step_that_cannot_be_taken_fails_at_its_place() {
         assert!(report.contains(reason), "{reason:?} is not in\n{report}");
         assert!(report.contains("the.ron:4:"), "{report}");
     }
+}
+
+#[test]
+fn a_step_with_too_many_events_leaves_its_run_inconclusive() {
+    let scenario = scenario::parse("the.ron", &file("", r#"run_for("3600s"), expect(no_leader)"#)).unwrap();
+    let verdict = internal::play(&scenario, Subject::new(&core())).verdict.unwrap();
+    assert!(verdict.inconclusive().is_some(), "{verdict:?}");
+    assert!(format!("{verdict:?}").contains("more than 500000 events"), "{verdict:?}");
 }
 
 #[test]

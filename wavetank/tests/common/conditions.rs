@@ -17,7 +17,7 @@ const CONDITIONS: [(Shows, &str); 3] = [
     (
         Shows::Answers,
         r#"answer(c1, "written"); waiting(c1); unknown(c1); refused(c1); down(n1); halted(n1); refuses(n1, "no");
-        usual_traffic; outage_at_most("1s"); queued(to: n2); sent(to: n2, at_most: 0)"#,
+        usual_traffic; load_ended; outage_at_most("1s"); queued(to: n2); sent(to: n2, at_most: 0)"#,
     ),
     (
         Shows::Status,
@@ -29,6 +29,7 @@ const CONDITIONS: [(Shows, &str); 3] = [
         "role(n1, candidate); term(n1, 0); later_term(n1, n2); vote(n1, n2); no_vote(n1); voters(n1, [n1]);
         outgoing(n1, []); learners(n1, []); to_learn(n1, []); joint(n1); auto_leave(n1); commit(n1, 0);
         commit_at_least(n1, 99999); log(n1, []); durable_log(n1, []); holds_log_of(n1, n2); commits_log_of(n1, n2);
+        keeps_up_with(n1, n2);
         campaigned(follower); began_campaign(n1); lost_election(n1); follows(n1, n2); queued(kind: RequestVote);
         sent(kind: RequestVote, at_most: 0)",
     ),

@@ -221,7 +221,7 @@ fn shrinking_shows_what_it_has_and_says_if_it_ends_early() {
     let mut slowly =
         slowly.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("the command is there");
     let mut progress = BufReader::new(slowly.stderr.take().expect("a pipe")).lines().map_while(Result::ok);
-    let is_shown = progress.any(|line| line.ends_with("Ctrl-C stops, --shrink TIME extends"))
+    let is_shown = progress.any(|line| line.ends_with("Ctrl-C or --shrink TIME"))
         && progress.any(|line| line.starts_with("best result so far"))
         && progress.any(|line| line.starts_with("  campaign(n"));
     assert!(runs("sh", &["-c", &format!("kill -s INT {}", slowly.id())]));

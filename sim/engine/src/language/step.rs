@@ -378,7 +378,7 @@ pub enum Step {
     /// repeated after a refusal, once for each other server. The step adds as many background clients as the
     /// rate needs.
     StartOpenLoad {
-        /// The time between two requests, at least 1 µs.
+        /// The time between two requests, at least 1 µs. Below 100 µs, `requests` must be at most 2,000.
         interval: Span,
         /// The number of requests; by default, they continue until `stop_load`.
         #[serde(default, skip_serializing_if = "Option::is_none")]

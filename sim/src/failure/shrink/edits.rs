@@ -7,13 +7,17 @@
 
 use std::{mem, num::NonZeroUsize};
 
-use wavetank_engine::environment::disk::{Fate, Fates};
+use wavetank_engine::environment::{
+    disk::{Fate, Fates},
+    time::Span,
+};
 use wavetank_runs::script::{
-    Change, ClientOperation, EndpointName, ScenarioCluster, Script, Server, Shrinking, Step, TransitionName,
+    Change, ClientOperation, EndpointName, Messages, ScenarioCluster, Script, Server, Shrinking, Step,
+    TransitionName,
 };
 
 use super::{
-    part::{Part, is_input, rounded},
+    part::{Part, is_input, random_time, rounded},
     rng::Rng,
     settings,
 };
@@ -22,13 +26,14 @@ use super::{
 pub(super) type Edit = fn(&mut Part<'_>) -> Option<Script>;
 
 /// Each edit with its weight.
-const EDITS: [(Edit, usize); 9] = [
+const EDITS: [(Edit, usize); 10] = [
     (left_out, 2),
     (thinned, 4),
     (settled, 2),
     (with_one_election, 1),
     (with_a_simpler_step, 1),
     (with_a_long_value, 1),
+    (with_a_wait, 1),
     (with_automatic_scheduling, 1),
     (without_a_server, 1),
     (in_a_plainer_cluster, 1),
@@ -41,6 +46,9 @@ pub(super) fn random(rng: &mut Rng) -> Edit {
 
 /// A value of this many bytes is long.
 pub(super) const LONG_VALUE: usize = 32;
+
+/// A wait that is longer than any timeout of a usual cluster.
+const LONG_WAIT: Span = Span::from_secs(5);
 
 /// A long value is doubled up to this many times.
 const MOST_DOUBLINGS: usize = 6;
@@ -180,6 +188,30 @@ fn with_a_long_value(part: &mut Part<'_>) -> Option<Script> {
     Some(part.replaced([Step::Put(write)]))
 }
 
+/// A wait replaces the end of the script. This suits violations that consist in something that never
+/// happens. Messages may be lost before the wait, or a server may hear no others during it.
+fn with_a_wait(part: &mut Part<'_>) -> Option<Script> {
+    part.range.end = part.script.steps.len();
+    let server = part.random_server();
+    let mut steps = match part.rng.below(3) {
+        0 => vec![Step::Drop(Messages::default())],
+        1 => vec![Step::Partition(vec![vec![server]])],
+        _ => Vec::new(),
+    };
+    let wait = if part.rng.coin() { random_time(&part.script.cluster, part.rng) } else { LONG_WAIT };
+    steps.push(Step::RunFor(wait));
+    Some(automatic(part.replaced(steps)))
+}
+
+/// The script without manual scheduling. A step `complete` is then impossible, unless its disk stalls.
+fn automatic(mut script: Script) -> Script {
+    if script.cluster.by_hand.is_some() {
+        script.cluster.by_hand = None;
+        script.steps.retain(|step| !matches!(step, Step::Choose(_)));
+    }
+    script
+}
+
 /// Disks answer and timers fire by themselves. One disk may stall at the beginning of the part.
 fn with_automatic_scheduling(part: &mut Part<'_>) -> Option<Script> {
     part.range.end = part.range.start;
@@ -189,15 +221,11 @@ fn with_automatic_scheduling(part: &mut Part<'_>) -> Option<Script> {
     if part.rng.coin() {
         stall = Some(Step::Stall(part.random_server(), requests));
     }
-    let mut script = part.replaced(stall);
-    if script.cluster.by_hand.take().is_some() {
-        // With manual scheduling, most skews only let time pass.
-        let keeps_skews = part.rng.coin();
-        script.steps.retain(|step| match step {
-            Step::Choose(_) => false,
-            Step::Skew { .. } => keeps_skews,
-            _ => true,
-        });
+    let mut script = automatic(part.replaced(stall));
+    // With manual scheduling, most skews only let time pass.
+    let was_manual = part.script.cluster.by_hand.is_some();
+    if was_manual && !part.rng.coin() {
+        script.steps.retain(|step| !matches!(step, Step::Skew { .. }));
     }
     Some(script)
 }

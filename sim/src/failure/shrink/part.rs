@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use wavetank_engine::environment::time::Span;
-use wavetank_runs::script::{EndpointName, Script, Server, Shrinking, Step};
+use wavetank_runs::script::{EndpointName, ScenarioCluster, Script, Server, Shrinking, Step};
 
 use super::rng::Rng;
 
@@ -79,4 +79,18 @@ pub(super) fn is_input(step: &Step) -> bool {
 pub(super) fn rounded(time: Span) -> Span {
     let unit = Span::from_millis(10);
     unit * time.as_nanos().div_ceil(unit.as_nanos())
+}
+
+/// The shortest random wait is this fraction of an election timeout.
+const SHORTEST_FRACTION: u64 = 16;
+
+/// It is doubled up to this many times, which makes four election timeouts.
+const MOST_DOUBLINGS: usize = 6;
+
+/// A time from a fraction of an election timeout to a few of them.
+pub(super) fn random_time(cluster: &ScenarioCluster, rng: &mut Rng) -> Span {
+    let timeout = cluster.cluster_options().longest_election_timeout();
+    let shortest = timeout.as_nanos() / SHORTEST_FRACTION;
+    let doublings = rng.below(MOST_DOUBLINGS + 1);
+    rounded(Span::from_nanos(shortest << doublings))
 }

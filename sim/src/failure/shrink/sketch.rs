@@ -21,7 +21,6 @@ use wavetank_engine::{
     environment::{
         disk::{Fate, Fates},
         network::InFlight,
-        time::Span,
     },
 };
 use wavetank_process::raft_core::NodeId;
@@ -30,7 +29,7 @@ use wavetank_runs::script::{EndpointName, Messages, ScenarioCluster, Script, Ser
 use super::{
     oracle::{Attempt, Oracle},
     outline::Outline,
-    part::{RUN_ONE_IN, rounded},
+    part::{RUN_ONE_IN, random_time},
     retelling::{Freedom, Retelling},
     rng::Rng,
     settings::{self, Means},
@@ -56,12 +55,6 @@ const MOST_STEPS_BEFORE_PREEMPTION: usize = 12;
 
 /// How many election timeouts pass in the end, for the checks that find that something does not happen.
 const LAST_WAIT: u64 = 11;
-
-/// The shortest random wait is this fraction of an election timeout.
-const SHORTEST_FRACTION: u64 = 16;
-
-/// It is doubled up to this many times, which makes four election timeouts.
-const MOST_DOUBLINGS: usize = 6;
 
 /// Time passes and all messages arrive, so that a leader brings its followers up to date.
 const CATCH_UP: Step = Step::RunAmong { servers: Vec::new(), until: None };
@@ -403,14 +396,6 @@ impl Sketch<'_> {
     fn any_message<'c>(&mut self, now: &'c Cluster) -> Option<&'c InFlight<Packet>> {
         self.rng.pick(&now.network().in_flight().collect::<Vec<_>>())
     }
-}
-
-/// A time from a fraction of an election timeout to a few of them.
-fn random_time(cluster: &ScenarioCluster, rng: &mut Rng) -> Span {
-    let timeout = cluster.cluster_options().longest_election_timeout();
-    let shortest = timeout.as_nanos() / SHORTEST_FRACTION;
-    let doublings = rng.below(MOST_DOUBLINGS + 1);
-    rounded(Span::from_nanos(shortest << doublings))
 }
 
 /// Whether this check finds, after a wait without a recovery phase, that something does not happen.

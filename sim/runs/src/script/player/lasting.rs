@@ -74,6 +74,13 @@ impl Player {
     pub(super) fn start_open_load(&mut self, interval: Span, requests: Option<u64>, reads: bool) -> Played {
         possible(MIN_INTERVAL <= interval, "expected an interval of at least 1us")?;
         possible(requests != Some(0), "expected at least 1 request")?;
+        // Each open request has a client of its own, and thousands of those are slow to simulate.
+        const MAX_BURST: u64 = 2_000;
+        let is_burst = interval < Span::from_micros(100);
+        possible(
+            !is_burst || requests.is_some_and(|requests| requests <= MAX_BURST),
+            "expected at most 2000 `requests`, or an interval of at least 100us",
+        )?;
         let usual = self.background_client(reads);
         self.act(Action::AddClient(ClientOptions {
             interval: Some(interval),
