@@ -130,7 +130,7 @@ impl Harness {
         let limit = directions::shrink_effort().ok()?.limit(&Cutoff::current());
         let whole = limit.cutoff.apply(|| play(Keep { recording: true, ..Keep::default() }))??;
         let violation = whole.verdict.violation()?;
-        let can_shrink = !crate::minimize::is_wrong_from_the_start(&whole, self.tested.subject().programs);
+        let can_shrink = !minimize::is_wrong_from_the_start(&whole, self.tested.subject().programs);
         if can_shrink && !self.expects_failure {
             let name = self.tested.name();
             let run =
