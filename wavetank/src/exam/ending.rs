@@ -16,7 +16,7 @@ use super::{
 };
 use crate::{
     determinism,
-    evidence::{Evidence, JobVerdict, Topic, messages},
+    evidence::{Evidence, JobVerdict, Reason, Topic, messages},
     known::Conclusion,
     minimize::Account,
     report::{self, Line, Tone},
@@ -70,7 +70,12 @@ impl Overall<'_> {
     pub(crate) fn untested(&self) -> impl Iterator<Item = String> {
         let features =
             self.evidence.untested().into_iter().filter(|alike| alike.first.topic == Topic::Feature);
-        features.map(|alike| alike.first.lack.text.clone())
+        // A small Raft lacks many, which would fill the page with a line for each.
+        let (lacking, others): (Vec<_>, Vec<_>) =
+            features.partition(|alike| alike.first.reason == Reason::Refused);
+        let names = Vec::from_iter(lacking.iter().flat_map(|alike| alike.names.clone())).join(", ");
+        let lacking = (!names.is_empty()).then(|| format!("what the implementation lacks: {names}"));
+        lacking.into_iter().chain(others.into_iter().map(|alike| alike.first.lack.text.clone()))
     }
 }
 

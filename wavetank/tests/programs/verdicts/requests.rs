@@ -167,7 +167,7 @@ fn a_transfer_that_is_abandoned_without_a_fault_gets_a_warning() {
 #[test]
 #[ignore = "needs node"]
 fn members_that_are_not_reported_are_listed_as_not_tested() {
-    let gap = "members: the implementation changes them but does not report them";
+    let gap = "the members, which the implementation changes but does not report";
     let explored =
         |name, edits| wavetank(&["explore", &command(name, edits, ""), "--seeds", "12", "--verbose"]);
     assert!(explored("hides-members", &[NO_MEMBERS]).contains(gap));
