@@ -62,6 +62,9 @@ fn a_wrong_port_of_the_client_is_shown_with_the_listeners() {
 #[test]
 fn failed_reads_are_not_called_refusals() {
     let subject = store("")
+        .without("operations")
+        .without("long_operations")
+        .without("maintenance")
         .without("client")
         .with(r#"client: ["python3", "-S", "leader.py", "{id}"]"#)
         .edited("get, put, delete, append, status, setup, final, check", "get, put");
