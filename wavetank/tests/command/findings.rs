@@ -161,9 +161,8 @@ fn a_gap_has_the_reason_that_was_observed() {
 fn a_refused_feature_is_named() {
     let sandbox = Sandbox::with_python("refused-feature");
     let told = sandbox.wavetank(&["explore", &sandbox.raft("raft.py", &[]), "--seeds=1", "--verbose"]);
-    for feature in ["membership changes", "pre-votes"] {
-        told.exited(0).says(&format!("{feature}, for which the implementation has no support"));
-    }
+    let lacks = |feature| format!("{feature}, for which the implementation has no support");
+    told.exited(0).says(&lacks("membership changes")).says(&lacks("pre-votes"));
 }
 
 #[test]
