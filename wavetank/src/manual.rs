@@ -3,7 +3,7 @@
 /// `repository` in the workspace's `Cargo.toml`, which `.ci/set_address` sets.
 const ADDRESS: &str = env!("CARGO_PKG_REPOSITORY");
 
-/// Where a reader finds the page with this file name, for this version.
+/// Returns the URL of the guide with this file name, for this version.
 pub(crate) fn page(name: &str) -> String {
     page_at(ADDRESS, name)
 }

@@ -70,7 +70,7 @@ impl Overall<'_> {
     pub(crate) fn untested(&self) -> impl Iterator<Item = String> {
         let features =
             self.evidence.untested().into_iter().filter(|alike| alike.first.topic == Topic::Feature);
-        // A small Raft lacks many, which would fill the page with a line for each.
+        // A small Raft lacks many features, so they share one line.
         let (lacking, others): (Vec<_>, Vec<_>) =
             features.partition(|alike| alike.first.reason == Reason::Refused);
         let names = Vec::from_iter(lacking.iter().flat_map(|alike| alike.names.clone())).join(", ");

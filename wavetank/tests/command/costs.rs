@@ -30,7 +30,7 @@ fn figure(profile: &Value, name: &str) -> f64 {
 fn three_figures_follow_from_the_trace() {
     const WRITES: u32 = 20;
     const ONE_WAY_NS: u64 = 3_000_000;
-    // The loss makes the leader send some entries again. At the end, no message is under way.
+    // The loss makes the leader send some entries again. At the end, no message is in flight.
     let scenario = file(
         "traced_costs.ron",
         r#"Scenario(story: "A follower misses some writes.", cluster: (latency: "3ms"), script: [

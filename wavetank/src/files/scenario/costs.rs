@@ -87,7 +87,7 @@ pub(crate) enum Measure {
     DiskOperationsPerRequest,
     /// By how much the highest term of any server has grown.
     NewTerms,
-    /// 1 if the leader of the beginning no longer leads that term at the end, and otherwise 0. Unlike `new_terms`,
+    /// 1 if the initial leader has lost its leadership during the measurement, and otherwise 0. Unlike `new_terms`,
     /// this does not depend on how the elections go.
     DeposedLeaders,
 }

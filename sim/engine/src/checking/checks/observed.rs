@@ -64,7 +64,7 @@ pub struct ObservedServer {
     pub(crate) deadline: Option<LocalTime>,
     /// The configuration most recently reported by the process, if any.
     pub claimed: Option<Configuration>,
-    /// The configuration that the process uses for quorums, if it has reported them with its last change.
+    /// The configuration that the process uses for quorums, if it has reported that with its last change.
     pub(crate) claimed_in_force: Option<Configuration>,
 
     // What its disk holds.
