@@ -35,6 +35,16 @@ pub(crate) enum JobVerdict {
 }
 
 impl JobVerdict {
+    /// The value of `verdict` in JSON.
+    #[cfg(feature = "cli")]
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::Passed => "pass",
+            Self::Inconclusive => "inconclusive",
+            Self::Failed => "fail",
+        }
+    }
+
     pub(crate) fn words(self) -> (Tone, &'static str) {
         match self {
             Self::Passed => (Tone::Passed, "passed"),

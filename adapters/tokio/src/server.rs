@@ -306,7 +306,7 @@ impl<A: Application> Process for Tokio<A> {
             return self.boot.founding().ok();
         }
         // The members are those of the state machine.
-        let is_restored = self.observe()?.machine_digest != Observation::NOT_RESTORED;
+        let is_restored = self.observe()?.is_restored();
         self.view(|view| view.configuration()).filter(|_| is_restored)
     }
 

@@ -176,7 +176,7 @@ impl Image for Vec<u8> {
 }
 
 /// The initial capacity of a file's buffer. Most files grow sector by sector, and few exceed this size.
-const USUAL_FILE_BYTES: usize = 1 << 12;
+const USUAL_FILE_BYTES: usize = 1 << 14;
 
 /// Writes to a file stored in a contiguous buffer, extending it if necessary. Any gap is filled
 /// with zeros. Writing an empty slice has no effect.

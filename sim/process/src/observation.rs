@@ -59,6 +59,19 @@ impl Observation {
     /// A placeholder digest for a process that has started but whose state machine has not yet been
     /// restored up to `applied`. The process must not respond to clients in this state.
     pub const NOT_RESTORED: u128 = u128::from_be_bytes(*b"not restored yet");
+
+    /// Whether the state machine has been [restored](Self::NOT_RESTORED).
+    #[inline]
+    pub fn is_restored(&self) -> bool {
+        self.machine_digest != Self::NOT_RESTORED
+    }
+
+    /// Whether this shows a leader that did not lead the same term `before`.
+    #[inline]
+    pub fn is_new_leader(&self, before: Option<&Self>) -> bool {
+        self.role == Role::Leader
+            && before.is_none_or(|before| (before.role, before.term) != (self.role, self.term))
+    }
 }
 
 /// What a leader believes about the log of one follower (paper, Figure 2).

@@ -20,7 +20,6 @@ use super::{
 };
 use crate::{
     costs::{Costs, ShowTrace, workloads},
-    evidence::JobVerdict,
     files::{io::MAX_RUN_BYTES, output::SUMMARY_MARK, scenario},
 };
 
@@ -51,7 +50,7 @@ pub(super) struct Arguments {
     /// Print the trace of each workload's first run, or of the run that does not pass
     #[arg(long)]
     trace: bool,
-    /// Write the table in Markdown, for the page of a CI job
+    /// Write the table in Markdown, for a CI job's summary
     #[arg(long, value_name = "FILE", value_parser = files::written_file(OutputKind::Summary))]
     markdown: Option<PathBuf>,
     /// Print JSON lines: the traces (with --trace), then the figures
@@ -88,12 +87,7 @@ pub(super) fn costs(arguments: &Arguments, output: &mut Output) -> Result<Exit, 
     let mut print = |events: &[Event]| printer.finish(events, output);
     let costs = &Costs::measure(tested, &workloads, trace.then_some::<ShowTrace<'_>>(&mut print));
     if *json {
-        let verdict = match costs.verdict() {
-            JobVerdict::Passed => "pass",
-            JobVerdict::Inconclusive => "inconclusive",
-            JobVerdict::Failed => "fail",
-        };
-        output.json(&JsonLine { verdict, implementation: tested.name(), costs });
+        output.json(&JsonLine { verdict: costs.verdict().name(), implementation: tested.name(), costs });
     } else {
         let to_trace = |workload: &str| {
             let files =

@@ -20,7 +20,7 @@ use super::{
     build::Stamp, exit::Exit, findings::FindingsText, mistake::Mistake, output::Output, render::Object,
 };
 use crate::{
-    evidence::{JobVerdict, messages},
+    evidence::messages,
     exam::Counts,
     minimize::{self, Effort},
     search::{Findings, seeds::Runs},
@@ -36,12 +36,7 @@ pub(super) struct Questions {
 impl Questions {
     /// Adds the counts to a summary, and the verdict of the whole exam.
     pub(super) fn add_to(self, summary: Object, found: &Findings) -> Object {
-        let verdict = match found.outcome() {
-            JobVerdict::Passed => "pass",
-            JobVerdict::Failed => "fail",
-            JobVerdict::Inconclusive => "inconclusive",
-        };
-        summary.with("verdict", verdict).with("questions", self.counts)
+        summary.with("verdict", found.outcome().name()).with("questions", self.counts)
     }
 }
 

@@ -51,9 +51,8 @@ fn sum(readings: &[Reading]) -> Reading {
 }
 
 impl Value {
-    /// The average of the readings of all runs, of which there is at least one.
-    fn of(readings: &[Reading]) -> Self {
-        match sum(readings) {
+    fn of(reading: Reading) -> Self {
+        match reading {
             Reading::Ratio(dividend, divisor) => Self::Measured(Amount::of_ratio(dividend, divisor)),
             Reading::Never => Self::Never,
             Reading::Late => Self::Late,
@@ -94,11 +93,12 @@ impl Serialize for Value {
 
 impl Figure {
     pub(super) fn of(PlannedFigure { measure, minimum, limit }: PlannedFigure, readings: &[Reading]) -> Self {
-        let value = Value::of(readings);
+        let total = sum(readings);
+        let value = Value::of(total);
         let limit = limit.map(Amount::from);
         let rule = rule_of_limit(measure);
         // The rounded value could be on the other side of the limit.
-        let breaks = match sum(readings) {
+        let breaks = match total {
             Reading::Ratio(dividend, divisor) => {
                 limit.filter(|limit| limit.is_below(dividend, divisor)).map(|_| rule)
             }

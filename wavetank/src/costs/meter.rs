@@ -251,7 +251,7 @@ impl Measured<'_> {
             }
             Measure::MessagesPerRequest => per_request(self.sent(|_| true)),
             Measure::MessagesPerHeartbeat => {
-                let heartbeat = self.heartbeat();
+                let heartbeat = self.cluster.options().heartbeat_interval();
                 Reading::per(self.sent(|_| true).saturating_mul(heartbeat.0), time.0, "no time has passed")
             }
             Measure::Copies => {
@@ -270,11 +270,6 @@ impl Measured<'_> {
             Measure::DeposedLeaders if start.led_term.is_none() => Reading::Unseen("there was no leader"),
             Measure::DeposedLeaders => Reading::count((latest.led_term != start.led_term).into()),
         }
-    }
-
-    fn heartbeat(&self) -> Span {
-        let settings = self.meter.scenario.cluster();
-        settings.tick * settings.heartbeat_ticks
     }
 
     /// The mean latency of the reads or of the writes. `None` if there are none.
@@ -299,7 +294,7 @@ impl Measured<'_> {
             };
         };
         // The wait for the next heartbeat is chance, and does not count. A longer one is the leader's back-off.
-        let next_heartbeat = began + self.heartbeat();
+        let next_heartbeat = began + self.cluster.options().heartbeat_interval();
         let is_contact = |message: &&InFlight<Packet>| {
             message.to == server.into() && message.from.server().is_some() && began <= message.due
         };

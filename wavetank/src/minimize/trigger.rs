@@ -10,6 +10,7 @@ use wavetank_sim::{
     cluster::{
         Subject,
         event::{DAMAGED, Event, UNDONE, What},
+        implementation::Capability,
     },
     failure::shrink,
     limits::cutoff::Cutoff,
@@ -18,7 +19,6 @@ use wavetank_sim::{
 };
 
 use super::{Account, Found};
-use crate::service_report;
 
 /// The most faults that are tried, the last one first. Each takes a whole run.
 const MAX_TRIED: usize = 3;
@@ -30,7 +30,9 @@ impl Found {
     /// Returns the lines that describe that fault and its effects, or none if no such fault is found.
     pub(super) fn trigger<'a>(&self, account: &Account, subject: impl Fn() -> Subject<'a>) -> Vec<String> {
         let Account { trace, violation, .. } = account;
-        let Some(scenario) = self.scenario.as_ref().filter(|_| service_report::is_of_service(trace)) else {
+        // The checks see a lost write immediately if they can read the log.
+        let is_opaque = !subject().programs[0].offers(Capability::VisibleState);
+        let Some(scenario) = self.scenario.as_ref().filter(|_| is_opaque) else {
             return Vec::new();
         };
         let Script { cluster, steps } = scenario.whole_script();

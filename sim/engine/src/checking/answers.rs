@@ -101,8 +101,12 @@ impl Answers {
         let client = position_of(id);
         // A spare server, which was never added, keeps the founding configuration for ever.
         let joined = observed.iter().filter(|seen| seen.members().contains(seen.id));
-        let mut members = joined.map(|seen| Arc::clone(seen.shared_members())).collect::<Vec<_>>();
-        members.dedup();
+        let mut members = Vec::new();
+        for in_force in joined.map(ObservedServer::shared_members) {
+            if members.last() != Some(in_force) {
+                members.push(Arc::clone(in_force));
+            }
+        }
         let has_leader = checks::leader(observed).is_some_and(ObservedServer::has_committed_in_term);
         self.times.push(now);
         if self.last_requests.len() <= client {

@@ -346,6 +346,7 @@ fn weight(finding: &Finding) -> u8 {
 }
 
 impl Fact<'_> {
+    #[inline]
     fn kind(&self) -> FactKind {
         match self {
             Self::Observed { before, now } if before == now => FactKind::Unchanged,

@@ -11,6 +11,8 @@
 //! StateChanged (if it has), EventEnded, StepFinished
 //! ```
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use wavetank_process::{
     Declaration, Description, FollowerProgress, Input, LocalTime, MessageKind, Observation, OperatorMistake,
@@ -130,7 +132,7 @@ pub(crate) enum InternalFact<'a> {
 
 /// See [`InternalFact::Installed`].
 pub(crate) struct Installation<'a> {
-    pub(crate) declared: &'a Declaration,
+    pub(crate) declared: &'a Arc<Declaration>,
     /// The rules that this run may break, in addition to the declared deviations.
     pub(crate) allowed: &'a [String],
     /// The auditors of its written and of its durable log.

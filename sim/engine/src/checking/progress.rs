@@ -51,7 +51,7 @@ mod commits;
 use std::mem;
 
 use wavetank_process::{
-    Description, FollowerProgress, LocalTime, MessageKind, Observation, Promise, Role,
+    Description, LocalTime, MessageKind, Observation, Promise, Role,
     raft_core::{LogIndex, NodeId, Term},
 };
 
@@ -65,7 +65,7 @@ use self::{
 };
 use super::{
     checks::{About, CheckCounters, Moment, ObservedServer, Overdue},
-    facts::Receipt,
+    facts::{Receipt, Rest},
     rules::Rule,
     servers::Settings,
 };
@@ -79,16 +79,7 @@ pub(super) struct Step<'a> {
     pub(super) now: &'a Observation,
     /// The number of the event, as reports show it.
     pub(super) event: u64,
-    /// The server's clock. It is ahead of the time of the input if the process has blocked.
-    pub(super) clock: LocalTime,
-    /// When the process wants to run again.
-    pub(super) deadline: Option<LocalTime>,
-    /// Whether the process waits for nothing but new inputs, and has no fault.
-    pub(super) is_idle: bool,
-    /// Whether one of its threads is held, or has just been.
-    pub(super) may_be_late: bool,
-    /// What a leader reports about its followers.
-    pub(super) followers: &'a [FollowerProgress],
+    pub(super) rest: &'a Rest<'a>,
     pub(super) settings: &'a Settings,
     pub(super) recorder: &'a dyn Recorder,
 }
@@ -164,11 +155,11 @@ impl Watched {
     #[inline]
     fn end_step(&mut self, step: &Step<'_>) {
         let awake_until = match &self.office {
-            _ if step.may_be_late => None,
+            _ if step.rest.may_be_late => None,
             // A process that is paused, or whose clock jumps, may drop the ticks after its deadline.
-            _ if step.is_idle => Some(step.deadline.unwrap_or(LocalTime(u64::MAX))),
+            _ if step.rest.is_idle => Some(step.rest.deadline.unwrap_or(LocalTime(u64::MAX))),
             // A leader that sends heartbeats runs its timers, even if its disk is busy.
-            Some(office) => step.deadline.map(|deadline| deadline.min(office.beats_until(step))),
+            Some(office) => step.rest.deadline.map(|deadline| deadline.min(office.beats_until(step))),
             None => None,
         };
         self.awake_until = awake_until.unwrap_or_default();
@@ -238,7 +229,8 @@ impl Progress {
         cluster: &[ObservedServer],
     ) {
         let Receipt { from, message, kind, is_discarded, .. } = *receipt;
-        let (server, watched) = (&cluster[position], &mut self.servers[position]);
+        let server = &cluster[position];
+        let watched = &mut self.servers[position];
         watched.message = Some(Incoming { from, message: message.clone(), kind, is_discarded });
         let has_chosen = |other: &ObservedServer| other.id == from && other.members().votes(server.id);
         if kind == MessageKind::TimeoutNow && cluster.iter().any(has_chosen) {
@@ -258,7 +250,8 @@ impl Progress {
         message: &Description,
         cluster: &[ObservedServer],
     ) {
-        let (server, watched) = (&cluster[position], &mut self.servers[position]);
+        let server = &cluster[position];
+        let watched = &mut self.servers[position];
         match &mut watched.office {
             Some(office) => office.note_sent(message, server),
             None => watched.may_have_restarted_timer |= elections::may_restart_timer_by_sending(message),
@@ -282,11 +275,13 @@ impl Progress {
     }
 
     /// A server has sent a message to another. It has no id if the network has dropped it.
+    #[inline]
     pub(super) fn note_departure(&mut self, ends: [NodeId; 2], id: Option<MessageId>) {
         self.transit.add(ends, id);
     }
 
     /// A message reaches a server that is not paused.
+    #[inline]
     pub(super) fn note_arrival(&mut self, id: MessageId) {
         self.transit.remove(id);
     }
@@ -299,7 +294,7 @@ impl Progress {
     /// Begins and ends the obligations of a server, and returns the rules that it has broken, if any.
     #[inline]
     pub(super) fn check(&mut self, step: &Step<'_>) -> Option<Vec<Broken>> {
-        let moment = self.moment(step.position, step.server, step.clock, step.event);
+        let moment = self.moment(step.position, step.server, step.rest.clock, step.event);
         let watched = &mut self.servers[step.position];
         watched.moment = moment;
         let before = watched.shown.replace(*step.now);
@@ -333,7 +328,7 @@ impl Progress {
         let watched = &mut self.servers[step.position];
         watched.end_step(step);
         // A process that is hindered, or that has a timer due, is not accused yet.
-        let can_act = step.clock < watched.awake_until;
+        let can_act = step.rest.clock < watched.awake_until;
         let is_overdue = |obligation: &Obligation| obligation.is_overdue(step, &moment);
         if can_act && self.obligations.has_overdue(step.position, is_overdue) {
             self.accuse_all(is_overdue, step, before);

@@ -181,7 +181,7 @@ fn settings(options: &ClusterOptions) -> Settings {
     Settings {
         servers: options.servers(),
         tick: *tick,
-        heartbeat: *tick * raft.heartbeat_ticks,
+        heartbeat: options.heartbeat_interval(),
         election_timeout: *tick * raft.election_timeout_ticks,
         longest_election_timeout: options.longest_election_timeout(),
         has_leases: raft.tuning.lease_margin_ticks.is_some(),

@@ -103,6 +103,11 @@ impl Default for ClusterOptions {
 }
 
 impl ClusterOptions {
+    /// Returns the time between two heartbeats of a leader.
+    pub fn heartbeat_interval(&self) -> Span {
+        self.tick * self.raft.heartbeat_ticks
+    }
+
     /// Returns an upper bound for randomized election timeouts. Every timeout is at least one tick
     /// shorter.
     pub fn longest_election_timeout(&self) -> Span {

@@ -33,7 +33,8 @@ pub(super) struct RaftView {
 impl View for RaftView {
     /// Until the members have changed, an operator also lists the spares.
     fn contacts(&self, world: &World) -> Vec<NodeId> {
-        let (latest, founding) = (world.latest_members(), &**world.observed.founding());
+        let latest = world.latest_members();
+        let founding = &**world.observed.founding();
         // Clients ask this for each request, and the addresses are faster to compare than the sets.
         if !ptr::eq(latest, founding) && latest != founding {
             return self.members(world);

@@ -98,13 +98,12 @@ impl World {
     pub(super) fn check_history(&mut self, response: Option<(RequestId, &Bytes)>) {
         if let Some(Explanation { message, operations }) = self.recorder.judge() {
             let symptom = self.recorder.symptom().or_else(|| self.recorder.anomaly());
-            let allowed = response.and_then(|(id, reply)| self.checker.checks().rule_broken_by(id, reply));
-            // A response that breaks another rule was up to date, so that rule does not explain a wrong history.
-            let allowed = allowed.filter(|rule| *rule == rules::ANSWER_CURRENT.name);
+            let is_allowed =
+                response.is_some_and(|(id, reply)| self.checker.checks().has_allowed_stale(id, reply));
             let about = About {
                 operations,
                 symptom: symptom.map(Box::from),
-                allowed_response: allowed.map(Box::from),
+                allowed_response: is_allowed.then(|| rules::ANSWER_CURRENT.name.into()),
                 ..About::default()
             };
             self.violate(names::LINEARIZABILITY, message, about);

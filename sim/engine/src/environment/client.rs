@@ -448,8 +448,13 @@ impl Client {
 
     /// The options of a client that sends these operations.
     pub(crate) fn options_of_sender(&self) -> ClientOptions {
-        let (think_min, think_mean) = (Span::ZERO, Span::ZERO);
-        ClientOptions { interval: None, operations: 0, think_min, think_mean, ..self.options.clone() }
+        ClientOptions {
+            interval: None,
+            operations: 0,
+            think_min: Span::ZERO,
+            think_mean: Span::ZERO,
+            ..self.options.clone()
+        }
     }
 
     /// Lets a sender start one more operation, which it sends to this server first.

@@ -416,7 +416,7 @@ impl Planned {
             // Only the last moments get here, and they include the replies to the pre-vote.
             Happening::NewTerm(_) => return None,
             Happening::Resignation(server) => skew(server, timeout * 2),
-            Happening::Heartbeat(server) => skew(server, options.tick * options.raft.heartbeat_ticks),
+            Happening::Heartbeat(server) => skew(server, options.heartbeat_interval()),
             Happening::LateMessage { messages, is_of_earlier_term } => {
                 late_delivery(&messages, is_of_earlier_term, now, freedom, rng)?
             }

@@ -22,7 +22,8 @@ pub fn rival_entries(Violation { check, about, .. }: &Violation, trace: &[Event]
             && let Some((_, entry)) = (kept.0 + 1..).zip(entries).find(|(other, _)| LogIndex(*other) == index)
             && !entry.words.is_empty()
         {
-            let (id, words) = (EntryId { term: entry.term, index }, entry.words.as_str());
+            let id = EntryId { term: entry.term, index };
+            let words = entry.words.as_str();
             if !rivals.iter().any(|rival| (rival.1, rival.2) == (id, words)) {
                 rivals.push((*server, id, words));
             }

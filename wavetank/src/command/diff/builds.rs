@@ -63,7 +63,7 @@ pub(super) struct Options {
     /// Show every change with its example
     #[arg(long, short, conflicts_with_all = ["first", "json"])]
     verbose: bool,
-    /// Write a short summary in Markdown, for the page of a CI job
+    /// Write a short summary in Markdown, for a CI job's summary
     #[arg(long, value_name = "FILE", value_parser = files::written_file(OutputKind::Summary), conflicts_with = "first")]
     markdown: Option<PathBuf>,
     /// Draw one example of a report. The report prints this command for each example

@@ -27,7 +27,7 @@ pub(in crate::command) struct ReportFiles {
     /// Write an HTML report with traces, overwriting any earlier report
     #[arg(long, value_name = "FILE", value_parser = files::written_file(OutputKind::Page))]
     html: Option<PathBuf>,
-    /// Write a short summary in Markdown, for the page of a CI job
+    /// Write a short summary in Markdown, for a CI job's summary
     #[arg(long, value_name = "FILE", value_parser = files::written_file(OutputKind::Summary))]
     markdown: Option<PathBuf>,
 }

@@ -4,10 +4,7 @@ use std::fmt;
 
 use serde::Deserialize;
 use wavetank_process::raft_core::NodeId;
-use wavetank_sim::{
-    environment::time::Span,
-    script::{EndpointName, Server, Step},
-};
+use wavetank_sim::script::{EndpointName, Server, Step};
 
 use super::{Scenario, parse_script};
 use crate::files::mistake::Mistake;
@@ -168,7 +165,7 @@ impl Scenario {
             return Ok(self.clone());
         };
         let plan = self.cost_plan();
-        let heartbeat: Span = self.cluster.tick * self.cluster.heartbeat_ticks;
+        let heartbeat = self.cluster.cluster_options().heartbeat_interval();
         // The wait is a step of the text, so that a trace shows it.
         let mut source = self.source.clone();
         source.insert_str(first.outermost.start, &format!("{}, ", Step::RunFor(heartbeat * run / plan.runs)));

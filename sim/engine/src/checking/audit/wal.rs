@@ -106,6 +106,17 @@ struct SnapshotPlace {
     read_file: Option<FileName>,
 }
 
+/// Returns the name of a slot's file. A log reuses its first few slots, so their names are only formatted once.
+fn snapshot_file(slot: u64) -> FileName {
+    fn format(slot: u64) -> FileName {
+        format!("snapshot.{slot}").as_str().into()
+    }
+    thread_local! {
+        static FIRST_SLOTS: [FileName; 4] = [0, 1, 2, 3].map(format);
+    }
+    FIRST_SLOTS.with(|names| names.get(slot as usize).cloned()).unwrap_or_else(|| format(slot))
+}
+
 impl LogAudit {
     /// Creates an auditor that has not read anything yet. The two log files are named by appending
     /// `.0` and `.1` to `name`.
@@ -222,8 +233,7 @@ impl LogAudit {
         if let (Some(place), Some(snapshot)) = (&mut self.snapshot, &mut self.state.snapshot)
             && place.read_file.as_ref().is_none_or(|file| images.may_have_changed(file))
         {
-            let file =
-                place.read_file.get_or_insert_with(|| format!("snapshot.{}", place.slot).as_str().into());
+            let file = place.read_file.get_or_insert_with(|| snapshot_file(place.slot));
             snapshot.is_whole = snapshot_is_whole(images.image(file), place.checksum, snapshot.last);
         }
     }

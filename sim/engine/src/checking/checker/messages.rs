@@ -15,7 +15,7 @@ use crate::{
 };
 
 impl Checker {
-    #[inline]
+    #[inline(always)]
     pub(super) fn note_sent(
         &mut self,
         [from, to]: [NodeId; 2],
@@ -51,7 +51,7 @@ impl Checker {
         }
     }
 
-    #[inline]
+    #[inline(always)]
     pub(super) fn note_departure(
         &mut self,
         from: NodeId,
@@ -66,7 +66,7 @@ impl Checker {
         }
     }
 
-    #[inline]
+    #[inline(always)]
     pub(super) fn note_arrival(
         &mut self,
         [from, to]: [NodeId; 2],
@@ -84,7 +84,7 @@ impl Checker {
         }
     }
 
-    #[inline]
+    #[inline(always)]
     pub(super) fn note_receipt(
         &mut self,
         id: NodeId,

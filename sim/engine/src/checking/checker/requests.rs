@@ -31,7 +31,7 @@ impl Checker {
         self.refusals.note_sent(id, to, bytes, is_new);
     }
 
-    #[inline]
+    #[inline(always)]
     pub(super) fn note_input(
         &mut self,
         id: NodeId,

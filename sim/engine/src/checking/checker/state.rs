@@ -21,7 +21,7 @@ use crate::{
 
 pub(super) fn install(server: &mut ObservedServer, installation: Installation<'_>) {
     let Installation { declared, allowed, written, durable } = installation;
-    server.declared = Arc::new(declared.clone());
+    server.declared = Arc::clone(declared);
     server.semantics = declared.semantics.clone();
     server.semantics.deviations.extend(allowed.iter().map(|rule| (rule.clone(), String::new())));
     server.written = written;
@@ -54,9 +54,7 @@ pub(super) fn note_change(
             server.read_applied_members(now, process);
         }
     }
-    let was_already_leader =
-        before.is_some_and(|before| before.role == Role::Leader && before.term == now.term);
-    if now.role == Role::Leader && !was_already_leader {
+    if now.is_new_leader(before) {
         server.led.insert(now.term);
         server.contacts.begin_leadership(server.clock);
     }
@@ -82,7 +80,7 @@ impl Checker {
     }
 
     /// Checks the state of a process, and the responses that it has sent on its way there.
-    #[inline]
+    #[inline(always)]
     pub(super) fn check_state(
         &mut self,
         id: NodeId,
@@ -143,7 +141,7 @@ impl Checker {
     }
 
     /// Checks the obligations of a process that has just been observed.
-    #[inline]
+    #[inline(always)]
     pub(super) fn check_progress(
         &mut self,
         id: NodeId,
@@ -152,7 +150,6 @@ impl Checker {
         recorder: &dyn Recorder,
         event: u64,
     ) {
-        let Rest { clock, deadline, is_idle, may_be_late, followers } = *rest;
         let server = servers.get_mut(id);
         if server.observation.as_ref().is_some_and(|shown| shown.role == Role::Leader) {
             self.note_sign_of_life(server, rest, event);
@@ -165,11 +162,7 @@ impl Checker {
             cluster: servers,
             now,
             event,
-            clock,
-            deadline,
-            is_idle,
-            may_be_late,
-            followers,
+            rest,
             settings: &self.settings,
             recorder,
         };
@@ -177,7 +170,7 @@ impl Checker {
             self.find_overdue(broken, server, now.term);
         }
         // This comes last, because `is_timer_due` needs the deadline from before the input.
-        servers.get_mut(id).deadline = deadline;
+        servers.get_mut(id).deadline = rest.deadline;
     }
 
     #[cold]

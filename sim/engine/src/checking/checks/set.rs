@@ -55,8 +55,8 @@ struct Wanted {
 struct Tolerated {
     /// How often an implementation broke each rule that it [may break](wavetank_process::Semantics::deviations).
     allowed: BTreeMap<String, u64>,
-    /// The responses that have broken such a rule, for the last such request of each client.
-    responses: Vec<(RequestId, Bytes, &'static str)>,
+    /// The stale responses that were allowed, for the last such request of each client.
+    stale_responses: Vec<(RequestId, Bytes)>,
     warnings: Warnings,
     design: Design,
 }
@@ -71,9 +71,9 @@ impl Tolerated {
         consequence
     }
 
-    fn note_response(&mut self, Answer { id, reply, .. }: &Answer<'_>, rule: &'static str) {
-        self.responses.retain(|(other, ..)| other == id || other.client != id.client);
-        self.responses.push((*id, Bytes::clone(reply), rule));
+    fn note_stale_response(&mut self, Answer { id, reply, .. }: &Answer<'_>) {
+        self.stale_responses.retain(|(other, _)| other == id || other.client != id.client);
+        self.stale_responses.push((*id, Bytes::clone(reply)));
     }
 
     /// Counts a violation on a server. Returns it if it fails the run, or is a new warning.
@@ -90,8 +90,11 @@ impl Tolerated {
         // A user's check may name a rule of its own.
         let rule = details.about.rule.as_deref().and_then(|name| rules::find(name).ok());
         let consequence = rule.map_or(Consequence::Failure, |rule| self.note(rule, server));
-        if let (Consequence::Allowed(rule), Fact::Answered(answer)) = (consequence, fact) {
-            self.note_response(answer, rule);
+        // A response that breaks another rule is up to date, so it does not explain a wrong history.
+        if let Fact::Answered(answer) = fact
+            && consequence == Consequence::Allowed(rules::ANSWER_CURRENT.name)
+        {
+            self.note_stale_response(answer);
         }
         counters.count(consequence != Consequence::Inapplicable);
         let is_certain = mem::take(&mut details.about.is_certain);
@@ -116,7 +119,7 @@ impl CheckSet {
         let checks = checks.into_iter().map(|check| (check, CheckCounters::default())).collect();
         let tolerated = Tolerated {
             allowed: BTreeMap::new(),
-            responses: Vec::new(),
+            stale_responses: Vec::new(),
             warnings: Warnings::default(),
             design,
         };
@@ -199,10 +202,9 @@ impl CheckSet {
         &self.tolerated.allowed
     }
 
-    /// Returns the allowed rule that a server has broken when it sent this response.
-    pub(crate) fn rule_broken_by(&self, id: RequestId, response: &Bytes) -> Option<&'static str> {
-        let mut responses = self.tolerated.responses.iter();
-        responses.find(|(other, sent, _)| (*other, sent) == (id, response)).map(|(.., rule)| *rule)
+    /// Whether this response has broken the rule `answer-current`, which the run allows.
+    pub(crate) fn has_allowed_stale(&self, id: RequestId, response: &Bytes) -> bool {
+        self.tolerated.stale_responses.iter().any(|(other, sent)| (*other, sent) == (id, response))
     }
 
     pub(crate) fn warnings(&self) -> &Warnings {

@@ -105,7 +105,7 @@ impl StateMachineSafety {
     /// Compares the state of a server with that of others. `opened` says that the server has just
     /// found this state on its disk.
     fn compare_state_machines(&mut self, id: NodeId, now: &Observation, opened: bool) -> Finding {
-        if now.applied == LogIndex(0) || now.machine_digest == Observation::NOT_RESTORED {
+        if now.applied == LogIndex(0) || !now.is_restored() {
             return Finding::Unconcerned;
         }
         let shown = (now.machine_digest, Unhashed(id));
@@ -130,7 +130,7 @@ impl StateMachineSafety {
 /// Returns how a server has come to its state, as the [symptom](About::symptom) of a wrong one.
 fn origin_of_state(fact: &Fact<'_>, server: &ObservedServer) -> &'static str {
     match fact {
-        Fact::Observed { before, .. } if before.machine_digest != Observation::NOT_RESTORED => {
+        Fact::Observed { before, .. } if before.is_restored() => {
             let has_skipped_entries = server.written().is_some_and(|log| before.applied < log.base.index);
             if has_skipped_entries { "after-snapshot" } else { "while-running" }
         }
@@ -169,7 +169,7 @@ impl BuiltIn for StateMachineSafety {
             Fact::Observed { before, now } if before.commit < now.commit || before.applied < now.applied => {
                 now
             }
-            Fact::Observed { before, now } if before.machine_digest == Observation::NOT_RESTORED => now,
+            Fact::Observed { before, now } if !before.is_restored() => now,
             _ => return Finding::Unconcerned,
         };
         let committed = self.compare_committed(server, now);

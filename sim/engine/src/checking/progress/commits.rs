@@ -23,7 +23,7 @@ impl Progress {
             return;
         }
         let may_hide_commit = || watched.office.as_ref().is_some_and(|office| office.may_hide_commit(step));
-        if step.is_idle && !step.may_be_late && !may_hide_commit() {
+        if step.rest.is_idle && !step.rest.may_be_late && !may_hide_commit() {
             return;
         }
         let quorum = server.declared.setup.commit_quorum;

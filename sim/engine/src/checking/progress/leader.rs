@@ -129,7 +129,7 @@ impl Office {
     /// The leader has other members, so what they have acknowledged no longer counts.
     fn change_members(&mut self, step: &Step<'_>, before: &Observation) {
         self.members = Arc::clone(step.server.shared_members());
-        self.members_changed_at = Some(step.clock);
+        self.members_changed_at = Some(step.rest.clock);
         self.is_learner = is_learner(step.server);
         // A server may be removed and added again in one event.
         let stays = |other| step.server.in_force(before, step.now).all(|members| members.contains(other));
@@ -190,7 +190,7 @@ impl Office {
         let wide = step.server.stance(rules::ISOLATED_LEADER_STEPS_DOWN);
         let deafness = step.server.election_timeout * DEAF_TIMEOUTS;
         let has_beaten =
-            self.beats_since.after(deafness.0) < step.clock && step.clock < self.beats_until(step);
+            self.beats_since.after(deafness.0) < step.rest.clock && step.rest.clock < self.beats_until(step);
         let prefers_wide = wide.is_enforced && !narrow.has_stricter_form;
         if narrow.is_enforced || has_beaten && !prefers_wide {
             rules::DEAF_LEADER_STEPS_DOWN
@@ -210,7 +210,7 @@ impl Office {
     /// Checks the indexes that the leader reports for its members.
     fn check_reports(&mut self, step: &Step<'_>, before: &Observation, broken: &mut Vec<Broken>) {
         let may_have_left = leavers(step, before);
-        for report in step.followers.iter().filter(|report| report.to != step.server.id) {
+        for report in step.rest.followers.iter().filter(|report| report.to != step.server.id) {
             let is_new = may_have_left(report.to);
             if (!is_new && self.knows(report)) || !self.members.contains(report.to) {
                 continue;
@@ -308,7 +308,7 @@ impl Progress {
             self.obligations.begin(step.position, id, Duty::Resign, watched.moment);
         }
 
-        if step.is_idle
+        if step.rest.is_idle
             && let Some(index) = office.uncommitted(step)
             && !self.obligations.has(step.position, |duty| matches!(duty, Duty::Commit(..)))
         {
@@ -320,7 +320,7 @@ impl Progress {
         {
             self.obligations.begin(step.position, id, Duty::StepDown, watched.moment);
         }
-        if !step.followers.is_empty() {
+        if !step.rest.followers.is_empty() {
             office.check_reports(step, before, &mut self.broken);
         }
     }

@@ -94,19 +94,19 @@ impl Obligation {
         let has_had_input = self.began.inputs < now.inputs;
         match self.duty {
             // Many Rafts commit in another task, or at their next tick.
-            Duty::Commit(_, None) => step.is_idle && has_had_input && tick < waited,
+            Duty::Commit(_, None) => step.rest.is_idle && has_had_input && tick < waited,
             // Heartbeats are counted, since a leader may have its own interval.
             Duty::Commit(_, Some(_)) => {
                 let has_beaten = HEARTBEATS_TO_COMMIT <= self.rounds || timeout * STARVED_TIMEOUTS < waited;
                 // A leader that may have abandoned a call without reading its reply needs the time for a retry.
                 let has_read_replies = step.server.declared.visible().handled_messages;
                 let least = if has_read_replies { heartbeat + tick } else { timeout * TIMEOUTS_TO_RETRY };
-                step.is_idle && has_beaten && least < waited
+                step.rest.is_idle && has_beaten && least < waited
             }
             Duty::Answer(_) => {
                 let has_transferred = Some(step.now.term) <= step.server.transfer_requested_in;
                 let held = if has_transferred { ROUNDS_OF_TRANSFER } else { 0 };
-                step.is_idle && ROUNDS_TO_ANSWER + held <= self.rounds
+                step.rest.is_idle && ROUNDS_TO_ANSWER + held <= self.rounds
             }
             Duty::Campaign => timeout * SILENT_TIMEOUTS + tick * LATE_TICKS < waited,
             Duty::StepDown => timeout * DEAF_TIMEOUTS < waited,

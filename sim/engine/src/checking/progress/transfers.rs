@@ -36,8 +36,8 @@ impl Progress {
             let shown = other.observation.filter(|_| other.id == from);
             shown.is_some_and(|it| (it.role, it.term, it.last) == (Role::Leader, term, step.now.last))
         };
-        let can_campaign = step.is_idle
-            && !step.may_be_late
+        let can_campaign = step.rest.is_idle
+            && !step.rest.may_be_late
             && (before.term, before.leader) == (term, Some(from))
             && step.server.members().votes(step.server.id)
             && step.has_settled_members();

@@ -11,7 +11,7 @@ use wavetank_process::{
 use super::SimulatedServer;
 use crate::{
     checking::{
-        audit::Images,
+        audit::{DurableState, Images},
         facts::{FileWrite, InternalFact},
     },
     cluster::{event::What, world::World},
@@ -124,7 +124,8 @@ impl SimulatedServer {
         world.tell(server, InternalFact::Synced(&Durable(&self.disk, self.disk.synced())));
         let observed = &world.observed[server];
         let Some(log) = observed.durable().filter(|_| observed.log_changes != former_changes) else { return };
-        let (term, vote, base, last) = (log.term, log.vote, log.base, log.last());
+        let DurableState { term, vote, base, .. } = *log;
+        let last = log.last();
         world.statistics.tally.installed_snapshots += u64::from(former_end < base.index);
         world.note(None, || What::Durable { server, term, vote, base, last });
         self.trace_durable_log(world);

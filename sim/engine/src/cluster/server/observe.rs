@@ -92,17 +92,16 @@ impl SimulatedServer {
         self.tell(world, InternalFact::StateChanged(&now));
         let tally = &mut world.statistics.tally;
         tally.has_reported_members = tally.has_reported_members || world.observed[self.id].reports_members();
-        let is_restored = |shown: Observation| shown.machine_digest != Observation::NOT_RESTORED;
         let has_applied_more = has_applied_more(before.as_ref(), &now);
         if has_applied_more {
             self.count_membership_changes(world, &now);
-            if world.journal.keeps_trace() && world.contents.has_room() && is_restored(now) {
+            if world.journal.keeps_trace() && world.contents.has_room() && now.is_restored() {
                 // A process may panic when it shows its state machine.
                 let contents = self.inspect(|process| panics::catch(|| process.contents()).ok());
                 world.contents.note(self.id, now.applied, contents.unwrap_or_default());
             }
         }
-        if let Some(before) = before.filter(|before| is_restored(*before) && is_restored(now)) {
+        if let Some(before) = before.filter(|before| before.is_restored() && now.is_restored()) {
             // Until it has applied something, a server may report any digest.
             world.statistics.tally.has_state_changed |=
                 0 < before.applied.0 && before.machine_digest != now.machine_digest;
@@ -111,8 +110,7 @@ impl SimulatedServer {
             let [a, b] = halves(now.machine_digest);
             world.journal.absorb([self.id.number() - 1, a, b, now.commit.0, now.applied.0]);
         }
-        let led = before.is_some_and(|before| before.role == Role::Leader && before.term == now.term);
-        if now.role == Role::Leader && !led {
+        if now.is_new_leader(before.as_ref()) {
             world.count_election(self.id);
         }
         if let Some(former_members) = former_members {
@@ -150,7 +148,7 @@ impl SimulatedServer {
 
     /// The process answers a client, so its state machine must have restored what the disk holds.
     pub(in crate::cluster) fn expect_restored(&self, world: &mut World) {
-        let is_late = |shown: &Observation| shown.machine_digest == Observation::NOT_RESTORED;
+        let is_late = |shown: &Observation| !shown.is_restored();
         // It may have done so in this very event.
         if world.observed[self.id].observation.as_ref().is_some_and(is_late)
             && let Some(now) = self.inspect(|process| process.observe()).filter(is_late)

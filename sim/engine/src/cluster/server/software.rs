@@ -1,6 +1,6 @@
 //! The implementation that is installed on a server, and the parameters with which it starts.
 
-use std::{ops::RangeInclusive, rc::Rc, sync::Arc};
+use std::{ops::RangeInclusive, sync::Arc};
 
 use wavetank_process::{Boot, Declaration, Process, raft_core::NodeId};
 
@@ -26,7 +26,7 @@ pub struct Software {
     /// The installed version: its number, its implementation, and what that declares.
     version: u64,
     current: Arc<dyn Implementation>,
-    declared: Rc<Declaration>,
+    declared: Arc<Declaration>,
     /// The parameters of the next start.
     boot: Boot,
     tick: Span,
@@ -35,7 +35,7 @@ pub struct Software {
 impl Software {
     pub(super) fn new(id: NodeId, versions: Arc<dyn Implementation>, options: &ClusterOptions) -> Self {
         let current = versions.version(1).unwrap_or_else(|| Arc::clone(&versions));
-        let declared = Rc::new(current.declaration().clone());
+        let declared = Arc::new(current.declaration().clone());
         for rule in declared.semantics.deviations.keys() {
             if let Err(unknown) = invariants::find(rule) {
                 panic!("{} declares an invalid deviation: {unknown}", current.name());
@@ -57,7 +57,7 @@ impl Software {
         &*self.current
     }
 
-    pub(crate) fn declared(&self) -> &Declaration {
+    pub(crate) fn declared(&self) -> &Arc<Declaration> {
         &self.declared
     }
 

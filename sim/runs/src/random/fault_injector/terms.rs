@@ -336,7 +336,7 @@ impl TermStep<'_> {
     }
 
     fn heartbeat(&self) -> Span {
-        self.turn.cluster.options().tick * self.turn.cluster.options().raft.heartbeat_ticks
+        self.turn.cluster.options().heartbeat_interval()
     }
 
     /// Lets some servers run for this time. Messages up to the event `after` stay in flight.

@@ -41,7 +41,7 @@ impl Run {
             let interceptor = self.cluster.interceptor_mut().get_or_insert_default();
             interceptor.add_rule(sent_by(server), Treatment::Hold, 0);
         }
-        let heartbeat = self.options.cluster.tick * self.options.cluster.raft.heartbeat_ticks;
+        let heartbeat = self.options.cluster.heartbeat_interval();
         Some(Stage::Rest { demand: None, until: self.cluster.now() + heartbeat * 2 })
     }
 

@@ -63,7 +63,7 @@ impl Player {
         let pause = pause.unwrap_or(cluster.tick.max(MIN_PAUSE));
         possible(MIN_PAUSE <= pause, "expected a pause of at least 1ms")?;
         let options = ClientOptions {
-            retry_after: cluster.tick * cluster.raft.heartbeat_ticks,
+            retry_after: cluster.heartbeat_interval(),
             think_min: pause,
             think_mean: pause,
             ..self.background_client(reads)

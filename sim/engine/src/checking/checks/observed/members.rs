@@ -17,8 +17,7 @@ use crate::checking::{
 /// Whether a process has started, applied entries or restored its state machine. Its members may then have changed.
 #[inline]
 pub(crate) fn has_applied_more(before: Option<&Observation>, now: &Observation) -> bool {
-    let is_restored = |shown: &Observation| shown.machine_digest != Observation::NOT_RESTORED;
-    before.is_none_or(|before| before.applied != now.applied || is_restored(before) != is_restored(now))
+    before.is_none_or(|before| before.applied != now.applied || before.is_restored() != now.is_restored())
 }
 
 impl ObservedServer {
@@ -107,7 +106,8 @@ impl ObservedServer {
     pub(in crate::checking) fn read_applied_members(&mut self, now: &Observation, process: &dyn Inspector) {
         self.claimed = process.configuration();
         let Self { written, durable, configurations, appended, claimed, .. } = self;
-        let (written, durable) = (written.as_deref(), durable.as_deref());
+        let written = written.as_deref();
+        let durable = durable.as_deref();
         // An entry may be appended, applied and compacted in one event. Then only the durable log has shown it.
         for auditor in [durable, written].into_iter().flatten() {
             configurations.read_compacted(auditor, now.applied);

@@ -20,7 +20,8 @@ fn receive(
     (from, message): (u64, &Description),
     is_discarded: bool,
 ) {
-    let (from, clock) = (node(from), cluster[position].clock);
+    let from = node(from);
+    let clock = cluster[position].clock;
     let receipt =
         Receipt { from, message, kind: message.known_kind(), clock, waits_for_disk: false, is_discarded };
     note_contact(&mut cluster[position], &receipt);
