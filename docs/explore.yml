@@ -14,6 +14,10 @@ env:
   # For a service, do the same, and replace `exam ./my-raft` with `explore ./my-service --until 3m`.
   # For Go, install an exact version, such as `go-version: "1.26.8"`: the run of a seed depends on it.
   COMMAND: target/release/examples/cluster
+  # An optimised build keeps your Raft's assertions and overflow checks, and wavetank can catch its panics.
+  CARGO_PROFILE_RELEASE_DEBUG_ASSERTIONS: "true"
+  CARGO_PROFILE_RELEASE_OVERFLOW_CHECKS: "true"
+  CARGO_PROFILE_RELEASE_PANIC: unwind
 jobs:
   # All jobs share one build. Two builds of the same source may differ, which makes `merge` inconclusive.
   build:
@@ -54,7 +58,9 @@ jobs:
       - uses: actions/checkout@v6
       # In Rust, your test `behaviour` has the old version as the dependency `old-raft`. This moves it to the
       # latest commit of its branch. Replace `my-raft` by the name of your package.
-      - run: cargo update "git+$GITHUB_SERVER_URL/$GITHUB_REPOSITORY?branch=main#my-raft"
+      - run: |
+          old=$(cargo metadata --format-version 1 | jq -er '.packages[] | select(.name == "my-raft" and .source) | .id')
+          cargo update "$old"
       # For another language, replace that step and the next one. Install wavetank, check out the base branch with
       # `git fetch origin "$GITHUB_BASE_REF" && git worktree add ../base FETCH_HEAD`, build both programs, and run
       # ./wavetank diff --implementation ../base/my-raft --with ./my-raft --markdown summary.md

@@ -106,3 +106,15 @@ part_oldest_rust() {
     step "all targets compile with Rust $oldest" env PATH="$tools/rust-$oldest/bin:$PATH" \
         cargo check --keep-going --workspace "${all_targets[@]}" --features "$features" --locked
 }
+
+part_windows() {
+    if ! has_micromamba; then
+        not_tested "the build for Windows. This needs micromamba"
+        return
+    fi
+    local target=x86_64-pc-windows-msvc
+    # The standard library only works with the compiler that has built it.
+    need_from_conda rust-windows rust=1.95.0 "rust-std-$target=1.95.0"
+    step "cargo check for $target" env PATH="$tools/rust-windows/bin:$PATH" \
+        cargo check --keep-going --tests --target "$target" --locked
+}

@@ -152,7 +152,7 @@ has_micromamba() {
 # Installs a package of conda-forge in this folder of $tools.
 need_from_conda() {
     [[ -d $tools/$1/bin ]] ||
-        step "installing $2" micromamba create --quiet --yes --prefix "$tools/$1" --channel conda-forge "$2"
+        step "installing $2" micromamba create --quiet --yes --prefix "$tools/$1" --channel conda-forge "${@:2}"
 }
 
 # Unpacks packages of another suite of Debian in this folder of $tools. The system's own packages, and

@@ -68,8 +68,13 @@ jobs:
           JOB: ${{ matrix.job }}
           # A job that had to skip a test must not be green.
           STRICT: "1"
-  macos:
-    runs-on: macos-latest
+  other-systems:
+    strategy: { fail-fast: false, matrix: { system: [macos-latest, windows-latest] } }
+    runs-on: ${{ matrix.system }}
     steps:
+      # Snapshots of traces are compared with their line endings.
+      - run: git config --global core.autocrlf false
       - uses: actions/checkout@v6
-      - run: cargo check --locked --package wavetank --package wavetank-kv --package wavetank-tokio
+      - run: cargo test --locked
+      - if: runner.os == 'macOS'
+        run: cargo check --locked --package wavetank --package wavetank-kv --package wavetank-tokio

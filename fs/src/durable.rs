@@ -36,7 +36,11 @@ pub fn rename(finished: &Path, to: &Path) -> io::Result<()> {
 pub fn sync(path: &Path) -> io::Result<()> {
     let is_unsupported =
         |error: &io::Error| matches!(error.kind(), ErrorKind::InvalidInput | ErrorKind::Unsupported);
-    match File::open(path).and_then(|opened| opened.sync_all()) {
+    // Windows has no sync for folders, and only syncs a file that is open for writing.
+    if cfg!(windows) && path.is_dir() {
+        return Ok(());
+    }
+    match File::options().read(true).write(cfg!(windows)).open(path).and_then(|opened| opened.sync_all()) {
         // Some network file systems have no sync for folders.
         Err(error) if is_unsupported(&error) && path.is_dir() => Ok(()),
         Err(error) => Err(io::Error::new(error.kind(), format!("cannot sync {}: {error}", path.display()))),

@@ -7,6 +7,7 @@
 //! subcommand and [`Harness::exam`](crate::harness::Harness::exam) share this code.
 
 pub(crate) mod catalogue;
+mod promotions;
 mod grading;
 mod losses;
 mod blame;

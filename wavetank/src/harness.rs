@@ -20,8 +20,8 @@
 //!
 //! | you have | you write | you call |
 //! |---|---|---|
-//! | a Raft library that persists before it sends | a [`Raft`], 60 lines or more | [`Harness::raft`] |
-//! | a Raft library with asynchronous writes | an [`Adapter`], 150 lines or more | [`Harness::adapter`] |
+//! | a Raft library without I/O | a [`Raft`], 60 lines or more | [`Harness::raft`] |
+//! | the same, with its message encoding, snapshot transfers and apply loop | an [`Adapter`], 150 lines or more | [`Harness::adapter`] |
 //! | a Raft library that manages its own log | an [`Adapter`], and `use wavetank_fs as fs` instead of `use std::fs` | [`Harness::with_own_log`] |
 //! | a log store | a [`Storage`], about 40 lines, and the same import | [`Harness::storage`] |
 //! | a database | a [`Database`], about 60 lines, and the same import | [`Harness::database`] |
@@ -335,13 +335,13 @@ impl std::fmt::Debug for Harness {
 }
 
 impl Harness {
-    /// Creates a test for a Raft library that persists before it sends, using the simulator's log store and
+    /// Creates a test for a Raft library without I/O, using the simulator's log store and
     /// key-value store.
     pub fn raft<R: Raft>() -> Self {
         Self::adapter::<RaftAdapter<R>>()
     }
 
-    /// Like [`raft`](Self::raft), for a Raft library with asynchronous writes.
+    /// Like [`raft`](Self::raft), through the larger trait [`Adapter`].
     pub fn adapter<A: Adapter>() -> Self {
         Self::implementation(implementation::replica::<A>())
     }
@@ -517,6 +517,25 @@ impl Harness {
     /// implementation violates `Liveness`.
     pub fn recovery_factor(self, factor: u64) -> Self {
         self.amended(Amendment::RecoveryFactor(factor))
+    }
+
+    /// Replaces the values of a [setting](wavetank_process::Declaration::setting) that the implementation has
+    /// declared. With a single value, such as `[true]`, all runs and questions of this test use that.
+    ///
+    /// # Panics
+    /// Panics if there is no such setting, or no value.
+    #[track_caller]
+    pub fn setting(self, name: &str, values: impl IntoIterator<Item = impl std::fmt::Display>) -> Self {
+        let mut declared = self.tested.program.declaration().clone();
+        // A misspelt name would silently test the default.
+        assert!(
+            declared.settings.contains_key(name),
+            "{} has no setting {name:?}. Its settings are {:?}. Add one with `Declaration::setting`",
+            self.tested.name(),
+            Vec::from_iter(declared.settings.keys()),
+        );
+        declared.setting(name, values);
+        self.amended(Amendment::Setting { name: name.to_owned(), values: declared.settings[name].clone() })
     }
 
     /// Sets the output directory for the text traces, HTML traces and scenarios of failed runs. By

@@ -432,8 +432,7 @@ impl Watched {
 
 /// A misspelt setting would silently test the default.
 fn check_settings(scenario: &Scenario, subject: &Subject<'_>) -> Result<(), Mistake> {
-    let declared =
-        subject.programs[0].declaration().service.map(|service| service.settings.clone()).unwrap_or_default();
+    let declared = &subject.programs[0].declaration().settings;
     for (name, value) in &scenario.cluster().settings {
         let (problem, known) = match declared.get(name) {
             Some(values) if values.contains(value) => continue,
@@ -663,6 +662,9 @@ impl Scenario {
 
     /// The text of a step, on one line.
     fn heading(&self, scripted: &Scripted) -> String {
+        if scripted.is_added {
+            return scripted.step.to_string();
+        }
         scripted.place.text(self.source()).split_whitespace().collect::<Vec<_>>().join(" ")
     }
 

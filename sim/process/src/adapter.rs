@@ -174,7 +174,7 @@ pub struct Outputs {
     pub(crate) refused: Vec<Bytes>,
     /// Changes of values, each with the position of its write in `writes`.
     pub(crate) values: Vec<(u64, String, Option<Bytes>)>,
-    /// The messages of a [`Raft`](crate::raft::Raft). They wait for the writes.
+    /// The messages of a [`Raft`](crate::raft::Raft). They wait for the writes, unless those are asynchronous.
     pub(crate) typed: Vec<(NodeId, TypedMessage)>,
     /// The last entry and the state of a snapshot that such a Raft has received, and that a write installs.
     pub(crate) received_snapshot: Option<(EntryId, Bytes)>,
@@ -231,8 +231,8 @@ impl Outputs {
     }
 }
 
-/// A Raft implementation that can be driven by a [`Replica`](crate::Replica). If it persists its state
-/// before it sends messages, [`Raft`](crate::raft::Raft) needs far less code.
+/// A Raft implementation that can be driven by a [`Replica`](crate::Replica). For most libraries,
+/// [`Raft`](crate::raft::Raft) needs far less code.
 ///
 /// For each input, the replica calls the following methods in order:
 ///

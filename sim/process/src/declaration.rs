@@ -12,7 +12,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fmt::Debug,
+    fmt::{Debug, Display},
 };
 
 use serde::{Deserialize, de::DeserializeOwned};
@@ -22,6 +22,7 @@ use crate::{
     options::{RaftOption, Setup},
     semantics::{LastingFault, Semantics},
     service::Service,
+    settings::{self, SettingValues, Settings},
 };
 
 /// The properties that an implementation declares about itself.
@@ -43,6 +44,8 @@ pub struct Declaration {
     /// The options that the implementation follows. A search fails if one of them has no effect. Other options
     /// without an effect are only listed as not tested.
     pub options: BTreeSet<RaftOption>,
+    /// The implementation's own settings. Add one with [`setting`](Self::setting).
+    pub settings: SettingValues,
     /// The names of the implementation's coverage points. A test fails if any of them is never
     /// reached.
     pub moments: &'static [&'static str],
@@ -92,6 +95,7 @@ impl Default for Declaration {
             endures: BTreeSet::new(),
             enforces: BTreeSet::new(),
             options: BTreeSet::new(),
+            settings: SettingValues::new(),
             moments: &[],
             vocabulary: Vocabulary::default(),
             handles_disk_errors: true,
@@ -161,6 +165,24 @@ macro_rules! named_fields {
 }
 
 impl Declaration {
+    /// Declares a setting of the implementation's own. Each random run chooses one of the values. The exam uses
+    /// the first, and so does a scenario that names no other.
+    ///
+    /// # Panics
+    /// Panics if there is no value.
+    #[track_caller]
+    pub fn setting(&mut self, name: &str, values: impl IntoIterator<Item = impl Display>) {
+        let values = Vec::from_iter(values.into_iter().map(|value| value.to_string()));
+        assert!(!values.is_empty(), "the setting {name:?} needs at least one value");
+        self.settings.insert(name.to_owned(), values);
+    }
+
+    /// Returns the value of every setting, given some of them.
+    #[doc(hidden)] // Internal.
+    pub fn settings_with(&self, given: &Settings) -> Settings {
+        settings::complete(&self.settings, given)
+    }
+
     /// The properties that a user can declare and that affect a run, each with its name.
     #[doc(hidden)] // Internal.
     pub fn properties(&self) -> Vec<(&'static str, &dyn Debug)> {
@@ -197,7 +219,7 @@ impl Declaration {
         let others = named_fields!(self, Declaration {
             members_change, endures, enforces, is_preemptible, claims_snapshots, leases_assume_no_drift
         } ignoring {
-            semantics, setup, options, moments, vocabulary, untold_settings, has_chosen_configuration,
+            semantics, setup, options, settings, moments, vocabulary, untold_settings, has_chosen_configuration,
             handles_disk_errors, hears_of_failed_syncs, keeps_state, takes_requests, service, integration
         });
         [&semantics[..], &setup, &others].concat()
@@ -242,6 +264,7 @@ impl Declaration {
             options,
             moments,
             vocabulary,
+            settings: _,
             handles_disk_errors: _,
             hears_of_failed_syncs: _,
             keeps_state: _,

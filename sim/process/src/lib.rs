@@ -47,6 +47,7 @@ pub mod message;
 mod typed;
 mod process;
 mod semantics;
+mod settings;
 mod options;
 mod integration;
 mod declaration;
@@ -86,6 +87,7 @@ pub use semantics::{
     Acknowledgement, InForce, LastingFault, Links, OperatorMistake, RemovedServer, Semantics, Writes,
 };
 pub use server::Server;
+pub use settings::{SettingValues, Settings};
 pub use state_hasher::StateHasher;
 pub use state_machine::{RestoreError, SnapshotSteps, StateMachine};
 pub use storage::{Blocking, NoStorage, Storage};

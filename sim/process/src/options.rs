@@ -3,6 +3,8 @@
 
 use std::collections::BTreeSet;
 
+use crate::settings::Settings;
+
 /// The settings common to all implementations. All durations are in ticks.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 #[serde(default)]
@@ -24,6 +26,9 @@ pub struct RaftOptions {
     pub snapshots: SnapshotOptions,
     /// Advanced settings that rarely need to be changed.
     pub tuning: Tuning,
+    /// This run's value of each [setting that the implementation has declared](crate::Declaration::setting).
+    #[serde(skip)]
+    pub settings: Settings,
 }
 
 /// One of the [`RaftOptions`] that a correct Raft may ignore. See [`Declaration::options`](crate::Declaration::options).
@@ -147,6 +152,7 @@ impl Default for RaftOptions {
             max_inflight_messages: 64,
             snapshots: SnapshotOptions::default(),
             tuning: Tuning::default(),
+            settings: Settings::new(),
         }
     }
 }

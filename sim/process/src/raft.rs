@@ -1,4 +1,4 @@
-//! The short way to connect a Raft that persists its state before it sends messages.
+//! The short way to connect a Raft that does no I/O.
 //!
 //! Implement the four required methods of [`Raft`]. wavetank works out the rest:
 //!
@@ -8,15 +8,17 @@
 //!   that caused it. [`Raft::label`] replaces this guess.
 //!
 //! All writes of an input are durable before its messages leave, and before the next message or request
-//! arrives. For a Raft that continues while its disk is busy, implement [`Adapter`](crate::Adapter) instead.
+//! arrives. For a Raft that continues while its disk is busy, set [`Raft::ASYNCHRONOUS_WRITES`].
 
 mod members;
 mod state;
+mod settings;
 mod input;
 mod labels;
 mod snapshot;
 mod stored;
 mod timers;
+mod pending;
 mod interface;
 mod adapter;
 
@@ -25,6 +27,7 @@ pub use input::{Context, Input, Start};
 pub use interface::Raft;
 pub use labels::Label;
 pub use members::{Change, Members};
+pub use settings::Settings;
 pub use state::{Content, Entry, Log, Snapshot, State, View};
 
 #[doc(no_inline)]

@@ -500,7 +500,7 @@ impl<A: Adapter, S: StateMachine> Running<A, S> {
 
     /// Whether the implementation has to wait until a write is durable.
     fn waits_for_write(&self) -> bool {
-        self.writes_first && (self.durable < self.writes || self.saving.is_some())
+        self.saving.is_some() || self.writes_first && self.durable < self.writes
     }
 
     fn supply_election_timeout(&mut self, boot: &Boot, context: &mut Context<'_>) {

@@ -5,6 +5,11 @@
 //!
 //! Invariant: a message stays on the thread of its run, so its type need not be `Send`.
 
+mod syntax;
+mod outline;
+#[cfg(test)]
+mod tests;
+
 use std::{
     any::Any,
     fmt::{self, Debug},
@@ -12,6 +17,8 @@ use std::{
     rc::Rc,
 };
 
+use outline::Outline;
+use raft_types::NodeId;
 use send_wrapper::SendWrapper;
 
 use crate::{
@@ -24,6 +31,8 @@ trait Value: Any + Debug {}
 impl<M: Any + Debug> Value for M {}
 
 struct Described<M: ?Sized> {
+    /// The sender and the receiver.
+    ends: [NodeId; 2],
     description: Description,
     is_inferred: bool,
     value: M,
@@ -35,8 +44,13 @@ struct Described<M: ?Sized> {
 pub struct TypedMessage(SendWrapper<Rc<Described<dyn Value>>>);
 
 impl TypedMessage {
-    pub(crate) fn new(value: impl Any + Debug, description: Description, is_inferred: bool) -> Self {
-        Self(SendWrapper::new(Rc::new(Described { description, is_inferred, value })))
+    pub(crate) fn new(
+        value: impl Any + Debug,
+        ends: [NodeId; 2],
+        description: Description,
+        is_inferred: bool,
+    ) -> Self {
+        Self(SendWrapper::new(Rc::new(Described { ends, description, is_inferred, value })))
     }
 
     /// Returns what the checks know about the message.
@@ -78,14 +92,32 @@ impl TypedMessage {
         xxhash_rust::xxh3::xxh3_64_with_seed(kind.as_bytes(), numbers)
     }
 
-    /// Renders the value as its `Debug` does, but shows commands in the words of `command`.
+    /// Renders the message for reports, traces and comparisons: `RequestVote t1 last_term 0 last_index 0`. Commands are
+    /// shown in the words of `command`. A `Debug` text that does not look derived stays as it is.
     pub fn render(&self, command: &dyn Fn(&[u8]) -> Option<String>) -> String {
+        let text = self.text_with(command);
+        outline(&text).map(|outline| outline.line(self.description().kind, self.0.ends)).unwrap_or(text)
+    }
+
+    /// Returns the name and the rendered value of each field, unless the `Debug` text does not look derived.
+    #[doc(hidden)] // For the comparison of two builds.
+    pub fn fields(&self, command: &dyn Fn(&[u8]) -> Option<String>) -> Option<Vec<(String, String)>> {
+        outline(&self.text_with(command)).map(Outline::into_fields)
+    }
+
+    /// Returns the `Debug` text, with commands in the words of `command`.
+    #[doc(hidden)] // Internal.
+    pub fn text_with(&self, command: &dyn Fn(&[u8]) -> Option<String>) -> String {
         with_commands_in_words(&self.text(), command)
     }
 
     fn text(&self) -> String {
         format!("{:?}", &self.0.value)
     }
+}
+
+fn outline(text: &str) -> Option<Outline<'_>> {
+    Outline::of(&syntax::parse(text)?)
 }
 
 /// Replaces each list of bytes that is a command. `Debug` offers no other way to reach a field of an
@@ -99,7 +131,7 @@ fn with_commands_in_words(text: &str, command: &dyn Fn(&[u8]) -> Option<String>)
     let mut shown = parts.next().unwrap_or_default().to_owned();
     for part in parts {
         match part.split_once(']').and_then(|(list, rest)| Some((in_words(list)?, rest))) {
-            Some((words, rest)) => shown += &format!("\"{words}\"{rest}"),
+            Some((words, rest)) => shown += &format!("{words:?}{rest}"),
             None => shown += &format!("[{part}"),
         }
     }
@@ -123,21 +155,5 @@ impl Eq for TypedMessage {}
 impl Hash for TypedMessage {
     fn hash<H: Hasher>(&self, state: &mut H) {
         (self.fingerprint(), self.text()).hash(state);
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use raft_types::Term;
-
-    use super::*;
-
-    #[test]
-    fn only_commands_are_replaced_by_their_words() {
-        let description = Description { kind: "AppendEntries", term: Term(1), promise: Promise::None };
-        let value = (vec![Some(vec![7; 16]), None], vec![8; 16], vec![7, 7], "[7");
-        let command = |bytes: &[u8]| (bytes[0] == 7).then(|| "put x=1".to_owned());
-        let expected = format!(r#"([Some("put x=1"), None], {:?}, [7, 7], "[7")"#, [8; 16]);
-        assert_eq!(TypedMessage::new(value, description, true).render(&command), expected);
     }
 }

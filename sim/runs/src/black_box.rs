@@ -28,6 +28,7 @@ pub fn implementation(black_box: Arc<dyn BlackBox>) -> Arc<dyn Implementation> {
     let mut declaration = Declaration::default();
     let service = black_box.declare(&mut declaration);
     declaration.service = Some(service);
+    declaration.settings.clone_from(&service.settings);
     declaration.handles_disk_errors = false;
     declaration.hears_of_failed_syncs = service.failing_syncs;
     declaration.setup.lacks_learners = true;

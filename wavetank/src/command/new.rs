@@ -35,6 +35,10 @@ pub(super) struct Arguments {
     /// Folder to write the files to. The folder is created if needed, and existing files
     /// are never overwritten
     folder: PathBuf,
+    /// For `rust`: where the crate gets wavetank from, as the folder of a clone or the URL of a
+    /// repository. The default is where this command came from
+    #[arg(long, value_name = "FOLDER|URL")]
+    source: Option<String>,
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
@@ -98,18 +102,39 @@ const SOURCES: Option<&str> = Some(env!("CARGO_MANIFEST_DIR"));
 #[cfg(feature = "wheel")]
 const SOURCES: Option<&str> = None;
 
-/// Where Cargo finds this version of wavetank: in the sources of this executable, or else in the repository.
-fn dependency() -> String {
+/// The sources of this executable, if they are in a clone. Cargo may delete those that it has downloaded.
+fn lasting_sources() -> Option<&'static str> {
+    let is_downloaded = |sources: &Path| sources.ancestors().any(|folder| folder.join(".cargo-ok").exists());
+    SOURCES.filter(|sources| {
+        Path::new(sources).join("Cargo.toml").is_file() && !is_downloaded(Path::new(sources))
+    })
+}
+
+/// Where Cargo finds wavetank, as the fields of a dependency.
+fn dependency(source: Option<&str>) -> Result<String, Mistake> {
     // A string of JSON is also one of TOML.
-    let string = |text: &str| serde_json::Value::from(text).to_string();
-    match SOURCES.filter(|sources| Path::new(sources).join("Cargo.toml").is_file()) {
-        Some(sources) => format!("path = {}", string(sources)),
-        None => format!("git = {}", string(manual::address().unwrap_or("ADDRESS"))),
+    let field = |name: &str, value: &str| format!("{name} = {}", serde_json::Value::from(value));
+    let advice =
+        "pass --source with the folder of a clone of wavetank, or with a URL such as https://… or ssh://…";
+    match (source, lasting_sources(), manual::address()) {
+        (None, Some(sources), _) => Ok(field("path", sources)),
+        (None, None, Some(address)) => Ok(field("git", address)),
+        (None, None, None) => {
+            Err(Mistake::with_advice("the crate needs wavetank's sources, and this command has none", advice))
+        }
+        (Some(address), ..) if address.contains("://") => Ok(field("git", address)),
+        (Some(clone), ..) => {
+            let package = Path::new(clone).join("wavetank").canonicalize().ok();
+            let package = package.filter(|package| package.join("Cargo.toml").is_file());
+            let package = package
+                .ok_or_else(|| Mistake::with_advice(format!("{clone} has no wavetank/Cargo.toml"), advice))?;
+            Ok(field("path", &package.to_string_lossy()))
+        }
     }
 }
 
-fn new_crate(folder: &Path, output: &mut Output) -> Result<(), Mistake> {
-    let dependency = dependency();
+fn new_crate(folder: &Path, source: Option<&str>, output: &mut Output) -> Result<(), Mistake> {
+    let dependency = dependency(source)?;
     let manifest = include_str!("../../embedded/rust/manifest.toml").replace("SOURCE", &dependency);
     let files = [
         ("Cargo.toml", &*manifest),
@@ -119,8 +144,7 @@ fn new_crate(folder: &Path, output: &mut Output) -> Result<(), Mistake> {
     ];
     let path = write(folder, &files)?;
     output.line(format_args!("wrote {path}, a Raft in src, and its adapter and tests in tests/simulation"));
-    output
-        .line(format_args!("It takes wavetank from `{dependency}`. Check that, and then run in its folder:"));
+    output.line(format_args!("It takes wavetank from `{dependency}`. Run in its folder:"));
     output.line(format_args!("  cargo test"));
     output.line(format_args!("  cargo test --no-default-features    # finds a bug"));
     output.line(format_args!("To connect your own Raft, see {}", manual::page("your-raft.md")));
@@ -143,9 +167,15 @@ fn new_service(folder: &Path, output: &mut Output) -> Result<(), Mistake> {
 ///
 /// # Errors
 /// When a file exists, or cannot be written.
-pub(super) fn new(Arguments { kind, folder }: &Arguments, output: &mut Output) -> Result<Exit, Mistake> {
+pub(super) fn new(
+    Arguments { kind, folder, source }: &Arguments,
+    output: &mut Output,
+) -> Result<Exit, Mistake> {
     match kind {
-        Kind::Rust => new_crate(folder, output)?,
+        Kind::Rust => new_crate(folder, source.as_deref(), output)?,
+        _ if source.is_some() => {
+            return Err(Mistake::with_advice("only `new rust` takes --source", "remove it"));
+        }
         Kind::Python => {
             new_raft(folder, "python3", ("raft.py", include_str!("../../embedded/raft.py")), output)?;
         }

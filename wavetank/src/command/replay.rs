@@ -280,8 +280,8 @@ impl Replayed<'_> {
     }
 
     fn settings(&self) -> Option<Settings> {
-        let service = self.target.programs[0].declaration().service?;
-        Some(service.settings_with(&self.target.options.cluster.settings))
+        let declared = self.target.programs[0].declaration();
+        Some(declared.settings_with(&self.target.options.cluster.settings))
             .filter(|settings| !settings.is_empty())
     }
 

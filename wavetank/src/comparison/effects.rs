@@ -245,7 +245,7 @@ fn of_content(Altered { items: [old, new], fields }: Altered<'_>, old_build: Rea
         return Effect::new(Area::Format, format!("sends {kind} with `{old_name}` renamed to `{new_name}`"));
     }
     let names = |has_values: [bool; 2]| {
-        let chosen = fields.iter().filter(|field| field.values.map(|value| value.is_some()) == has_values);
+        let chosen = fields.iter().filter(|field| field.values.each_ref().map(Option::is_some) == has_values);
         Vec::from_iter(chosen.map(|field| format!("`{}`", field.name)))
     };
     let [altered, removed, added] = [[true, true], [true, false], [false, true]].map(names);

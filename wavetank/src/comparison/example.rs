@@ -1,7 +1,7 @@
 //! Describes an input and the reactions to it with their values, for the example of a change.
 
 use wavetank_process::{
-    Control, Input, Observation, Outcome, Output, TypedMessage, disk::Request, raft_core::NodeId, request_in,
+    Control, Input, Observation, Outcome, Output, TypedMessage, disk::Request, raft_core::NodeId,
 };
 use wavetank_sim::{
     checking::members::Members,
@@ -9,7 +9,7 @@ use wavetank_sim::{
 };
 
 use super::{
-    fields::Field,
+    fields::{Field, command_words},
     reaction::{Altered, Item, Mismatch, Moved, Reaction, State, UNDESCRIBED, describe},
 };
 
@@ -74,7 +74,7 @@ fn render(program: &dyn Implementation, bytes: &[u8]) -> String {
 }
 
 fn render_typed(program: &dyn Implementation, message: &TypedMessage) -> String {
-    message.render(&|bytes| request_in(bytes).map(|_| program.render_command(bytes)))
+    message.render(&|bytes| command_words(program, bytes))
 }
 
 /// What only the old build does, and what only the new build does.
@@ -147,11 +147,17 @@ fn words_of(Item { act, output, .. }: &Item<'_>, program: &dyn Implementation) -
 /// Describes two similar items so that their difference fits on a line.
 fn contrast(Altered { items, fields }: Altered<'_>, programs: [&dyn Implementation; 2]) -> [String; 2] {
     let [old, _] = items;
-    let (Some(fields), Output::Send { to, .. }) = (fields, old.output) else {
-        return from_difference([0, 1].map(|side| words_of(&items[side], programs[side])));
+    let (Some(fields), Output::Send { to, .. } | Output::SendTyped { to, .. }) = (fields, old.output) else {
+        return from_difference([0, 1].map(|side| match items[side].output {
+            // The difference may be in what the usual words leave out.
+            Output::SendTyped { to, message } => {
+                format!("sends to {to}: {}", message.text_with(&|bytes| command_words(programs[side], bytes)))
+            }
+            _ => words_of(&items[side], programs[side]),
+        }));
     };
     from_difference([0, 1].map(|side| {
-        let words = |Field { name, values }: &Field<'_>| match values[side] {
+        let words = |Field { name, values }: &Field<'_>| match &values[side] {
             Some(value) => format!("{name} {value}"),
             None => format!("no {name}"),
         };

@@ -242,7 +242,7 @@ impl<'a> Mismatch<'a> {
                 continue;
             };
             let other = only_new.remove(place);
-            let fields = fields::differing(item.output, other.output);
+            let fields = fields::differing([item.output, other.output], old.program);
             // Otherwise only the spelling of the JSON differs.
             if fields.as_ref().is_none_or(|fields| !fields.is_empty()) {
                 altered.push(Altered { items: [item, other], fields });

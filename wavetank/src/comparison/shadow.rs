@@ -129,7 +129,8 @@ fn server_files() -> Rc<RefCell<Files>> {
 
 impl Shadow {
     fn new(programs: [Arc<dyn Implementation>; 2], boot: &Boot, tick: Span) -> Self {
-        let boot = Boot { program: programs[1].name().to_owned(), ..boot.clone() };
+        let mut boot = Boot { program: programs[1].name().to_owned(), ..boot.clone() };
+        boot.options.settings = programs[1].declaration().settings_with(&boot.options.settings);
         Self {
             programs,
             server: boot.id,

@@ -52,7 +52,7 @@ impl Commands {
             Parcel::Peer(bytes) => self.count_in_bytes(bytes),
             Parcel::Typed(message) => {
                 let found = Cell::new(0);
-                message.render(&|bytes| {
+                message.text_with(&|bytes| {
                     found.set(found.get() + u64::from(request_in(bytes).is_some()));
                     None
                 });

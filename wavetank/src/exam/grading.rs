@@ -21,7 +21,10 @@ use wavetank_sim::{
     signature::Signature,
 };
 
-use super::catalogue::{self, Question};
+use super::{
+    catalogue::{self, Question},
+    promotions,
+};
 use crate::{
     determinism::Divergence,
     evidence::{Evidence, Lack, Reason, Topic, Weight, features, messages},
@@ -536,10 +539,24 @@ impl UnderTest<'_> {
     }
 
     pub(crate) fn answer_once(&self, question: &Question) -> Answer {
-        let subject = self.tested.subject();
-        if let Some(why) = left_out(question, &self.tested.model, &*subject.programs[0]) {
+        if let Some(why) = left_out(question, &self.tested.model, &*self.tested.program) {
             return Answer::unplayed(question, Open::NotSupported, &why);
         }
+        let forms = promotions::forms(question);
+        if forms.is_empty() || self.tested.subject().has(Feature::LearnersFirst) != Some(true) {
+            return self.answer_as_written(question);
+        }
+        let mut answer = self.answer_as_written(&forms[0]);
+        for form in &forms[1..] {
+            if matches!(answer.grade, Grade::Open(Open::NotReached | Open::NotSupported, _)) {
+                answer = self.answer_as_written(form);
+            }
+        }
+        answer
+    }
+
+    fn answer_as_written(&self, question: &Question) -> Answer {
+        let subject = self.tested.subject();
         let Asked { outcome, warnings, deviations, was_decisive, is_unsteered, has_recovered } =
             play::ask(&question.scenario, subject);
         let play::Outcome { verdict, trace, events, hash, .. } = outcome;

@@ -5,7 +5,6 @@ use std::{
     fs::{self, File},
     io::{self, Read as _, Write as _},
     iter,
-    os::unix::fs::PermissionsExt as _,
     path::{Path, PathBuf},
 };
 
@@ -19,6 +18,7 @@ pub(crate) const MAX_RUN_BYTES: u64 = 1 << 26;
 const MAX_LINKS: usize = 41;
 
 /// The permissions of a new file, before the umask is applied.
+#[cfg(unix)]
 const USUAL_MODE: u32 = 0o666;
 
 /// Some editors begin UTF-8 with this.
@@ -135,11 +135,11 @@ fn replace(path: &Path, text: Option<&str>) -> io::Result<()> {
         // The permissions do not show that a file is another user's, or is mounted read-only.
         File::options().write(true).open(&file)?;
     }
+    let mut builder = tempfile::Builder::new();
+    #[cfg(unix)]
+    builder.permissions(std::os::unix::fs::PermissionsExt::from_mode(USUAL_MODE));
     // It is removed when it is dropped.
-    let new = tempfile::Builder::new()
-        .suffix(".new")
-        .permissions(fs::Permissions::from_mode(USUAL_MODE))
-        .tempfile_in(durable::folder_of(&file));
+    let new = builder.suffix(".new").tempfile_in(durable::folder_of(&file));
     let mut new = match new {
         // The file is writable and its folder is not, so it is mounted from another file system.
         Err(error) if error.kind() == io::ErrorKind::ReadOnlyFilesystem && before.is_some() => {

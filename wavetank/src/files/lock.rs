@@ -4,13 +4,10 @@
 
 use std::fs::File;
 
-use rustix::{
-    fs::{FlockOperation, flock},
-    io::Errno,
-};
+use fs4::fs_std::FileExt;
 
 /// Takes the lock until the file is closed. Returns `false` if it is held elsewhere.
 pub(crate) fn try_lock(file: &File) -> bool {
     // Some shared file systems support no locks. They can still be used.
-    flock(file, FlockOperation::NonBlockingLockExclusive) != Err(Errno::WOULDBLOCK)
+    FileExt::try_lock_exclusive(file).unwrap_or(true)
 }

@@ -95,6 +95,15 @@ pub(crate) struct Scripted {
     outermost: Place,
     /// The comment before the step, which the trace shows.
     pub(crate) remark: String,
+    /// Whether the exam has added the step. Its `place` is then that of the step which needs it.
+    pub(crate) is_added: bool,
+}
+
+impl Scripted {
+    /// Returns a step that prepares this one.
+    pub(crate) fn preparation(&self, step: Step, remark: &str) -> Self {
+        Self { step, remark: remark.to_owned(), is_added: true, ..*self }
+    }
 }
 
 /// A scenario file whose steps are not parsed yet. Each is parsed by itself, so that a mistake is

@@ -11,9 +11,16 @@ pub(super) enum Amendment {
     Deviation { rule: String, reason: String },
     Enforced(String),
     RecoveryFactor(u64),
+    Setting { name: String, values: Vec<String> },
 }
 
 impl Amendment {
+    /// Whether these amendments give the same setting values of their own.
+    pub(super) fn is_replaced_in(&self, others: &[Self]) -> bool {
+        let Self::Setting { name, .. } = self else { return false };
+        others.iter().any(|other| matches!(other, Self::Setting { name: other, .. } if other == name))
+    }
+
     /// # Panics
     /// Panics if it names a rule that does not exist.
     pub(super) fn apply(&self, program: Arc<dyn Implementation>) -> Arc<dyn Implementation> {
@@ -21,6 +28,7 @@ impl Amendment {
             Self::Deviation { rule, reason } => implementation::deviating(program, rule, reason),
             Self::Enforced(rule) => implementation::enforcing(program, rule),
             Self::RecoveryFactor(factor) => Ok(implementation::with_recovery_factor(program, *factor)),
+            Self::Setting { name, values } => Ok(implementation::with_setting(program, name, values.clone())),
         };
         amended.unwrap_or_else(|unknown| panic!("{unknown}"))
     }

@@ -52,8 +52,9 @@ impl Harness {
         let mut old = self.clone();
         old.tested.model = (new.adapt)(old.tested.model);
         old.tested.model.validate()?;
-        let new = Arc::clone(&new.tested.program);
-        let new = self.amendments.iter().fold(new, |program, amendment| amendment.apply(program));
+        let inherited = self.amendments.iter().filter(|amendment| !amendment.is_replaced_in(&new.amendments));
+        let new =
+            inherited.fold(Arc::clone(&new.tested.program), |program, amendment| amendment.apply(program));
         let count = match Directions::from_environment()? {
             Directions::Command(words) => {
                 return old.run_subcommand_with(Some(new), words, place).map(|_| None);

@@ -6,7 +6,7 @@
 //! current signatures of its failures, and they keep that text.
 
 use std::{
-    fmt,
+    env, fmt,
     fs::{self, File},
     path::Path,
     sync::Arc,
@@ -14,6 +14,7 @@ use std::{
     time::Duration,
 };
 
+use wavetank_process::fs::durable;
 use wavetank_sim::{checking::names, signature::StableSignature};
 
 use super::{
@@ -265,8 +266,13 @@ fn record_rate(entry: &mut Entry, rate: Rate) {
 /// Keeps other tests from updating the same file. The folder is locked, because an update replaces the file.
 #[expect(clippy::disallowed_methods, reason = "this waits for another process, outside any run")]
 fn lock(file: &Path) -> Result<File, String> {
-    let folder = file.parent().filter(|folder| !folder.as_os_str().is_empty());
-    let folder = File::open(folder.unwrap_or(Path::new("."))).map_err(|error| plainly(&error))?;
+    let folder = if cfg!(windows) {
+        // It cannot lock a folder, so one file stands for all of them.
+        File::create(env::temp_dir().join("wavetank-known-failures.lock"))
+    } else {
+        File::open(durable::folder_of(file))
+    };
+    let folder = folder.map_err(|error| plainly(&error))?;
     for _ in 0..LOCK_TRIES {
         if try_lock(&folder) {
             return Ok(folder);

@@ -21,6 +21,7 @@ mod losses;
 mod mistakes;
 #[cfg(feature = "proptest")]
 mod property_gate;
+mod raft_trait;
 mod steps;
 #[cfg(feature = "proptest")]
 mod strategies;

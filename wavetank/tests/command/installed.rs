@@ -39,6 +39,17 @@ fn new_writes_a_crate_with_the_profile_of_the_guide() {
 }
 
 #[test]
+fn a_new_crate_gets_wavetank_from_the_given_source_or_is_refused() {
+    let sandbox = Sandbox::new("new-rust-source");
+    sandbox.wavetank(&["new", "rust", "a", "--source", "https://example.com/wavetank.git"]).exited(0);
+    assert!(sandbox.read("a/Cargo.toml").contains(r#"git = "https://example.com/wavetank.git""#));
+    sandbox.wavetank(&["new", "rust", "b", "--source", concat!(env!("CARGO_MANIFEST_DIR"), "/..")]).exited(0);
+    assert!(sandbox.read("b/Cargo.toml").contains(&format!("path = {:?}", env!("CARGO_MANIFEST_DIR"))));
+    sandbox.wavetank(&["new", "rust", "c", "--source", "a"]).exited(2);
+    assert!(!sandbox.0.join("c").exists());
+}
+
+#[test]
 fn new_replaces_no_file() {
     let sandbox = Sandbox::new("new-again");
     sandbox.write("raft.py", "mine");

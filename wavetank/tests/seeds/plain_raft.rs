@@ -8,7 +8,8 @@ use wavetank_sim::{
     swarm::RunOptions,
 };
 
-const DESIGNS: [Design; 5] = [Design::Joint, Design::Labelled, Design::Late, Design::Paper, Design::OnCommit];
+const DESIGNS: [Design; 6] =
+    [Design::Joint, Design::Labelled, Design::Late, Design::Paper, Design::OnCommit, Design::Asynchronous];
 
 fn harness(design: Design, bug: Option<Bug>) -> Harness {
     Harness::implementation(whole::program(Variant { design, bug })).quiet()
@@ -36,7 +37,7 @@ fn no_design_is_accused_in_many_runs() {
 #[test]
 #[ignore = "needs many runs"]
 fn each_design_that_replies_at_once_passes_the_exam() {
-    for design in [Design::Joint, Design::Labelled, Design::Paper, Design::OnCommit] {
+    for design in [Design::Joint, Design::Labelled, Design::Paper, Design::OnCommit, Design::Asynchronous] {
         harness(design, None).exam();
     }
 }
@@ -69,6 +70,53 @@ fn bugs_in_saving_snapshots_and_changes_are_found_without_labels() {
     ] {
         let is_found = violations(design, bug).any(|found| found.0 == check && found.1.contains(words));
         assert!(is_found, "{bug:?} in {design:?}");
+    }
+}
+
+#[test]
+fn with_asynchronous_writes_each_early_use_of_a_write_is_found() {
+    for (bug, check, words) in [
+        (Bug::AcknowledgesEarly, "Promises", "the log on disk ends at"),
+        (Bug::VotesEarly, "Promises", "is not on disk"),
+        (Bug::CountsUnsyncedEntries, "CommitDurability", ""),
+    ] {
+        let found = violations(Design::Asynchronous, bug).next().unwrap_or_else(|| panic!("{bug:?} passes"));
+        assert!(found.0 == check && found.1.contains(words), "{bug:?}: {found:?}");
+    }
+}
+
+#[test]
+fn runs_choose_among_settings_and_a_shrunk_failure_keeps_only_the_one_that_it_needs() {
+    let harness = harness(Design::Joint, None)
+        .setting("bug", ["none", "VoteNotSaved"])
+        .setting("learners_first", [true, false]);
+    let Err(Failure::Run(failed)) = harness.clone().seeds(0..30).try_run() else {
+        panic!("the bug is not found")
+    };
+    assert_eq!(failed.options.cluster.settings.len(), 2);
+    let scenario = failed.short.and_then(|short| short.found.scenario).expect("a shrunk scenario");
+    let settings = scenario.settings().expect("it needs a setting");
+    assert!(settings.contains("VoteNotSaved") && !settings.contains("learners_first"), "{settings}");
+    let again = harness.try_play(scenario).expect_err("the steps show the bug").to_string();
+    assert!(again.contains("VoteNotSaved"), "{again}");
+}
+
+#[test]
+#[should_panic(expected = r#"whole-raft has no setting "learner_first""#)]
+fn a_misspelt_setting_is_refused() {
+    _ = harness(Design::Joint, None).setting("learner_first", [true]);
+}
+
+#[test]
+fn a_refusal_shows_the_reason_of_the_library() {
+    for design in [Design::Joint, Design::Paper] {
+        let steps = "Scenario(story: \"A voter is added.\", cluster: (spares: 1), script: [elect(server: n1), settle, run_for(\"1s\"), change(add: [n4])])";
+        let failure = harness(design, None)
+            .setting("learners_first", [true])
+            .try_play(steps)
+            .expect_err("it is refused")
+            .to_string();
+        assert!(failure.contains("refuses the change: only a learner"), "{failure}");
     }
 }
 
@@ -106,7 +154,7 @@ fn a_raft_that_fails_the_trial_at_its_change_still_gets_changes() {
 fn a_trace_shows_commands_in_words_and_names_that_steps_accept() {
     let harness = harness(Design::Joint, None);
     let trace = harness.play(r#"elect(server: n1), settle, put(key: "x", value: "1"), settle"#).messages();
-    assert!(trace.contains("n1 → n2  AppendEntries (Message {"), "{trace}");
+    assert!(trace.contains("n1 → n2  AppendEntries t1 "), "{trace}");
     assert!(trace.contains(r#"Command("c1 #1 put x=1")"#), "{trace}");
 }
 

@@ -61,7 +61,7 @@ impl Server {
         }
     }
 
-    fn take(&mut self, input: Input<Message>, outputs: &mut Outputs) -> bool {
+    pub(super) fn take(&mut self, input: Input<Message>, outputs: &mut Outputs) -> bool {
         match input {
             _ if self.ignores(&input) => (),
             Input::Tick if self.variant.design == Design::Paper => return false,
@@ -72,6 +72,7 @@ impl Server {
             }
             Input::Message { from, message } => self.receive(from, message, outputs),
             Input::Compact { snapshot, members } => self.compact(Image { snapshot, members }),
+            Input::ElectionTimeout if !self.takes_campaigns => return false,
             Input::ElectionTimeout => return self.on_election_timeout(outputs),
             Input::Propose(command) => return self.propose(command, outputs),
             Input::Read(id) => return self.read(id, outputs),
@@ -89,7 +90,8 @@ impl Raft for Server {
     type Message = Message;
 
     fn start(start: Start) -> Self {
-        let (variant, max_message_bytes) = Variant::planted_in(start.max_message_bytes);
+        let variant = Variant::of(&start.settings);
+        let always_pre_votes = start.settings.get("always_pre_votes");
         let snapshot = start.snapshot.unwrap_or(Snapshot::new(0, 0, &[]));
         let commit = if variant.design == Design::Paper { snapshot.index } else { start.commit };
         let image = Rc::new(Image { snapshot, members: start.members });
@@ -100,9 +102,11 @@ impl Raft for Server {
             id: start.id,
             election_ticks: start.election_ticks,
             heartbeat_ticks: start.heartbeat_ticks,
-            has_pre_vote: start.pre_vote && counts_ticks,
+            has_pre_vote: (start.pre_vote || always_pre_votes) && counts_ticks,
+            takes_campaigns: !always_pre_votes || !counts_ticks,
+            has_learners_first: start.settings.get("learners_first"),
             checks_quorum: start.check_quorum && counts_ticks,
-            max_message_bytes,
+            max_message_bytes: start.max_message_bytes,
             configurations: state.configurations(),
             disk: state.clone(),
             state,

@@ -13,6 +13,8 @@ use super::{
 /// The most entries in one message.
 const MAX_ENTRIES: usize = 8;
 
+const NO_LEARNER: &str = "only a learner that has answered can become a voter";
+
 fn everyone(members: &Members) -> impl Iterator<Item = u64> {
     members.voters.iter().chain(&members.old_voters).chain(&members.learners).copied()
 }
@@ -145,8 +147,10 @@ impl Server {
         self.advance(outputs);
     }
 
-    fn advance(&mut self, outputs: &mut Outputs) {
-        let index = self.agreed_by_peers(self.state.last_index(), |peer| peer.matched);
+    pub(super) fn advance(&mut self, outputs: &mut Outputs) {
+        let waits = self.variant.design == Design::Asynchronous && !self.has(Bug::CountsUnsyncedEntries);
+        let own = if waits { self.office.durable } else { self.state.last_index() };
+        let index = self.agreed_by_peers(own, |peer| peer.matched);
         if self.commit < index && self.office.first_own_index <= index && !self.has(Bug::NeverCommits) {
             let is_now_committed = |(at, _): &(u64, Members)| self.commit < *at && *at <= index;
             let has_changed = self.configurations.iter().any(is_now_committed);
@@ -227,9 +231,21 @@ impl Server {
         self.takes_entries() && (is_free || self.has(Bug::OverlappingChanges))
     }
 
+    /// Whether each new voter may become one.
+    fn may_vote(&self, voters: &[u64]) -> bool {
+        let has_caught_up = |id: &u64| self.office.peers.get(id).is_some_and(|peer| 0 < peer.matched);
+        let is_ready = |id: &u64| {
+            votes_in(self.members(), *id) || self.members().learners.contains(id) && has_caught_up(id)
+        };
+        !self.has_learners_first || voters.iter().all(is_ready)
+    }
+
     pub(super) fn change(&mut self, change: Change, outputs: &mut Outputs) -> bool {
         if self.variant.design != Design::Paper || !self.takes_changes() {
             return false;
+        }
+        if !self.may_vote(&self.members().after(change).voters) {
+            return outputs.refuse(NO_LEARNER);
         }
         self.append(Content::Change(change), outputs);
         true
@@ -238,6 +254,9 @@ impl Server {
     pub(super) fn change_to(&mut self, mut members: Members, outputs: &mut Outputs) -> bool {
         if self.variant.design == Design::Paper || !self.takes_changes() {
             return false;
+        }
+        if !self.may_vote(&members.voters) {
+            return outputs.refuse(NO_LEARNER);
         }
         if self.variant.design == Design::OnCommit {
             let Some(change) = only_change(&self.configurations[self.configurations.len() - 1].1, &members)

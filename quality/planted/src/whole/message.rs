@@ -74,7 +74,7 @@ pub(super) enum Body {
 impl Message {
     pub(super) fn label(&self) -> Option<Label> {
         let named = |kind| Label::new(kind, self.term);
-        (self.variant.design == Design::Labelled).then(|| match self.body {
+        matches!(self.variant.design, Design::Labelled | Design::Asynchronous).then(|| match self.body {
             Body::PreVote { .. } => named("RequestPreVote"),
             Body::PreVoteReply { is_granted: true, .. } => named("RequestPreVoteReply"),
             Body::PreVoteReply { is_granted: false, .. } => named("PreVoteRefusedReply"),

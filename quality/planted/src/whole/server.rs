@@ -16,12 +16,15 @@ use super::{
 pub(super) type Outputs = Context<Message>;
 
 #[derive(Clone, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent options")]
 pub(super) struct Server {
     pub(super) variant: Variant,
     pub(super) id: u64,
     pub(super) election_ticks: u64,
     pub(super) heartbeat_ticks: u64,
     pub(super) has_pre_vote: bool,
+    pub(super) takes_campaigns: bool,
+    pub(super) has_learners_first: bool,
     pub(super) checks_quorum: bool,
     pub(super) max_message_bytes: u64,
     pub(super) state: Persistent,
@@ -46,6 +49,8 @@ pub(super) struct Server {
 pub(super) struct Office {
     pub(super) peers: BTreeMap<u64, Peer>,
     pub(super) first_own_index: u64,
+    /// With asynchronous writes, how far its own log is known to be durable.
+    pub(super) durable: u64,
     pub(super) epochs: u64,
     pub(super) round: u64,
     /// The id of each open read, and the round that confirms it.

@@ -1,5 +1,7 @@
 //! The designs and the bugs. They are chosen at run time, so that the replica is compiled once.
 
+use wavetank_process::raft::Settings;
+
 /// A correct design.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Design {
@@ -14,6 +16,8 @@ pub enum Design {
     Paper,
     /// It changes one member at a time, in entries with whole configurations. A change takes effect on commit.
     OnCommit,
+    /// The same as `Labelled`, but it continues during its writes. A leader sends entries before they are durable.
+    Asynchronous,
 }
 
 /// A planted bug.
@@ -55,6 +59,12 @@ pub enum Bug {
     IgnoresTransfers,
     /// The same for requests to campaign.
     IgnoresCampaigns,
+    /// With asynchronous writes, a follower acknowledges entries before they are durable.
+    AcknowledgesEarly,
+    /// The same for a vote.
+    VotesEarly,
+    /// With asynchronous writes, a leader counts its own entries before they are durable.
+    CountsUnsyncedEntries,
 }
 
 /// A design, with or without a bug.
@@ -66,9 +76,10 @@ pub struct Variant {
     pub bug: Option<Bug>,
 }
 
-const DESIGNS: [Design; 5] = [Design::Joint, Design::Labelled, Design::Late, Design::Paper, Design::OnCommit];
+const DESIGNS: [Design; 6] =
+    [Design::Joint, Design::Labelled, Design::Late, Design::Paper, Design::OnCommit, Design::Asynchronous];
 
-const BUGS: [Bug; 18] = [
+const BUGS: [Bug; 21] = [
     Bug::VoteNotSaved,
     Bug::ReplacedEntryNotSaved,
     Bug::KeepsEntriesAfterConflict,
@@ -87,20 +98,18 @@ const BUGS: [Bug; 18] = [
     Bug::IgnoresChanges,
     Bug::IgnoresTransfers,
     Bug::IgnoresCampaigns,
+    Bug::AcknowledgesEarly,
+    Bug::VotesEarly,
+    Bug::CountsUnsyncedEntries,
 ];
 
 impl Variant {
-    /// Puts this variant into the two highest bytes of a setting, since a `Raft` is told no name.
-    pub(super) fn plant(self, setting: &mut u64) {
-        let mut bytes = (*setting).min(u32::MAX.into()).to_be_bytes();
-        bytes[0] = self.design as u8;
-        bytes[1] = self.bug.map_or(u8::MAX, |bug| bug as u8);
-        *setting = u64::from_be_bytes(bytes);
-    }
-
-    /// Returns the variant in a setting, and the setting itself.
-    pub(super) fn planted_in(setting: u64) -> (Self, u64) {
-        let [design, bug, ..] = setting.to_be_bytes().map(usize::from);
-        (Self { design: DESIGNS[design], bug: BUGS.get(bug).copied() }, setting & u64::from(u32::MAX))
+    pub(super) fn of(settings: &Settings) -> Self {
+        let design: String = settings.get("design");
+        let bug: String = settings.get("bug");
+        Self {
+            design: DESIGNS.into_iter().find(|it| format!("{it:?}") == design).expect("a known design"),
+            bug: BUGS.into_iter().find(|it| format!("{it:?}") == bug),
+        }
     }
 }

@@ -38,6 +38,8 @@ pub enum Feature {
     /// The leader answers some requests without contacting other servers. In contrast to
     /// [`Leases`](Self::Leases), this can be tried with any workload, but the requests need not be reads.
     LocalAnswers,
+    /// The leader adds a new server as a learner, but never as a voter (§4.2.1).
+    LearnersFirst,
 }
 
 impl Feature {
@@ -69,6 +71,7 @@ impl fmt::Display for Feature {
             Self::SmallBatches => "a limit on the entries in one message",
             Self::ReadsWithoutLog => "reads that bypass the log",
             Self::LocalAnswers => "answers without a quorum",
+            Self::LearnersFirst => "new servers that begin as learners",
         })
     }
 }

@@ -87,7 +87,7 @@ impl Cluster {
         mut choices: Choices,
         journal: Journal,
     ) -> Self {
-        let design = subject.design();
+        let design = subject.design(options.settings.clone());
         let Subject { programs, mut recorder, mut checks } = subject;
         if options.prefixed_keys {
             recorder.prefix_keys();

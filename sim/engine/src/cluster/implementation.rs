@@ -25,7 +25,7 @@ use crate::{
 };
 
 pub use capability::Capability;
-pub use derived::{UPGRADED_TO, Upgrade, deviating, enforcing, upgrade, with_recovery_factor};
+pub use derived::{UPGRADED_TO, Upgrade, deviating, enforcing, upgrade, with_recovery_factor, with_setting};
 pub(super) use past::with_founding_entry;
 
 /// An implementation that servers can run. A cluster may mix several implementations.

@@ -48,7 +48,7 @@ pub struct ClusterOptions {
     /// The server that a service loses at the end of its recovery phase. The others must continue to serve.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub final_loss: Option<Server>,
-    /// The values of a service's own settings, as in `{"sync": "always"}`. A missing one has its first value.
+    /// The values of the implementation's own settings, as in `{"sync": "always"}`. A missing one has its first value.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub settings: BTreeMap<String, String>,
     /// The network options.

@@ -265,17 +265,24 @@ impl Violation {
     }
 }
 
+const ABORT_ADVICE: &str = "wavetank cannot report or shrink this failure, because the Cargo profile has \
+    `panic = \"abort\"`. Remove that line, or build with CARGO_PROFILE_RELEASE_PANIC=unwind";
+
 /// Installs a hook, once, that prints nothing for panics that are caught here.
 fn install_hook() {
     static HOOK: Once = Once::new();
     HOOK.call_once(|| {
         let previous = panic::take_hook();
         panic::set_hook(Box::new(move |info| {
-            if CATCHING.get() {
-                CAUGHT.set(Some(Panic::new(info.payload(), info.location())));
-            } else {
-                previous(info);
+            if !CATCHING.get() {
+                return previous(info);
             }
+            let panic = Panic::new(info.payload(), info.location());
+            // The process ends now, so there will be no report.
+            if cfg!(panic = "abort") {
+                eprintln!("error: {}\n{ABORT_ADVICE}", panic.message_for("a simulated server"));
+            }
+            CAUGHT.set(Some(panic));
         }));
     });
 }

@@ -71,6 +71,12 @@ impl Feature {
             Self::SmallBatches => trial.splits_entries()?,
             Self::ReadsWithoutLog => trial.reads_without_log()?,
             Self::LocalAnswers => trial.answers_alone()?,
+            Self::LearnersFirst => {
+                let stranger = trial.stranger()?;
+                let adds_voter =
+                    trial.accepts_any(in_each_transition(&[MemberChange::AddVoter(stranger)]))?;
+                !adds_voter && trial.accepts_any(in_each_transition(&[MemberChange::AddLearner(stranger)]))?
+            }
         };
         trial.cluster.violation().is_none().then_some(is_there)
     }
@@ -181,6 +187,7 @@ impl Trial {
             voters: like.voters.max(3),
             raft: RaftOptions { election_timeout_ticks, heartbeat_ticks, ..raft },
             tick: like.tick,
+            settings: like.settings.clone(),
             disk: DiskOptions { strict: like.disk.strict, ..DiskOptions::default() },
             // Otherwise a broken rule would end the trial, or begin another one.
             allow: RULES.iter().map(|rule| rule.name.to_owned()).collect(),
@@ -254,20 +261,18 @@ impl Trial {
 
     /// One change of each kind. Some implementations accept only joint changes, or only learners.
     fn changes(&self) -> Vec<Control> {
-        let stranger = NodeId::new(self.cluster.options().servers() + 1);
+        let stranger = self.stranger();
         let steps = [
             self.follower().map(MemberChange::Remove),
             stranger.map(MemberChange::AddLearner),
             stranger.map(MemberChange::AddVoter),
         ];
-        let mut changes = Vec::new();
-        for transition in [Transition::Automatic, Transition::JointImplicit, Transition::JointExplicit] {
-            for step in steps.into_iter().flatten() {
-                let change = ConfChange { transition, changes: vec![step], ..ConfChange::default() };
-                changes.push(Control::Change(change));
-            }
-        }
-        changes
+        in_each_transition(&Vec::from_iter(steps.into_iter().flatten()))
+    }
+
+    /// A server that is no member.
+    fn stranger(&self) -> Option<NodeId> {
+        NodeId::new(self.cluster.options().servers() + 1)
     }
 
     /// Whether the leader accepts one of these orders. `None` if it has stopped leading.
@@ -407,6 +412,21 @@ impl Trial {
     }
 }
 
+/// The orders to make each of these steps, in each possible way.
+fn in_each_transition(steps: &[MemberChange]) -> Vec<Control> {
+    let mut changes = Vec::new();
+    for transition in [Transition::Automatic, Transition::JointImplicit, Transition::JointExplicit] {
+        for step in steps {
+            changes.push(Control::Change(ConfChange {
+                transition,
+                changes: vec![*step],
+                ..ConfChange::default()
+            }));
+        }
+    }
+    changes
+}
+
 fn leads(cluster: &Cluster, server: NodeId) -> bool {
     cluster.servers()[position(server)].observation.is_some_and(|shown| shown.role == Role::Leader)
 }
@@ -439,5 +459,6 @@ mod tests {
             assert_eq!(has(feature), Some(true), "{feature}");
         }
         assert_eq!(has(Feature::Leases), Some(false));
+        assert_eq!(has(Feature::LearnersFirst), Some(false));
     }
 }

@@ -165,7 +165,7 @@ pub mod labels {
         /// Selects the file operation at which a service crashes, and its membership changes.
         FAULT_SERVICE = 337;
         /// The value of one of a service's own settings.
-        SERVICE_SETTING = 350;
+        SETTING = 350;
         /// Selects the server that a service loses at the end of a run.
         FINAL_LOSS = 351;
         /// Selects the places at which threads are preempted. The subject is the server.

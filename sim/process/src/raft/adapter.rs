@@ -1,6 +1,6 @@
 //! Runs a [`Raft`] as an [`Adapter`], so that both share the replica, its log store and its state machine.
 
-use std::{collections::VecDeque, fmt, hash::Hash, mem};
+use std::{fmt, hash::Hash, mem};
 
 use bytes::Bytes;
 use raft_types::{
@@ -8,10 +8,12 @@ use raft_types::{
 };
 
 use super::{
-    input::{Context, Input, Start},
+    input::{Context, Input, Sent, Start},
     interface::Raft,
     labels::{Shown, Turn},
     members::{Change, Members, server},
+    pending::PendingWrites,
+    settings::Settings,
     snapshot,
     state::{Content, View},
     stored::{Difference, Progress, Stored},
@@ -21,6 +23,7 @@ use crate::{
     abort::{Abort, Broken},
     adapter::{Adapter, Boot, Committed, Internals, Outputs, Persist, ReadOutcome, Recovered},
     declaration::Declaration,
+    logging::{self, Level},
     observation::{Description, Observation, Role},
     process::{ClientId, RequestId},
     reasons::Refusal,
@@ -49,7 +52,10 @@ struct Tracked {
     next_timer: Option<u64>,
     /// Whether there was an input since the last `drain`.
     has_news: bool,
+    /// The messages since the last `drain` that wait for the writes so far.
     messages: Vec<(NodeId, TypedMessage)>,
+    /// With asynchronous writes: the messages that leave at the next `drain`.
+    leaving: Vec<(NodeId, TypedMessage)>,
     stored: Stored,
     /// The last index that was handed to the state machine, in an entry or in a snapshot.
     handed_out: u64,
@@ -58,8 +64,7 @@ struct Tracked {
     /// The value of `handed_out` when the Raft last refused a snapshot.
     refused_snapshot_at: Option<u64>,
     applied_members: Configuration,
-    /// For each write that is not durable yet, the members of the snapshot that it installs.
-    pending_writes: VecDeque<Option<Configuration>>,
+    pending_writes: PendingWrites,
 }
 
 impl<R: Raft> fmt::Debug for RaftAdapter<R> {
@@ -67,6 +72,9 @@ impl<R: Raft> fmt::Debug for RaftAdapter<R> {
         f.debug_struct("RaftAdapter").field("tracked", &self.tracked).finish_non_exhaustive()
     }
 }
+
+/// How often a Raft may ask again to be told of writes that are already durable, before any time has passed.
+const MAX_NOTICE_ROUNDS: u64 = 10_000;
 
 /// A read's id has its client in the upper half.
 const SEQUENCE_BITS: u32 = 32;
@@ -77,6 +85,12 @@ fn read_id(request: RequestId) -> u64 {
 
 fn request_of(read: u64) -> RequestId {
     RequestId { client: ClientId(read >> SEQUENCE_BITS), sequence: read & ((1 << SEQUENCE_BITS) - 1) }
+}
+
+/// Ends the run. The words follow the name of the Raft.
+#[cold]
+fn unsupported(words: &str) -> ! {
+    Abort::Unsupported(words.to_owned()).raise()
 }
 
 impl Tracked {
@@ -100,12 +114,12 @@ impl Tracked {
         self.shown.observation.role == Role::Leader
     }
 
-    /// The result of a request that only a leader can grant.
-    fn outcome(&self, is_accepted: bool, of_leader: impl FnOnce() -> Refusal) -> Result<(), Refusal> {
-        match is_accepted {
-            true => Ok(()),
-            false if self.is_leader() => Err(of_leader()),
-            false => Err(Refusal::NotLeader { leader: self.shown.observation.leader }),
+    /// Why a request that only a leader can grant is refused.
+    fn refusal(&self, of_leader: impl FnOnce() -> Refusal) -> Refusal {
+        if self.is_leader() {
+            of_leader()
+        } else {
+            Refusal::NotLeader { leader: self.shown.observation.leader }
         }
     }
 
@@ -114,18 +128,22 @@ impl Tracked {
             (self.handed_out, self.compacted) = (meta.last.index.0, meta.last.index.0);
             outputs.received_snapshot = Some((meta.last, state));
         }
-        self.pending_writes.push_back(write.snapshot.as_ref().map(|meta| meta.configuration.clone()));
+        self.pending_writes.begin(write.snapshot.as_ref().map(|meta| meta.configuration.clone()));
         outputs.writes.push(write);
     }
 
     /// Hands out the newly committed entries. Returns whether one of them is a membership entry.
-    fn hand_out(&mut self, view: &View<'_>, outputs: &mut Outputs) -> bool {
+    fn hand_out(&mut self, view: &View<'_>, is_asynchronous: bool, outputs: &mut Outputs) -> bool {
         let base = view.state.base();
         if self.handed_out < base.index.0 {
             let stored = self.stored.base();
             let message =
                 format!("has installed a snapshot up to {base}, but its stored one ends at {stored}");
             Abort::broken(Broken::SnapshotNotStored, message).raise();
+        }
+        // Later entries need the state machine of that snapshot.
+        if self.pending_writes.has_snapshot() && is_asynchronous {
+            return false;
         }
         let mut has_change = false;
         // An entry waits until it is stored, since a snapshot must not cover more than the stored log. A commit
@@ -146,9 +164,33 @@ impl Tracked {
 impl<R: Raft> RaftAdapter<R> {
     /// Passes an input to the Raft, and returns whether it is accepted.
     fn give(&mut self, input: Input<R::Message>) -> bool {
+        self.context.refusal = None;
         let is_accepted = self.raft.handle(input, &mut self.context);
         self.observe_turn(None);
         is_accepted
+    }
+
+    /// The same for a request whose refusal has no line in a trace. The Raft's reason is logged instead.
+    fn give_and_log(&mut self, input: Input<R::Message>) -> bool {
+        let is_accepted = self.give(input);
+        if let Some(reason) = self.context.refusal.take() {
+            logging::write(Level::Info, "refused", reason);
+        }
+        is_accepted
+    }
+
+    /// The result of an operator's request. The Raft's own reason replaces wavetank's guess.
+    fn outcome(
+        &mut self,
+        is_accepted: bool,
+        request: &str,
+        guess: impl FnOnce(&Tracked) -> Refusal,
+    ) -> Result<(), Refusal> {
+        match self.context.refusal.take() {
+            _ if is_accepted => Ok(()),
+            Some(reason) => Err(Self::refusal(&format!("{request}: {reason}"))),
+            None => Err(guess(&self.tracked)),
+        }
     }
 
     /// Notes the state after an input, and describes the messages that it has caused.
@@ -161,18 +203,79 @@ impl<R: Raft> RaftAdapter<R> {
             timers.update(is_leader, context);
         }
         let is_reply = |to: u64| cause.is_some_and(|(from, _)| from.number() == to);
-        let replies = context.messages.iter().filter(|(to, _)| is_reply(*to)).count();
+        let replies = context.messages.iter().filter(|sent| is_reply(sent.to)).count();
         let turn = Turn { id: tracked.id, before: &before, after: &tracked.shown, cause, replies };
         let has_stored_vote = || {
             let (stored, now) = (raft.stored(), &turn.after.observation);
             (stored.term, stored.vote) == (now.term.0, now.vote.map(NodeId::number))
         };
-        for (to, message) in context.messages.drain(..) {
+        for Sent { to, message, waits_for_writes } in context.messages.drain(..) {
             let (to, label) = (server(to), R::label(&message));
+            if R::ASYNCHRONOUS_WRITES && label.is_none() {
+                unsupported(&format!(
+                    "has asynchronous writes, so `Raft::label` must describe every message, also {message:?}"
+                ));
+            }
             let description = label.map_or_else(|| turn.infer(to, &has_stored_vote), |it| it.description());
             let promise = description.promise.between(tracked.id, to);
             let description = Description { promise, ..description };
-            tracked.messages.push((to, TypedMessage::new(message, description, label.is_none())));
+            let queue = if waits_for_writes { &mut tracked.messages } else { &mut tracked.leaving };
+            queue.push((to, TypedMessage::new(message, [tracked.id, to], description, label.is_none())));
+        }
+        // Its messages would wait after all, which hides the bugs that these calls are meant to show.
+        let is_asynchronous = !tracked.leaving.is_empty() || !context.notices.is_empty();
+        if is_asynchronous && !R::ASYNCHRONOUS_WRITES {
+            unsupported("calls `send_now` or `when_durable`. Set `Raft::ASYNCHRONOUS_WRITES` to `true`");
+        }
+    }
+
+    /// Turns what the Raft has stored and committed since the last call into outputs.
+    fn collect_state(&mut self, outputs: &mut Outputs) {
+        let Self { raft, tracked, .. } = self;
+        let commit = tracked.shown.observation.commit.0;
+        let progress = Progress { commit, applied: tracked.handed_out, compacted: tracked.compacted };
+        if let Some(difference) = tracked.stored.update(&raft.stored(), progress) {
+            tracked.write(difference, outputs);
+        }
+        let is_behind = tracked.handed_out < commit.max(tracked.shown.snapshot.0);
+        // A Raft that changes its members on commit must find that index after a restart.
+        if is_behind
+            && tracked.hand_out(&raft.view(), R::ASYNCHRONOUS_WRITES, outputs)
+            && outputs.writes.is_empty()
+        {
+            let commit = LogIndex(commit.min(tracked.stored.last_index()));
+            let write = Persist { hard_state: None, commit, snapshot: None, entries: None };
+            tracked.write(Difference { write, snapshot: None }, outputs);
+        }
+    }
+
+    /// Lets messages and notices wait for the pending writes. If there are none, the Raft is told so at once.
+    fn collect_asynchronously(&mut self, outputs: &mut Outputs) {
+        for _ in 0..MAX_NOTICE_ROUNDS {
+            self.collect_state(outputs);
+            let Self { context, tracked, .. } = self;
+            match tracked.pending_writes.waiting_for_all() {
+                Some(waiting) => {
+                    waiting.messages.append(&mut tracked.messages);
+                    waiting.notices.append(&mut context.notices);
+                }
+                None => tracked.leaving.append(&mut tracked.messages),
+            }
+            if context.notices.is_empty() {
+                return outputs.typed.append(&mut tracked.leaving);
+            }
+            for id in mem::take(&mut context.notices) {
+                self.notify(id);
+            }
+        }
+        unsupported("answers every `Input::Durable` with `when_durable`. Call that only after a write");
+    }
+
+    fn notify(&mut self, id: u64) {
+        if !self.give(Input::Durable(id)) {
+            unsupported(
+                "calls `when_durable`, but refuses `Input::Durable`. Handle that input, and return `true`",
+            );
         }
     }
 
@@ -210,14 +313,14 @@ impl<R: Raft> Adapter for RaftAdapter<R> {
 
     fn semantics(_program: &str) -> Semantics {
         Semantics {
-            writes: Writes::BeforeNextInput,
+            writes: if R::ASYNCHRONOUS_WRITES { Writes::Asynchronous } else { Writes::BeforeNextInput },
             configuration: InForce::WhenAppended,
             removed_server: RemovedServer::SwitchedOff,
             ..Semantics::default()
         }
     }
 
-    fn declare(_program: &str, declaration: &mut Declaration) {
+    fn declare(program: &str, declaration: &mut Declaration) {
         declaration.integration = crate::Integration::Raft;
         // A value that the Raft sets replaces either default.
         let mut other = declaration.clone();
@@ -226,8 +329,8 @@ impl<R: Raft> Adapter for RaftAdapter<R> {
         R::declare(declaration);
         declaration.has_chosen_configuration =
             other.semantics.configuration == declaration.semantics.configuration;
-        // This is how the adapter works, and no property of the Raft.
-        declaration.semantics.writes = Writes::BeforeNextInput;
+        // Only the constant changes how the adapter works.
+        declaration.semantics.writes = Self::semantics(program).writes;
     }
 
     fn start(boot: &Boot, recovered: Recovered) -> Result<Self, String> {
@@ -250,6 +353,7 @@ impl<R: Raft> Adapter for RaftAdapter<R> {
             pre_vote: options.pre_vote,
             check_quorum: options.check_quorum,
             max_message_bytes: options.max_message_bytes,
+            settings: Settings(options.settings.clone()),
         });
         let mut tracked = Tracked {
             id: boot.id,
@@ -259,12 +363,13 @@ impl<R: Raft> Adapter for RaftAdapter<R> {
             next_timer: None,
             has_news: true,
             messages: Vec::new(),
+            leaving: Vec::new(),
             stored,
             handed_out: base,
             compacted: base,
             refused_snapshot_at: None,
             applied_members: members,
-            pending_writes: VecDeque::new(),
+            pending_writes: PendingWrites::default(),
         };
         tracked.look_at(&raft.view());
         Ok(Self { raft, context: Context::new(options.election_timeout_ticks), tracked })
@@ -297,26 +402,30 @@ impl<R: Raft> Adapter for RaftAdapter<R> {
     }
 
     fn step(&mut self, _from: NodeId, _bytes: &[u8]) -> Result<(), String> {
-        Abort::Unsupported("implements `Raft`, and cannot read the messages of an `Adapter`".to_owned())
-            .raise()
+        unsupported("implements `Raft`, and cannot read the messages of an `Adapter`")
     }
 
     fn propose(&mut self, command: Bytes) -> Result<(), Refusal> {
-        let is_accepted = self.give(Input::Propose(command.into()));
-        self.tracked.outcome(is_accepted, || Self::refusal("the command"))
+        if self.give_and_log(Input::Propose(command.into())) {
+            return Ok(());
+        }
+        Err(self.tracked.refusal(|| Self::refusal("the command")))
     }
 
     fn read(&mut self, id: RequestId) -> Result<(), Refusal> {
-        if self.give(Input::Read(read_id(id))) { Ok(()) } else { Err(Refusal::ThroughLog) }
+        if self.give_and_log(Input::Read(read_id(id))) { Ok(()) } else { Err(Refusal::ThroughLog) }
     }
 
     fn campaign(&mut self) -> Result<(), Refusal> {
-        if self.give(Input::ElectionTimeout) { Ok(()) } else { Err(Self::refusal("to campaign")) }
+        let request = "to campaign";
+        let is_accepted = self.give(Input::ElectionTimeout);
+        self.outcome(is_accepted, request, |_| Self::refusal(request))
     }
 
     fn transfer(&mut self, to: NodeId) -> Result<(), Refusal> {
+        let request = "the transfer";
         let is_accepted = self.give(Input::Transfer(to.number()));
-        self.tracked.outcome(is_accepted, || Self::refusal("the transfer"))
+        self.outcome(is_accepted, request, |tracked| tracked.refusal(|| Self::refusal(request)))
     }
 
     fn propose_change(&mut self, change: ConfChange) -> Result<(), Refusal> {
@@ -325,13 +434,18 @@ impl<R: Raft> Adapter for RaftAdapter<R> {
         let is_pending = latest.is_joint() || latest != configurations.at(self.tracked.handed_out);
         let (steps, target) =
             requested_members(latest, &change).map_err(|why| Refusal::Other(why.to_owned()))?;
-        let is_accepted_as_step = match steps[..] {
-            [step] => self.give(Input::Change(step)),
-            _ => false,
-        };
-        let is_accepted = is_accepted_as_step || self.give(Input::ChangeTo(target));
-        let refusal = || if is_pending { Refusal::ChangePending } else { Self::refusal("the change") };
-        self.tracked.outcome(is_accepted, refusal)
+        let mut reason_of_step = None;
+        if let [step] = steps[..] {
+            if self.give(Input::Change(step)) {
+                return Ok(());
+            }
+            reason_of_step = self.context.refusal.take();
+        }
+        let is_accepted = self.give(Input::ChangeTo(target));
+        self.context.refusal = reason_of_step.or(self.context.refusal.take());
+        let request = "the change";
+        let of_leader = || if is_pending { Refusal::ChangePending } else { Self::refusal(request) };
+        self.outcome(is_accepted, request, |tracked| tracked.refusal(of_leader))
     }
 
     fn apply_change(&mut self, id: EntryId) -> Result<bool, String> {
@@ -342,32 +456,33 @@ impl<R: Raft> Adapter for RaftAdapter<R> {
     }
 
     fn drain(&mut self, outputs: &mut Outputs) {
-        let Self { raft, context, tracked } = self;
-        if !mem::take(&mut tracked.has_news) {
+        if !mem::take(&mut self.tracked.has_news) {
             return;
         }
-        let commit = tracked.shown.observation.commit.0;
-        let progress = Progress { commit, applied: tracked.handed_out, compacted: tracked.compacted };
-        if let Some(difference) = tracked.stored.update(&raft.stored(), progress) {
-            tracked.write(difference, outputs);
+        if R::ASYNCHRONOUS_WRITES {
+            self.collect_asynchronously(outputs);
+        } else {
+            self.collect_state(outputs);
+            // The replica lets all outputs wait for the writes.
+            outputs.typed.append(&mut self.tracked.messages);
         }
-        let is_behind = tracked.handed_out < commit.max(tracked.shown.snapshot.0);
-        // A Raft that changes its members on commit must find that index after a restart.
-        if is_behind && tracked.hand_out(&raft.view(), outputs) && outputs.writes.is_empty() {
-            let commit = LogIndex(commit.min(tracked.stored.last_index()));
-            let write = Persist { hard_state: None, commit, snapshot: None, entries: None };
-            tracked.write(Difference { write, snapshot: None }, outputs);
-        }
-        outputs.typed.append(&mut tracked.messages);
-        for (id, index) in context.reads.drain(..) {
+        for (id, index) in self.context.reads.drain(..) {
             let outcome = index.map_or(ReadOutcome::Lost, |index| ReadOutcome::At(LogIndex(index)));
             outputs.reads.push((request_of(id), outcome));
         }
     }
 
     fn persisted(&mut self) {
-        if let Some(members) = self.tracked.pending_writes.pop_front().flatten() {
+        let Some(mut write) = self.tracked.pending_writes.complete() else { return };
+        if let Some(members) = write.installed_members {
             self.tracked.applied_members = members;
+        }
+        if R::ASYNCHRONOUS_WRITES {
+            self.tracked.has_news = true;
+            self.tracked.leaving.append(&mut write.waiting.messages);
+            for id in write.waiting.notices {
+                self.notify(id);
+            }
         }
     }
 
@@ -397,6 +512,11 @@ impl<R: Raft> Adapter for RaftAdapter<R> {
         // The other fields follow from the Raft's state, or are empty between two inputs.
         let Tracked { timers, handed_out, compacted, refused_snapshot_at, .. } = &self.tracked;
         (timers, handed_out, compacted, refused_snapshot_at, self.context.next_election_timeout).hash(state);
+        if R::ASYNCHRONOUS_WRITES {
+            self.tracked.pending_writes.hash_state(state);
+            // These are left over while a received snapshot is being saved.
+            (&self.tracked.messages, &self.tracked.leaving, &self.context.notices).hash(state);
+        }
         self.raft.hash_state(state)
     }
 
@@ -420,9 +540,9 @@ impl<R: Raft> Adapter for RaftAdapter<R> {
 impl<R: Raft> Internals for RaftAdapter<R> {
     fn step_typed(&mut self, from: NodeId, typed: &TypedMessage) {
         let Some(message) = typed.value::<R::Message>().cloned() else {
-            let words =
-                "got a message of another type: both versions of an upgrade need the same `Raft::Message`";
-            Abort::Unsupported(words.to_owned()).raise();
+            unsupported(
+                "got a message of another type: both versions of an upgrade need the same `Raft::Message`",
+            );
         };
         self.raft.handle(Input::Message { from: from.number(), message }, &mut self.context);
         self.observe_turn(Some((from, typed.description())));
@@ -439,7 +559,7 @@ impl<R: Raft> Internals for RaftAdapter<R> {
         };
         // The Raft may have used a leader's snapshot to compact its log that far.
         let is_covered = meta.last.index <= self.tracked.shown.snapshot;
-        if !is_covered && !self.give(input()) {
+        if !is_covered && !self.give_and_log(input()) {
             self.tracked.refused_snapshot_at = Some(self.tracked.handed_out);
             return Err(REFUSES_SNAPSHOT);
         }

@@ -1,7 +1,10 @@
 //! What a Raft gets from wavetank, and where it puts its outputs.
 
+use std::fmt::Display;
+
 use super::{
     members::{Change, Members},
+    settings::Settings,
     state::{Content, Entry, Snapshot},
 };
 
@@ -39,6 +42,8 @@ pub struct Start {
     pub check_quorum: bool,
     /// A limit on the commands in one message, for a Raft that has this option. One entry may exceed it.
     pub max_message_bytes: u64,
+    /// The Raft's own settings.
+    pub settings: Settings,
 }
 
 impl Start {
@@ -94,12 +99,26 @@ pub enum Input<M> {
         /// The members at its index.
         members: Members,
     },
+    /// The writes before the call of [`Context::when_durable`] with this id are durable.
+    Durable(u64),
+}
+
+/// A message that a Raft has given to its [`Context`].
+#[derive(Clone, Debug)]
+pub(super) struct Sent<M> {
+    pub(super) to: u64,
+    pub(super) message: M,
+    pub(super) waits_for_writes: bool,
 }
 
 /// Collects the outputs of one input.
 #[derive(Clone, Debug)]
 pub struct Context<M> {
-    pub(super) messages: Vec<(u64, M)>,
+    pub(super) messages: Vec<Sent<M>>,
+    /// The ids of the calls of `when_durable`.
+    pub(super) notices: Vec<u64>,
+    /// Why the present request is refused.
+    pub(super) refusal: Option<String>,
     /// The id of each read that has ended, and its index if it is served.
     pub(super) reads: Vec<(u64, Option<u64>)>,
     /// It is drawn in advance, since a Raft has no access to the choices of its run.
@@ -112,6 +131,8 @@ impl<M> Context<M> {
     pub(super) fn new(election_ticks: u64) -> Self {
         Self {
             messages: Vec::new(),
+            notices: Vec::new(),
+            refusal: None,
             reads: Vec::new(),
             next_election_timeout: election_ticks,
             has_used_timeout: true,
@@ -119,9 +140,29 @@ impl<M> Context<M> {
         }
     }
 
-    /// Sends a message, once all that the Raft has stored for this input is durable.
+    /// Sends a message, once all that the Raft has stored up to the end of this input is durable.
     pub fn send(&mut self, to: u64, message: M) {
-        self.messages.push((to, message));
+        self.messages.push(Sent { to, message, waits_for_writes: true });
+    }
+
+    /// Sends a message without waiting for the disk. What its label promises must already be durable.
+    /// This needs [`Raft::ASYNCHRONOUS_WRITES`](super::Raft::ASYNCHRONOUS_WRITES).
+    pub fn send_now(&mut self, to: u64, message: M) {
+        self.messages.push(Sent { to, message, waits_for_writes: false });
+    }
+
+    /// Asks for an [`Input::Durable`] with this id, once all that the Raft has stored up to the end of this input
+    /// is durable. These inputs arrive in the order of the calls.
+    /// This needs [`Raft::ASYNCHRONOUS_WRITES`](super::Raft::ASYNCHRONOUS_WRITES).
+    pub fn when_durable(&mut self, id: u64) {
+        self.notices.push(id);
+    }
+
+    /// Notes why the Raft refuses the present request, for reports and traces. Returns `false`, so that
+    /// `handle` can end with `return context.refuse(error)`.
+    pub fn refuse(&mut self, reason: impl Display) -> bool {
+        self.refusal = Some(reason.to_string());
+        false
     }
 
     /// Answers a [read](Input::Read) as soon as the entries up to `index` are applied.

@@ -9,7 +9,7 @@ use super::{
 };
 use crate::{declaration::Declaration, state_hasher::StateHasher};
 
-/// One server of a Raft that does no I/O, and that persists its state before it sends messages.
+/// One server of a Raft that does no I/O.
 ///
 /// The same inputs must always give the same outputs. So read no clock, iterate over no `HashMap`, and take
 /// random numbers from [`Start::seed`] or [`Context::election_timeout`].
@@ -22,12 +22,17 @@ use crate::{declaration::Declaration, state_hasher::StateHasher};
 #[doc = include_str!("../../doc/raft.rs")]
 /// ```
 pub trait Raft: Sized + 'static {
-    /// What servers send to each other. Traces show its `Debug` output. Model checking tells messages apart
-    /// by that output, so it needs all fields there.
+    /// What servers send to each other. Traces show the fields of its `Debug` output. Model checking tells
+    /// messages apart by that output, so it needs all fields there.
     type Message: Clone + Debug + 'static;
 
     /// The implementation's name in reports.
     const NAME: &'static str = "raft";
+
+    /// Whether the Raft continues while its disk is busy. It then gets inputs during a write, and can call
+    /// [`Context::when_durable`] and [`Context::send_now`]. Every message needs a [`label`](Self::label), since
+    /// the state in memory no longer shows what a message promises.
+    const ASYNCHRONOUS_WRITES: bool = false;
 
     /// Creates a server from what it has stored before.
     fn start(start: Start) -> Self;
@@ -35,14 +40,15 @@ pub trait Raft: Sized + 'static {
     /// Handles an input completely: passes it to the Raft, carries out the Raft's writes, and gives its
     /// messages to `context`.
     ///
-    /// Returns `false` if the Raft refuses a request, or lacks the feature. Pass each request on in every
-    /// role, so that the Raft's own guards are tested.
+    /// Returns `false` if the Raft refuses a request, or lacks the feature. [`Context::refuse`] adds the
+    /// reason. Pass each request on in every role, so that the Raft's own guards are tested.
     fn handle(&mut self, input: Input<Self::Message>, context: &mut Context<Self::Message>) -> bool;
 
     /// Shows the state in memory.
     fn view(&self) -> View<'_>;
 
-    /// Shows what the Raft has written to its storage. A crash loses whatever is not shown here.
+    /// Shows what the Raft has written to its storage. A crash loses whatever is not shown here. With
+    /// [asynchronous writes](Self::ASYNCHRONOUS_WRITES), show each write as soon as the Raft has asked for it.
     ///
     /// If the Raft has no code for saving, return `self.view().state`.
     fn stored(&self) -> State<'_>;
@@ -54,7 +60,8 @@ pub trait Raft: Sized + 'static {
 
     /// Declares how the design differs from the paper's. There, a membership change takes effect
     /// [when it is appended](crate::InForce::WhenAppended), and a removed server is
-    /// [switched off](crate::RemovedServer::SwitchedOff).
+    /// [switched off](crate::RemovedServer::SwitchedOff). This is also the place for the Raft's own
+    /// [settings](Declaration::setting).
     fn declare(_declaration: &mut Declaration) {}
 
     /// Returns a copy of the server. Model checking needs this, and it makes shrinking faster.

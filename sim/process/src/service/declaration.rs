@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::{FINAL, Operation, OperationKind, SETUP, STARTED};
+use crate::settings::SettingValues;
+pub use crate::settings::Settings;
 
 /// Defines a struct whose first group of fields can be read by name. Two such structs can share one map in a user's
 /// file. With `#[serde(flatten)]`, errors would lose their positions, and unknown fields would be accepted.
@@ -89,7 +91,7 @@ named_fields! {
     }
     derived {
         /// The values of each setting. The first one is the default.
-        pub settings: BTreeMap<String, Vec<String>>,
+        pub settings: SettingValues,
         /// Why the build could not add its hooks to the service's Raft library.
         #[serde(skip_serializing_if = "Option::is_none")]
         pub missing_hooks: Option<String>,
@@ -104,9 +106,6 @@ named_fields! {
         pub uses_snake_case: bool,
     }
 }
-
-/// One value for each setting of a service.
-pub type Settings = BTreeMap<String, String>;
 
 /// A function of a Go service, or a request that the client of a binary answers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -152,16 +151,10 @@ impl Service {
         !self.stale_reads && !self.early_writes
     }
 
-    /// Returns the value of every setting, given some of them. After an upgrade, a given value may no longer exist.
+    /// Returns the value of every setting, given some of them.
     #[cfg(feature = "services")]
     pub fn settings_with(&self, given: &Settings) -> Settings {
-        let value = |(name, values): (&String, &Vec<String>)| {
-            (
-                name.clone(),
-                given.get(name).filter(|value| values.contains(value)).unwrap_or(&values[0]).clone(),
-            )
-        };
-        self.settings.iter().map(value).collect()
+        crate::settings::complete(&self.settings, given)
     }
 
     pub fn operation(&self, name: &str) -> Option<&Operation> {

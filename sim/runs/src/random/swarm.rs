@@ -12,7 +12,8 @@ mod black_box;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
-use wavetank_process::{LastingFault, RaftOptions, SnapshotOptions, Tuning};
+use wavetank_process::{LastingFault, RaftOptions, Settings, SnapshotOptions, Tuning};
+use xxhash_rust::xxh3::xxh3_64;
 
 use crate::{
     random::{
@@ -24,7 +25,7 @@ use crate::{
 use wavetank_engine::{
     cluster::{ClusterOptions, implementation::Implementation},
     environment::{
-        choices::Choices,
+        choices::{Choices, Site, labels},
         client::ClientOptions,
         disk::{DiskOptions, FailedSyncs, FileSystem},
         network::{NetworkOptions, Priorities},
@@ -135,6 +136,7 @@ impl RunOptions {
         remove_turned_off(&mut chosen, model);
         let mut options = Self::of(&chosen, program.name(), choices);
         options.cluster.without.clone_from(&model.turned_off);
+        options.cluster.settings = choose_settings(program, choices);
         options
     }
 
@@ -156,7 +158,7 @@ impl RunOptions {
                 prefixed_keys: false,
                 final_restart: 0 < chosen.final_restart,
                 final_loss: None,
-                settings: std::collections::BTreeMap::new(),
+                settings: Settings::new(),
                 drift_ppm: (0..servers).map(|server| drift(chosen, server, choices)).collect(),
                 network: network(chosen),
                 disk: DiskOptions {
@@ -208,6 +210,16 @@ impl FaultModel {
         let has_needed = needed.iter().all(|amount| amount.bounds() != Some((0, 0)));
         has_needed && !has_own_latency && !left_out.into_iter().any(is_always)
     }
+}
+
+/// Chooses a value for each of the implementation's own settings that has several.
+fn choose_settings(program: &dyn Implementation, choices: &mut Choices) -> Settings {
+    let choose = |(name, values): (&String, &Vec<String>)| {
+        // A new setting leaves the choices for the others unchanged.
+        let site = Site::of(labels::SETTING, xxh3_64(name.as_bytes()) >> u32::BITS);
+        (name.clone(), choices.pick(site, values).clone())
+    };
+    program.declaration().settings.iter().filter(|(_, values)| 1 < values.len()).map(choose).collect()
 }
 
 /// Removes the turned-off faults that have no amount of their own, and those that build on a turned-off fault.
@@ -293,6 +305,7 @@ fn raft(chosen: &ChosenAmounts) -> RaftOptions {
                 && 0 < chosen.snapshot_every_entries + chosen.snapshot_every_bytes,
             ..Tuning::default()
         },
+        settings: Settings::new(),
     }
 }
 

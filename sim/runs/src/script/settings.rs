@@ -85,7 +85,7 @@ pub struct ScenarioCluster {
     pub client_timeout: Span,
     /// Adds random latency, message loss and clock drift, as in a random run.
     pub environment: Environment,
-    /// The values of a service's own settings, as in `{"sync": "always"}`. Each defaults to its
+    /// The values of the implementation's own settings, as in `{"sync": "always"}`. Each defaults to its
     /// first value.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub settings: BTreeMap<String, String>,
@@ -191,6 +191,7 @@ impl ScenarioCluster {
                 max_inflight_messages: self.max_inflight_messages,
                 snapshots: self.snapshots.clone(),
                 tuning: self.tuning.clone(),
+                ..RaftOptions::default()
             },
             network: NetworkOptions {
                 latency_min: self.latency,

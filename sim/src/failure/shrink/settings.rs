@@ -22,7 +22,7 @@ struct Setting {
 pub(super) fn weight(cluster: &ScenarioCluster) -> (usize, u64) {
     let unusual = unusual(cluster);
     let numbers = unusual.iter().filter_map(|setting| setting.value.as_u64());
-    (unusual.len(), numbers.fold(0, u64::saturating_add))
+    (unusual.len() + cluster.settings.len(), numbers.fold(0, u64::saturating_add))
 }
 
 /// The cluster with one more setting at its default, or at a smaller number. `below` picks a number
@@ -60,6 +60,14 @@ pub(super) fn try_defaults(mut script: Script, is_taken: &mut dyn FnMut(&Script)
             script = plainer;
         }
     }
+    // One of the implementation's own settings has its first value if it is left out.
+    for name in script.cluster.settings.clone().keys() {
+        let mut plainer = script.clone();
+        plainer.cluster.settings.remove(name);
+        if is_taken(&plainer) {
+            script = plainer;
+        }
+    }
 }
 
 /// What the implementation supports. Edits and sketches stay within this.
@@ -92,9 +100,14 @@ pub(super) fn with_early_snapshots(mut cluster: ScenarioCluster, rng: &mut Rng) 
 
 /// The settings are taken from JSON, so that a new one needs no line here.
 fn unusual(cluster: &ScenarioCluster) -> Vec<Setting> {
-    // A fault that the user has turned off stays off.
-    let default =
-        ScenarioCluster { without: cluster.without.clone(), ..ScenarioCluster::default() }.as_value();
+    let default = ScenarioCluster {
+        // A fault that the user has turned off stays off.
+        without: cluster.without.clone(),
+        // Only the implementation knows the defaults of these.
+        settings: cluster.settings.clone(),
+        ..ScenarioCluster::default()
+    };
+    let default = default.as_value();
     let mut left = vec![Setting { path: String::new(), value: cluster.as_value(), default }];
     let mut unusual = Vec::new();
     while let Some(setting) = left.pop() {

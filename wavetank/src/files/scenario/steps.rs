@@ -66,7 +66,7 @@ pub(super) fn parse(path: &str, source: &str, list: &[&RawValue]) -> Result<Vec<
                     None => mistake,
                 }
             })?;
-        let scripted = Scripted { step, place, outermost: place, remark };
+        let scripted = Scripted { step, place, outermost: place, remark, is_added: false };
         size = size.with(&scripted);
         steps.push(scripted);
     }

@@ -27,6 +27,10 @@ pub(super) fn for_early_message(server: &ObservedServer) -> Option<&'static str>
              Writes::BeforeNextInput` in `semantics`. Or put votes and acknowledgements in `outputs.promises`, \
              and count a leader's own entries only after `persisted`",
         ),
+        Integration::Raft => Some(
+            "if the Raft has issued the missing write, it must wait for `Input::Durable` before it relies on that. \
+             `Context::send` does this for a message, and `Context::send_now` does not",
+        ),
         Integration::Program => Some(
             "if the Raft has issued the missing write, report it in the same response as its message, and leave \
              out `\"early\": true` for votes and acknowledgements. A leader counts its own entries only after \

@@ -85,6 +85,17 @@ pub fn with_recovery_factor(program: Arc<dyn Implementation>, factor: u64) -> Ar
     Arc::new(Derived { amend: Arc::new(amend), ..Derived::of(program) })
 }
 
+/// Wraps an implementation so that its runs choose among these values of [a setting](Declaration::setting).
+pub fn with_setting(
+    program: Arc<dyn Implementation>,
+    name: &str,
+    values: Vec<String>,
+) -> Arc<dyn Implementation> {
+    let name = name.to_owned();
+    let amend = move |declared: &mut Declaration| declared.setting(&name, &values);
+    Arc::new(Derived { amend: Arc::new(amend), ..Derived::of(program) })
+}
+
 /// Creates an implementation that undergoes a rolling upgrade. All servers start with the old
 /// version, and may switch to the new one when they restart. With
 /// [`ThereAndBack`](Upgrade::ThereAndBack), they may also be downgraded again.
@@ -179,6 +190,9 @@ impl Implementation for Derived {
                 declaration.takes_requests &= new.takes_requests;
                 declaration.endures.retain(|fault| new.endures.contains(fault));
                 declaration.options.retain(|option| new.options.contains(option));
+                for (name, values) in &new.settings {
+                    declaration.settings.entry(name.clone()).or_insert_with(|| values.clone());
+                }
             }
             declaration
         })

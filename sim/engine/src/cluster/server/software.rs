@@ -2,7 +2,7 @@
 
 use std::{ops::RangeInclusive, sync::Arc};
 
-use wavetank_process::{Boot, Declaration, Process, raft_core::NodeId};
+use wavetank_process::{Boot, Declaration, Process, RaftOptions, Settings, raft_core::NodeId};
 
 use crate::{
     checking::{audit::Auditor, checks::SharedAuditor, invariants},
@@ -29,6 +29,8 @@ pub struct Software {
     declared: Arc<Declaration>,
     /// The parameters of the next start.
     boot: Boot,
+    /// The settings that the run has chosen. Each version takes those that it knows.
+    settings: Settings,
     tick: Span,
 }
 
@@ -48,9 +50,13 @@ impl Software {
             learners: options.learner_ids().collect(),
             incarnation: 0,
             seed: 0,
-            options: options.raft.clone(),
+            options: RaftOptions {
+                settings: declared.settings_with(&options.settings),
+                ..options.raft.clone()
+            },
         };
-        Self { versions, version: 1, current, declared, boot, tick: options.tick }
+        let settings = options.settings.clone();
+        Self { versions, version: 1, current, declared, boot, settings, tick: options.tick }
     }
 
     pub fn program(&self) -> &dyn Implementation {
@@ -72,6 +78,7 @@ impl Software {
         self.current = self.versions.version(version).unwrap_or_else(|| Arc::clone(&self.versions));
         self.declared = self.current.declaration().clone().into();
         self.boot.program = self.current.name().to_owned();
+        self.boot.options.settings = self.declared.settings_with(&self.settings);
         Ok(())
     }
 

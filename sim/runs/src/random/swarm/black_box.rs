@@ -1,7 +1,6 @@
 //! Scales the configuration of a random run to a service.
 
 use wavetank_process::{RaftOptions, Service, SnapshotOptions, service::Function};
-use xxhash_rust::xxh3::xxh3_64;
 
 use super::RunOptions;
 use crate::random::model::{Amount, FaultModel, LEAST_WITH_MINORITY};
@@ -76,11 +75,8 @@ pub(super) fn choose(
     options.cluster.final_restart &= model.crashes.bounds() != Some((0, 0));
     // If one of its own operations wrote such a key, a read would return a value that no client has written.
     options.cluster.prefixed_keys = service.has(Function::Get) && !service.own_operations.is_empty();
-    for (name, values) in &service.settings {
-        // A new setting leaves the choices for the others unchanged.
-        let site = Site::of(labels::SERVICE_SETTING, xxh3_64(name.as_bytes()) >> u32::BITS);
-        options.cluster.settings.insert(name.clone(), choices.pick(site, values).clone());
-    }
+    // The report of a service lists all of its settings.
+    options.cluster.settings = service.settings_with(&options.cluster.settings);
     adapt(&mut options.cluster, service);
     options
 }

@@ -1,0 +1,196 @@
+//! Adapts a question to a Raft that only makes voters of its learners.
+//!
+//! Catching up takes time and messages, which would disturb what a question has staged. So its new voters are
+//! learners from the start, if the question can be reached that way. Otherwise each catches up just before its change.
+
+use std::collections::BTreeSet;
+
+use wavetank_sim::{
+    environment::time::Span,
+    script::{Change, Condition, Server, Step, TransitionName},
+};
+
+use super::catalogue::Question;
+use crate::files::scenario::Scripted;
+
+/// How long a new learner may take to catch up.
+const CATCH_UP: Span = Span::from_secs(5);
+
+/// With a remark, a wait that fails makes the question "not reached". The question may have cut the learner off.
+const NOT_CAUGHT_UP: &str = "A new server must catch up as a learner before it becomes a voter.";
+
+/// Returns the forms of a question in which every new voter is a learner first, in the order in which to try them.
+/// There are none if the question needs no change.
+pub(super) fn forms(question: &Question) -> Vec<Question> {
+    let newcomers = newcomers(question);
+    if newcomers.iter().all(Vec::is_empty) {
+        return Vec::new();
+    }
+    [founded_with_learners(question, &newcomers), with_catching_up(question, &newcomers)]
+        .into_iter()
+        .flatten()
+        .collect()
+}
+
+fn numbers(servers: &[Server]) -> impl Iterator<Item = u64> {
+    servers.iter().filter_map(|server| if let Server::Number(number) = server { Some(*number) } else { None })
+}
+
+/// For each step, the servers that it turns into voters although they are no members.
+fn newcomers(question: &Question) -> Vec<Vec<u64>> {
+    let cluster = question.scenario.cluster();
+    let mut members = BTreeSet::from_iter(1..=cluster.voters + cluster.learners);
+    let of_step = |step: &Step| {
+        let Step::Change(Change { add, learn, remove, .. }) = step else { return Vec::new() };
+        let newcomers = Vec::from_iter(numbers(add).filter(|server| !members.contains(server)));
+        members.extend(numbers(add).chain(numbers(learn)));
+        members.retain(|member| !remove.contains(&Server::Number(*member)));
+        newcomers
+    };
+    question.steps().map(of_step).collect()
+}
+
+/// `None` if a former member returns.
+fn founded_with_learners(question: &Question, newcomers: &[Vec<u64>]) -> Option<Question> {
+    let mut form = question.clone();
+    let cluster = form.scenario.cluster_mut();
+    let founders = cluster.voters + cluster.learners;
+    let newcomers = BTreeSet::from_iter(newcomers.iter().flatten().copied());
+    if *newcomers.first()? <= founders {
+        return None;
+    }
+    // Learners are numbered before the spares.
+    let learners = newcomers.last()? - founders;
+    cluster.learners += learners;
+    cluster.spares -= learners;
+    Some(form)
+}
+
+/// `None` if the question tests whether such a change is refused. It would come too late for that.
+fn with_catching_up(question: &Question, newcomers: &[Vec<u64>]) -> Option<Question> {
+    let mut form = question.clone();
+    let mut newcomers = newcomers.iter();
+    for steps in [&mut form.scenario.script, &mut form.scenario.then] {
+        for (scripted, newcomers) in std::mem::take(steps).into_iter().zip(&mut newcomers) {
+            for newcomer in newcomers {
+                steps.extend(catching_up(&scripted, Server::Number(*newcomer))?);
+            }
+            steps.push(scripted);
+        }
+    }
+    Some(form)
+}
+
+/// The steps that make a server a learner with the whole log, before this change.
+fn catching_up(change: &Scripted, newcomer: Server) -> Option<[Scripted; 3]> {
+    let Step::Change(Change { to, even_if_refused: false, .. }) = change.step else { return None };
+    let learn = Change {
+        to,
+        add: Vec::new(),
+        learn: vec![newcomer],
+        remove: Vec::new(),
+        transition: TransitionName::Automatic,
+        even_if_refused: false,
+    };
+    let wait = Step::RunUntil { condition: Condition::CommitsLogOf(newcomer, to), within: CATCH_UP };
+    // The leader has yet to hear of it.
+    let pause = Step::RunAmong { servers: Vec::new(), until: None };
+    Some([
+        change.preparation(Step::Change(learn), ""),
+        change.preparation(wait, NOT_CAUGHT_UP),
+        change.preparation(pause, ""),
+    ])
+}
+
+#[cfg(test)]
+mod tests {
+    use planted::whole::{self, Bug, Design, Variant};
+    use wavetank_sim::{cluster::implementation, environment::client::KvWorkload};
+
+    use super::*;
+    use crate::{
+        exam::{
+            catalogue,
+            grading::{Grade, UnderTest},
+        },
+        known::Gate,
+        tested::Tested,
+    };
+
+    /// A Raft with these settings turned on.
+    fn raft(design: Design, bug: Option<Bug>, settings: &[&str]) -> Tested {
+        let turn_on =
+            |program, name: &&str| implementation::with_setting(program, name, vec![true.to_string()]);
+        Tested::new(
+            settings.iter().fold(whole::program(Variant { design, bug }), turn_on),
+            KvWorkload::default(),
+        )
+    }
+
+    fn grades(tested: &Tested, question: &Question) -> Vec<Grade> {
+        let under_test = UnderTest { tested, gate: &Gate::default() };
+        question.cases().map(|case| under_test.answer_once(&case).grade).collect()
+    }
+
+    fn question(name: &str) -> Question {
+        catalogue::questions(&[]).into_iter().find(|question| question.name() == name).unwrap()
+    }
+
+    fn grade(tested: &Tested, name: &str) -> Grade {
+        grades(tested, &question(name)).remove(0)
+    }
+
+    #[test]
+    fn a_raft_that_only_promotes_learners_is_asked_in_both_forms() {
+        let broken = raft(Design::Paper, Some(Bug::OverlappingChanges), &["learners_first"]);
+        assert!(matches!(grade(&broken, "changes-of-members-overlap"), Grade::Failed(_)));
+        let correct = raft(Design::Paper, None, &["learners_first"]);
+        for name in
+            ["changes-of-members-overlap", "new-server-never-catches-up", "returning-member-never-catches-up"]
+        {
+            assert_eq!(grade(&correct, name), Grade::Passed, "{name}");
+        }
+    }
+
+    #[test]
+    fn remembered_votes_and_figure_8_are_reached_without_a_request_to_campaign() {
+        let tested = raft(Design::Labelled, None, &["always_pre_votes"]);
+        for name in [
+            "term-forgotten-at-restart",
+            "term-alone-forgotten-at-restart",
+            "vote-forgotten-at-restart",
+            "vote-alone-forgotten-at-restart",
+            "vote-for-the-last-server-forgotten",
+            "up-to-date-check-dropped",
+            "older-term-committed-by-counting",
+        ] {
+            let grades = grades(&tested, &question(name));
+            assert!(grades.contains(&Grade::Passed), "{name}: {grades:?}");
+        }
+    }
+
+    #[test]
+    #[ignore = "needs many runs"]
+    fn with_both_restrictions_nine_in_ten_questions_are_still_asked() {
+        for design in [Design::Joint, Design::Labelled, Design::OnCommit, Design::Asynchronous] {
+            let free = raft(design, None, &[]);
+            let restricted = raft(design, None, &["learners_first", "always_pre_votes"]);
+            let mut asked = 0;
+            let mut lost = Vec::new();
+            for question in catalogue::questions(&[]) {
+                let answers = grades(&restricted, &question);
+                let is_accused = answers.iter().any(|grade| matches!(grade, Grade::Failed(_)));
+                assert!(!is_accused, "{design:?} in {}: {answers:?}", question.name());
+                if grades(&free, &question).contains(&Grade::Passed) {
+                    asked += 1;
+                    lost.extend(
+                        (!answers.contains(&Grade::Passed))
+                            .then(|| format!("{}: {answers:?}", question.name())),
+                    );
+                }
+            }
+            println!("{design:?} loses {} of {asked} questions: {lost:#?}", lost.len());
+            assert!(10 * lost.len() <= asked, "{design:?}");
+        }
+    }
+}
