@@ -144,7 +144,7 @@ type Program struct {
 	// Enforces lists the rules whose warnings should fail a run. See docs/checks.md for the names.
 	Enforces []string `json:"enforces,omitempty"`
 	// Endures lists the lasting faults that the library tolerates on a minority of servers, such as
-	// "hanging_disk". See docs/reference.md for the names.
+	// "hanging_disk". See docs/faults.md for the names.
 	Endures []string `json:"endures,omitempty"`
 	// Options lists the [Limits] that the library follows: "pre_vote", "check_quorum" and
 	// "max_message_bytes". A search fails if one of them has no effect.
@@ -169,7 +169,7 @@ type Vocabulary struct {
 	Declarations string `json:"declarations,omitempty"`
 }
 
-// Semantics describes the library's design. Its fields are documented in docs/reference.md.
+// Semantics describes the library's design. Its fields are documented in docs/integration-reference.md.
 type Semantics struct {
 	Configuration string `json:"configuration,omitempty"`
 	// If Writes is "before_next_input", [Server.Sync] is not needed, and messages are held until the

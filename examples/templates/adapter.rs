@@ -112,7 +112,8 @@ impl Adapter for MyRaft {
         message::render::<Message>(bytes, command)
     }
 
-    /// The name of a message, and what its sender promises with it. `reference.md` lists the names.
+    /// The name of a message, and what its sender promises with it.
+    /// `integration-reference.md` lists the names.
     fn describe(bytes: &[u8]) -> Option<Description> {
         let message: Message = message::decode(bytes).ok()?;
         let promise = match &*message {

@@ -7,22 +7,22 @@
 //!
 //! # Example
 //!
-//! Implement the four methods of [`Raft`], and call [`Harness::raft`]. A Raft with asynchronous writes
-//! implements [`Adapter`] instead, as wavetank's reference Raft does in this example:
+//! Implement the four methods of [`Raft`] for your server, and pass it to [`Harness::raft`]:
 //!
-//! ```
-//! use wavetank::{Amount, FaultModel, Harness};
-//! use wavetank_raft_core::RaftCore as MyRaft;
+//! ```no_run
+//! use wavetank::{Amount, FaultModel, Harness, Raft};
 //!
-//! // Random runs. Each seed determines a cluster, a network and faults.
-//! let faults = FaultModel { voters: Amount::exactly(3), ..FaultModel::default() };
-//! let harness = Harness::adapter::<MyRaft>().faults(faults).seeds(0..40);
-//! harness.run();
+//! fn test<MyRaft: Raft>() {
+//!     // Random runs. Each seed determines a cluster, a network and faults.
+//!     let faults = FaultModel { voters: Amount::exactly(3), ..FaultModel::default() };
+//!     let harness = Harness::raft::<MyRaft>().faults(faults).seeds(0..200);
+//!     harness.run();
 //!
-//! // A cluster that the test drives step by step, with the same checks.
-//! let mut cluster = harness.cluster(3);
-//! cluster.elect(1).settle().put("x", "1").settle();
-//! cluster.lose_power(1).restart(1).settle();
+//!     // A cluster that the test drives step by step, with the same checks.
+//!     let mut cluster = harness.cluster(3);
+//!     cluster.elect(1).settle().put("x", "1").settle();
+//!     cluster.lose_power(1).restart(1).settle();
+//! }
 //! ```
 //!
 //! If a run violates an invariant, the test panics with the steps that reproduce the failure. The
@@ -33,7 +33,7 @@
 //! | to test | implement | see |
 //! |---|---|---|
 //! | a Raft library | [`Raft`] | [`Harness::raft`], and [`raft`] for the types in its methods |
-//! | a Raft library with asynchronous writes | [`Adapter`] | [`Harness::adapter`], and [`process`] for the types in its methods |
+//! | the same, with its message encoding, snapshot transfers and apply loop | [`Adapter`] | [`Harness::adapter`], and [`process`] for the types in its methods |
 //! | a log store | [`Storage`] | [`Harness::storage`] |
 //! | a state machine | [`StateMachine`] or [`Database`], and a [`Workload`] | [`Harness::state_machine`], [`client`], [`kv`], [`linearizability`] |
 //! | an application on openraft, or on another Raft on tokio | its [`Commands`] | [`Harness::application`] |

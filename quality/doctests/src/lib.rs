@@ -96,6 +96,3 @@ struct Linearizability;
 
 #[doc = include_str!("../../../sim/store/README.md")]
 struct Store;
-
-#[doc = include_str!("../../../wavetank/README.md")]
-struct Harness;

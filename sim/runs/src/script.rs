@@ -15,7 +15,7 @@
 //! `language/table.rs`, the servers and clients that the step names, an action in
 //! `script/player/action.rs`, and a translation for `wavetank export`. A step that takes time or
 //! consists of several actions needs an arm in `Player::step` instead of an action. The tests
-//! require a scenario or test that uses the step, and a row in `docs/reference.md`, which
+//! require a scenario or test that uses the step, and a row in `docs/scenario-reference.md`, which
 //! `UPDATE_GOLDEN=1 cargo test -p wavetank --test tidy` generates.
 //!
 //! To add a condition, add a variant to [`Condition`], evaluate it in `script/evaluation.rs`, and

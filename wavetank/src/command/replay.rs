@@ -50,7 +50,7 @@ use super::{
     "  wavetank replay 17                       Print the verdict for seed 17\n",
     "  wavetank replay 17 --trace | less        Print every event\n",
     "  wavetank replay 17 --html run.html       Write an HTML trace\n",
-    "  wavetank replay 17 --save run.ron        Save the run so you can replay it after code changes\n",
+    "  wavetank replay 17 --save run.ron        Save the inputs of the run, to replay them exactly\n",
     "  wavetank replay run.ron                  Replay a saved run (exits with 3 if it diverges)\n",
     "  wavetank replay found/bug.ron            Replay a scenario\n",
     "  wavetank replay 17 ./db --dump dump      Write the disks, logs and traffic of a service\n",
@@ -83,7 +83,7 @@ pub(super) struct Arguments {
     /// Write an HTML trace of the run, overwriting any existing HTML file
     #[arg(long, value_name = "FILE", value_parser = files::written_file(OutputKind::Page))]
     html: Option<PathBuf>,
-    /// Save the run to this file, overwriting an existing scenario or saved run
+    /// Save the run to this file, overwriting one that wavetank has written and nobody has edited
     #[arg(long, value_name = "FILE", value_parser = files::written_file(OutputKind::Run))]
     save: Option<PathBuf>,
     /// Write the client history for `wavetank check`, overwriting one that this option has written

@@ -1,4 +1,4 @@
-//! The tables and lists of `docs/reference.md` say what the doc comments in the code say.
+//! The tables and lists of the reference pages say what the doc comments in the code say.
 //!
 //! A running program cannot see its doc comments, so they are read from the source files. These are
 //! formatted, and so the indentation shows what belongs to a type. A source that is not understood
@@ -7,8 +7,6 @@
 use std::{collections::BTreeSet, env, fs, path::Path};
 
 use crate::tree::File;
-
-const PAGE: &str = "docs/reference.md";
 
 const MODEL: &str = "sim/runs/src/random/model.rs";
 const STEPS: &str = "sim/engine/src/language/step.rs";
@@ -44,7 +42,14 @@ impl Head {
     }
 }
 
-const TABLES: &[Table] = &[
+/// Each page, with its tables.
+const PAGES: [(&str, &[Table]); 3] = [
+    ("docs/faults.md", OF_FAULTS),
+    ("docs/scenario-reference.md", OF_SCENARIOS),
+    ("docs/integration-reference.md", OF_INTEGRATIONS),
+];
+
+const OF_FAULTS: &[Table] = &[
     Table { head: Head::List("faults"), path: MODEL, block: "faults {", rows: amount },
     Table { head: Head::List("rates"), path: MODEL, block: "rates {", rows: amount },
     Table {
@@ -53,6 +58,9 @@ const TABLES: &[Table] = &[
         block: "pub enum LastingFault {",
         rows: variant,
     },
+];
+
+const OF_SCENARIOS: &[Table] = &[
     Table { head: Head::List("steps"), path: STEPS, block: "pub enum Step {", rows: variant },
     Table {
         head: Head::Columns(&["argument for messages", "meaning"]),
@@ -109,31 +117,37 @@ const TABLES: &[Table] = &[
         rows: argument,
     },
     Table { head: Head::List("measures"), path: COSTS, block: "pub(crate) enum Measure {", rows: variant },
-    Table {
-        head: Head::List("semantics"),
-        path: SEMANTICS,
-        block: "pub struct Semantics {",
-        rows: field_with_values,
-    },
 ];
 
-/// The page, unless its tables are those of the code. `UPDATE_GOLDEN=1` rewrites them.
+const OF_INTEGRATIONS: &[Table] = &[Table {
+    head: Head::List("semantics"),
+    path: SEMANTICS,
+    block: "pub struct Semantics {",
+    rows: field_with_values,
+}];
+
+/// The pages whose tables are not those of the code. `UPDATE_GOLDEN=1` rewrites them.
 pub(crate) fn outdated_tables(files: &[File]) -> Vec<String> {
-    let expected = page_with(TABLES, files);
-    if expected == text_of(PAGE, files) {
-        return Vec::new();
+    let mut complaints = Vec::new();
+    for (path, tables) in PAGES {
+        let expected = page_with(path, tables, files);
+        if expected == text_of(path, files) {
+            continue;
+        }
+        if env::var_os("UPDATE_GOLDEN").is_some() {
+            fs::write(Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(path), expected)
+                .expect("it can be written");
+        } else {
+            complaints
+                .push(format!("{path}: UPDATE_GOLDEN=1 writes the present doc comments into its tables"));
+        }
     }
-    if env::var_os("UPDATE_GOLDEN").is_some() {
-        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(PAGE);
-        fs::write(path, expected).expect("it can be written");
-        return Vec::new();
-    }
-    vec![format!("{PAGE}: UPDATE_GOLDEN=1 writes the present doc comments into its tables")]
+    complaints
 }
 
-/// The page, with these tables written anew.
-fn page_with(tables: &[Table], files: &[File]) -> String {
-    let mut page = text_of(PAGE, files).to_owned();
+/// A page, with these tables written anew.
+fn page_with(path: &str, tables: &[Table], files: &[File]) -> String {
+    let mut page = text_of(path, files).to_owned();
     for table in tables {
         let head = table.head.markdown();
         let source = text_of(table.path, files);
@@ -142,7 +156,7 @@ fn page_with(tables: &[Table], files: &[File]) -> String {
         assert!(!members.is_empty(), "{}: `{}` is empty", table.path, table.block);
         let rows = members.iter().map(|member| (table.rows)(member, source)).collect::<String>();
 
-        let (before, rest) = page.split_once(&head).unwrap_or_else(|| panic!("{PAGE} has no `{head}`"));
+        let (before, rest) = page.split_once(&head).unwrap_or_else(|| panic!("{path} has no `{head}`"));
         // A table ends at an empty line, or with the page.
         let after = rest.find("\n\n").map_or("", |end| &rest[end + 1..]);
         page = format!("{before}{head}\n{rows}{after}");
@@ -402,8 +416,8 @@ pub enum Renamed {
     /// What becomes of a page with an outdated list.
     fn rewritten(block: &'static str, rows: fn(&Member<'_>, &str) -> String) -> String {
         let page = "Before.\n\n<!-- Generated list of a -->\n- outdated\n\nAfter.\n";
-        let files = [File::new(PAGE, page), File::new("a.rs", SOURCE)];
-        page_with(&[Table { head: Head::List("a"), path: "a.rs", block, rows }], &files)
+        let files = [File::new("a.md", page), File::new("a.rs", SOURCE)];
+        page_with("a.md", &[Table { head: Head::List("a"), path: "a.rs", block, rows }], &files)
     }
 
     fn page_of(rows: &[&str]) -> String {

@@ -1,10 +1,10 @@
 //! The first tests of the README and of `docs/cargo-test.md`. They need the Raft without its bug.
 
-use crate::{adapter::TinyRaft, harness};
+use crate::harness;
 
 #[test]
 fn random_clusters() {
-    wavetank::Harness::raft::<TinyRaft>().seeds(0..200).run();
+    harness().seeds(0..200).run();
 }
 
 #[test]

@@ -62,7 +62,7 @@ impl PendingBuild {
                 let advice = format!(
                     "{advice}. With --output, wavetank adds a module to NODE_OPTIONS. If Node.js may not load it, \
                      start it with `env -u NODE_OPTIONS node`: see {}",
-                    manual::page("explorations.md"),
+                    manual::page("known-failures.md#builds"),
                 );
                 Mistake::with_advice(problem, advice)
             }
@@ -186,7 +186,7 @@ pub(in crate::command) fn unknown_file(path: &str) -> String {
     format!(
         "wavetank cannot tell what {path} contained, since it is missing or was written during the search. \
          Generate code beforehand, list it by absolute paths, and name an output as in --log=FILE: see {}",
-        manual::page("explorations.md"),
+        manual::page("known-failures.md#builds"),
     )
 }
 
@@ -196,7 +196,7 @@ pub(in crate::command) fn unknown_code(program: &str) -> String {
         "wavetank cannot tell which code {program} loads. A wrapper must keep PYTHONPATH and NODE_OPTIONS, as in \
          PYTHONPATH=lib:$PYTHONPATH. Or let it list those files in ${}: see {}",
         imports::VARIABLE,
-        manual::page("explorations.md"),
+        manual::page("known-failures.md#builds"),
     )
 }
 
