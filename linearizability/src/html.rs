@@ -162,9 +162,17 @@ fn drawn(operation: &InWords, core: &[OperationId]) -> Value {
 /// The lines of a violation's story after the reason, each with the operation that it describes.
 #[inline]
 fn story(Violation { story, .. }: &Violation) -> Vec<Value> {
-    let remarks = story.remarks.iter().map(|text| (None, text));
-    let proof = story.proof.iter().map(|(operation, text)| (operation.map(|id| id.0), text));
-    remarks.chain(proof).map(|(operation, text)| json!({ "text": text, "operation": operation })).collect()
+    let is_named = |operation: Option<OperationId>| operation.is_some_and(|id| story.named.contains(&id));
+    let line = |operation: Option<OperationId>, text: &str| {
+        let number = operation.map(|id| id.0);
+        json!({ "text": text, "operation": number, "is_named": is_named(operation) })
+    };
+    let remarks = story.remarks.iter().map(|text| line(None, text));
+    // A long proof scrolls, and without the operations that the reason names it may seem to show no violation.
+    let named = story.proof.iter().filter(|(operation, _)| is_named(*operation));
+    let others = story.proof.iter().filter(|(operation, _)| !is_named(*operation));
+    let proof = named.chain(others).map(|(operation, text)| line(*operation, text));
+    remarks.chain(proof).collect()
 }
 
 /// The operations to show: all of them, or, if there are too many, the last ones up to the

@@ -31,6 +31,7 @@ pub(crate) fn tell(
     reason: &Reason,
 ) -> Story {
     let mut story = Story::of_reason(printable(&reason.sentence).into_owned());
+    story.named = reason.operations.iter().map(|position| part.operations[*position as usize].id).collect();
     let in_question = part.operations.iter().position(|operation| operation.ended() == Some(last));
     if let Some(position) = in_question {
         let held = match states.len() {

@@ -112,11 +112,13 @@ pub struct Story {
     pub(crate) remarks: Vec<String>,
     /// The lines that list the operations of the proof. A line without an operation counts the omitted ones.
     pub(crate) proof: Vec<(Option<OperationId>, String)>,
+    /// The operations that the reason names.
+    pub(crate) named: Vec<OperationId>,
 }
 
 impl Story {
     pub(crate) fn of_reason(reason: String) -> Self {
-        Self { reason, remarks: Vec::new(), proof: Vec::new() }
+        Self { reason, remarks: Vec::new(), proof: Vec::new(), named: Vec::new() }
     }
 }
 

@@ -261,9 +261,9 @@ document.querySelector("h1").textContent = isolate(document.querySelector("h1").
 get("remarks").textContent = isolate(data.remarks.join(" "));
 get("how").hidden = !data.story.length;
 get("wrong").hidden = !data.first_bad;
-get("story").append(...data.story.map(({ text, operation }) => {
+get("story").append(...data.story.map(({ text, operation, is_named: isNamed }) => {
   const link = operation === null ? text : make("a", { href: `#op=${operation}` }, text);
-  return make("li", { "data-operation": operation }, link);
+  return make("li", { "data-operation": operation, class: isNamed ? "named" : "" }, link);
 }));
 get("key").append(...keyOptions());
 follow();
