@@ -106,11 +106,13 @@ fn idle(summary: &Summary) -> impl Iterator<Item = (Topic, &str)> {
     faults.chain(summary.idle_checks().into_iter().map(|name| (Topic::Check, name)))
 }
 
-/// The faults that no run has planned, each with the reason.
+/// The faults that do not count as planned, each with the reason.
 fn unplanned<'a>(summary: &'a Summary, tested: &'a Tested) -> impl Iterator<Item = (&'a str, Reason)> {
     let turned_off = tested.model.absent_faults();
     let syncs_never_fail = tested.program.declaration().service.is_some_and(|service| !service.failing_syncs);
     let is_unplanned = |name: &&str| summary.faults.get(*name).is_none_or(|it| it.armed + it.effective == 0);
+    // Some faults count as planned only once they take effect, however often they are injected.
+    let was_injected = |name: &str| summary.faults.get(name).is_some_and(|it| 0 < it.fired);
     FaultModel::reported_names().into_iter().filter(is_unplanned).filter_map(move |name| {
         let reason = match FaultModel::is_offered(name, &*tested.program) {
             _ if tested.model.turned_off.iter().any(|off| off == name) => Reason::TurnedOff,
@@ -119,6 +121,7 @@ fn unplanned<'a>(summary: &'a Summary, tested: &'a Tested) -> impl Iterator<Item
             Some(true) if name == FORGOTTEN_WRITE && syncs_never_fail => Reason::NotOffered,
             Some(true) if name == RateKind::ClockDrift.name() && tested.omits_drift() => Reason::NotOffered,
             Some(true) if name == SLOW_MESSAGE => return None,
+            Some(true) if was_injected(name) => Reason::Idle,
             Some(true) => Reason::NotDrawn,
             None => return None,
         };

@@ -47,7 +47,7 @@ pub(super) fn checks(summary: &Summary) -> Section {
 
 pub(super) fn faults(summary: &Summary) -> Section {
     // The others are listed as not tested.
-    let planned = summary.faults.iter().filter(|(_, counters)| 0 < counters.armed + counters.effective);
+    let planned = summary.faults.iter().filter(|(_, it)| 0 < it.armed + it.fired + it.effective);
     let rows = Vec::from_iter(planned.map(|(name, counters)| Counted {
         name: name.clone(),
         counts: vec![counters.armed, counters.fired, counters.effective],
