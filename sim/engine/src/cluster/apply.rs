@@ -88,6 +88,12 @@ impl Cluster {
         actions.into_iter().for_each(|action| _ = self.apply(action));
     }
 
+    /// Marks the [`Action::Skew`] that was just applied as a fault. Only the caller knows that, since
+    /// the same action also moves clocks to their next timer.
+    pub fn mark_clock_skew(&mut self) {
+        self.world.annotate(Detail::ClockSkewed);
+    }
+
     /// From now on, requests to this disk may be answered in any order.
     fn let_disk_reorder(&mut self, server: NodeId) -> Result<(), Impossible> {
         let (simulated, _) = self.server_mut(server)?;

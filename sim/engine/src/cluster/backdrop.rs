@@ -79,6 +79,8 @@ pub(super) enum Detail {
     Elected { server: NodeId },
     /// The same for a membership change.
     MembershipChanged { server: NodeId },
+    /// The change of a clock in this event is a fault. Other changes only let time pass, or heal a clock.
+    ClockSkewed,
     /// A process is gone, and that is the run's violation.
     Ended { server: NodeId },
     /// A client has got a refusal, or the response that completes its operation.

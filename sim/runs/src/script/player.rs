@@ -470,6 +470,15 @@ impl Player {
             }
             Step::Expect(condition) => self.expect(condition),
             Step::ExpectRule(rule, condition) => self.expect_rule(rule, condition),
+            Step::Skew { ppm, forward, .. } => {
+                self.single_action(step)?;
+                let heals = *forward == Span::ZERO && ppm.is_none_or(|ppm| ppm == 0);
+                // With manual scheduling, this step is how time passes.
+                if !heals && !self.is_manual {
+                    self.cluster.mark_clock_skew();
+                }
+                Ok(())
+            }
             step => self.single_action(step),
         }
     }
