@@ -3,14 +3,17 @@
 //!
 //! The [catalogue] lists the questions, and `grading.rs` runs them. `losses.rs` compares the
 //! results with what an accepted exam has tested. `blame.rs` picks the failure
-//! that is most likely the root cause. `table.rs` and `ending.rs` format the results. The `exam`
-//! subcommand and [`Harness::exam`](crate::harness::Harness::exam) share this code.
+//! that is most likely the root cause. `needs.rs` names what a question without a result needs.
+//! `table.rs` and `ending.rs` format the results. The `exam` subcommand and
+//! [`Harness::exam`](crate::harness::Harness::exam) share this code.
 
 pub(crate) mod catalogue;
 mod promotions;
 mod grading;
 mod losses;
 mod blame;
+#[cfg(feature = "cli")]
+mod needs;
 mod table;
 mod ending;
 

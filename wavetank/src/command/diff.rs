@@ -542,6 +542,7 @@ impl<'a> Difference<'a> {
             annotations: run.annotations.as_deref(),
             parts_at: self.events[side],
             knows: knows.join("\n"),
+            verdict: None,
         }
     }
 }

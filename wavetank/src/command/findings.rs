@@ -90,6 +90,8 @@ pub(super) struct Failure {
     pub(super) questions: Vec<usize>,
     pub(super) seeds: Seeds,
     pub(super) needs: Vec<String>,
+    /// The cluster in which the steps fail.
+    pub(super) settings: Option<String>,
     pub(super) steps: Vec<String>,
     pub(super) report: Vec<Line>,
     pub(super) command: String,
@@ -210,6 +212,7 @@ impl Failure {
             invariant: Stall::of(violation, trace)
                 .map(|it| format!("{}.", it.rule))
                 .or_else(|| report::invariant(violation, trace)),
+            settings: drawing.as_ref().and_then(page::settings),
             steps: if steps.len() <= MAX_STEPS { steps } else { Vec::new() },
             trace: drawing.map(|drawing| page::drawn(&Drawing { name: name.clone(), ..drawing })),
             name,

@@ -92,7 +92,7 @@ impl<'a> Table<'a> {
                 Grade::Open(Open::NotReached, _) => Some(NOT_REACHED_MEANING),
                 _ => None,
             },
-            reason: answer.open_result().map(|(_, why)| why),
+            reason: answer.explained_reason(),
             drawing: Drawing {
                 name: answer.subject(),
                 verdict: answer.verdict(),

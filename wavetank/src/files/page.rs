@@ -21,7 +21,9 @@
 //! 15. `clipboard.js` copies commands and scenarios.
 //! 16. `table.js` lists multiple runs.
 //! 17. `report.js` shows the findings of an exploration or an exam.
-//! 18. `page.js` implements the controls.
+//! 18. `difference.js` finds and marks the words in which two runs differ.
+//! 19. `sides.js` shows two runs side by side, and moves them together.
+//! 20. `page.js` implements the controls.
 
 use std::collections::BTreeMap;
 
@@ -69,8 +71,8 @@ pub(crate) struct Row<'a> {
     pub(crate) result: &'a str,
     /// Explains that result, if it needs an explanation.
     pub(crate) meaning: Option<&'a str>,
-    /// What the table shows instead of the verdict's message, if that would repeat the result.
-    pub(crate) reason: Option<&'a str>,
+    /// Why the run has no result. The page shows this instead of the verdict's message.
+    pub(crate) reason: Option<String>,
     pub(crate) drawing: Drawing<'a>,
 }
 
@@ -86,8 +88,10 @@ pub(crate) struct Side<'a> {
     pub annotations: Option<&'a [Annotation]>,
     /// The first event that differs, or `None` if this run had already ended.
     pub parts_at: Option<u64>,
-    /// A description of how this run differs from the other one at that event.
+    /// A description of how this run differs from the other one at that event, or of its verdict.
     pub knows: String,
+    /// The verdict, if that is what `knows` describes.
+    pub verdict: Option<&'a Verdict>,
 }
 
 /// A run, in the form in which the page's scripts read it.
@@ -104,12 +108,14 @@ struct Facts<'a> {
     name: &'a str,
     command: &'a str,
     verdict: &'static str,
+    /// For one of two runs that differ: its own verdict, if `message` describes that.
+    own_verdict: Option<&'static str>,
     /// The event to show first, if it is not the violation.
     opens_at: Option<u64>,
     /// The check that failed.
     check: Option<&'a str>,
     /// The violation's message, or why the run was inconclusive.
-    message: Option<&'a str>,
+    message: Option<String>,
     /// The servers and indexes that the violation is about, and its rule.
     about: Option<&'a About>,
     /// The operations that the violation names. They are not in the JSON of `about`.
@@ -150,7 +156,8 @@ impl<'a> From<&'a Side<'a>> for DrawnRun<'a, Value> {
             name: side.name,
             verdict: "differs",
             opens_at: Some(side.parts_at.unwrap_or(u64::MAX)),
-            message: Some(&side.knows),
+            own_verdict: side.verdict.map(verdict_name),
+            message: Some(side.knows.clone()),
             annotations: side.annotations,
             ..Facts::default()
         };
@@ -167,7 +174,7 @@ impl<'a> From<&'a Drawing<'a>> for DrawnRun<'a, Event> {
         let mut facts = Facts {
             name,
             command,
-            verdict: "pass",
+            verdict: verdict_name(verdict),
             scenario: scenario.map(Scenario::pieces),
             members: members.to_string(),
             later_members: later_members(&shown),
@@ -178,16 +185,12 @@ impl<'a> From<&'a Drawing<'a>> for DrawnRun<'a, Event> {
         };
         match verdict {
             Verdict::Pass => (),
-            Verdict::Inconclusive(reason) => {
-                facts.verdict = "inconclusive";
-                facts.message = Some(&reason.message);
-            }
+            Verdict::Inconclusive(reason) => facts.message = Some(reason.message.clone()),
             Verdict::Fail(violation) => {
                 let place = |event: &Event| shown.iter().position(|other| std::ptr::eq(*other, event));
                 let lines = story::for_report(violation, trace).into_iter();
-                facts.verdict = "fail";
                 facts.check = Some(&violation.check);
-                facts.message = Some(violation.message.trim_end());
+                facts.message = Some(violation.message.trim_end().to_owned());
                 facts.about = Some(&violation.about);
                 facts.operations = &violation.about.operations;
                 let rule = violation.about.rule.as_deref().and_then(|rule| invariants::find(rule).ok());
@@ -214,6 +217,14 @@ impl<'a> From<&'a Drawing<'a>> for DrawnRun<'a, Event> {
     }
 }
 
+fn verdict_name(verdict: &Verdict) -> &'static str {
+    match verdict {
+        Verdict::Pass => "pass",
+        Verdict::Inconclusive(_) => "inconclusive",
+        Verdict::Fail(_) => "fail",
+    }
+}
+
 fn later_members(trace: &[&Event]) -> BTreeMap<usize, String> {
     let changes = trace.iter().enumerate().filter_map(|(place, event)| match &event.what {
         What::Members { members, .. } => Some((place, members.to_string())),
@@ -223,7 +234,7 @@ fn later_members(trace: &[&Event]) -> BTreeMap<usize, String> {
 }
 
 /// Describes the cluster of a run, and the settings that its scenario has changed.
-fn settings(Drawing { trace, scenario, .. }: &Drawing<'_>) -> Option<String> {
+pub(crate) fn settings(Drawing { trace, scenario, .. }: &Drawing<'_>) -> Option<String> {
     let cluster = run_summary::cluster(&Event::backdrop(trace)?.options, trace);
     Some(match scenario.and_then(Scenario::settings) {
         Some(changed) => format!("{cluster}; the scenario sets {changed}"),
@@ -253,7 +264,11 @@ pub(crate) fn drawn(drawing: &Drawing<'_>) -> Box<serde_json::value::RawValue> {
 pub(crate) fn with_report(title: &str, report: &impl Serialize, rows: &[Row<'_>]) -> String {
     let runs = rows.iter().map(|Row { chapter, id, result, meaning, reason, drawing }| {
         let mut run = DrawnRun::from(drawing);
-        let reason = reason.or(run.facts.message).and_then(|text| text.lines().next()).unwrap_or_default();
+        if let Some(reason) = reason {
+            run.facts.message = Some(format!("{result}: {reason}"));
+        }
+        let reason = reason.as_ref().or(run.facts.message.as_ref());
+        let reason = reason.and_then(|text| text.lines().next()).unwrap_or_default();
         run.facts.row = Some(serde_json::json!({
             "chapter": chapter,
             "id": id,
@@ -297,6 +312,8 @@ fn fill(title: &str, report: &impl Serialize, runs: &[impl Serialize]) -> String
         include_str!("page/clipboard.js"),
         include_str!("page/table.js"),
         include_str!("page/report.js"),
+        include_str!("page/difference.js"),
+        include_str!("page/sides.js"),
         include_str!("page/page.js"),
     ];
     let title = title.replace('&', "&amp;").replace('<', "&lt;");

@@ -70,7 +70,7 @@ pub(super) fn add_questions(
 fn open_questions(answers: &[Answer]) -> impl Iterator<Item = Item> {
     let mut by_result = BTreeMap::<_, Vec<_>>::new();
     for (place, answer) in answers.iter().enumerate() {
-        if let Some((result, why)) = answer.open_result() {
+        if let Some(((result, _), why)) = answer.open_result().zip(answer.explained_reason()) {
             by_result.entry(result).or_default().push((why, OpenQuestion { place, variant: None }));
         }
     }
@@ -85,7 +85,7 @@ fn open_variants(answers: &[Answer]) -> Option<Item> {
     let mut variants = Vec::new();
     for (place, answer) in answers.iter().enumerate() {
         for case in answer.other_cases() {
-            if let Some((_, why)) = case.open_result() {
+            if let Some(why) = case.explained_reason() {
                 let variant = Some(case.question.case_name().to_owned());
                 variants.push((why, OpenQuestion { place, variant }));
             }
@@ -97,12 +97,12 @@ fn open_variants(answers: &[Answer]) -> Option<Item> {
 }
 
 /// Groups questions by the first line of their reason, which is what the table shows.
-fn by_reason(text: String, questions: Vec<(&str, OpenQuestion)>) -> Item {
+fn by_reason(text: String, questions: Vec<(String, OpenQuestion)>) -> Item {
     let mut groups = BTreeMap::<_, Vec<_>>::new();
     for (why, question) in questions {
-        groups.entry(why.lines().next().unwrap_or_default()).or_default().push(question);
+        groups.entry(why.lines().next().unwrap_or_default().to_owned()).or_default().push(question);
     }
-    let reason = |(why, questions): (&str, _)| Reason { text: why.to_owned(), questions };
+    let reason = |(text, questions)| Reason { text, questions };
     let mut reasons = Vec::from_iter(groups.into_iter().map(reason));
     reasons.sort_by_key(|reason| Reverse(reason.questions.len()));
     Item { reasons, ..text.into() }

@@ -3,6 +3,9 @@
 
 function isHeading({ kind }) { return kind === "step" || kind === "remark"; }
 
+/** As in a text trace, entries have a line only where a leader creates them. JSON shows that only in the text. */
+function hasLine({ kind, text }) { return kind !== "entries" || /^n\d+ appends /.test(text); }
+
 function isRecovery({ kind }) { return kind === "clients_stopped"; }
 
 /** TCP segments are most of a service's trace, but show nothing except a number of bytes. */

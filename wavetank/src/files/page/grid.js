@@ -98,8 +98,10 @@ function drawLogRow(row, columns, marks) {
   const { id, log, absence } = row;
   const isMarked = ({ from, to }) => from === to && marks.concerns(id, from);
   const covered = columns.filter(({ from, to }) => from <= log.base.index && Math.min(to, log.last) <= log.base.index);
-  const cells = columns.slice(covered.length).map(column => make("td",
-    { class: marks.indexes.has(column.from) ? "involved" : null }, drawEntries(row, column, isMarked(column))));
+  const drawCell = column => make("td",
+    { class: marks.indexes.has(column.from) ? "involved" : null, "data-index": column.from === column.to && column.from },
+    drawEntries(row, column, isMarked(column)));
+  const cells = columns.slice(covered.length).map(drawCell);
   if (covered.length) { cells.unshift(make("td", { colspan: covered.length }, drawSnapshot(log.base, covered.some(isMarked)))); }
   const classes = [absence && "absent", row.isDeleted && "deleted", marks.servers.has(id) && "involved"].filter(Boolean).join(" ");
   return make("tr", { class: classes, "data-log": id }, make("th", { scope: "row" }, make("span", {}, `n${id}`)), drawState(row), ...cells, make("td"));
@@ -131,8 +133,16 @@ function groupAt({ moments, violation, groups }, { place }) {
   return latest ? reported(latest).at(-1) : groups.keys().next().value;
 }
 
-/** The grid of a history. It stays hidden if the run shows no logs. */
-function makeGrid(history) {
+/** The term of the entry that a box stands for. Where an entry is missing, that is the one that another server has. */
+function termOfBox(rows, id, index) {
+  const row = rows[id - 1];
+  const inOthers = rows.flatMap(({ log }) => entryAt(log, index) ?? []);
+  const entries = [entryAt(row.log, index), removedEntry(row, index), ...inOthers];
+  return entries.find(entry => entry && !entry.isGap)?.term;
+}
+
+/** The grid of a history. It stays hidden if the run shows no logs. `choose` gets the moment of an entry that was clicked on. */
+function makeGrid(history, choose) {
   const { run, groups, violation } = history;
   const [grid, choice, members] = ["grid", "group", "members"].map(get);
   const names = Array.from(groups.keys());
@@ -161,9 +171,21 @@ function makeGrid(history) {
     return now.map((row, position) => ({ ...row, before: earlier[position] }));
   }
 
+  function shownGroup() { return groups.size ? names[choice.selectedIndex - 1] ?? groupAt(history, current) : undefined; }
+
+  /** The first moment at which any server has the entry of a box, which is when its leader appends it. */
+  function originOf(entryBox) {
+    const group = shownGroup();
+    const index = Number(entryBox.parentElement.dataset.index);
+    const term = termOfBox(rowsAt(current, group), Number(entryBox.closest("tr").dataset.log), index);
+    if (term === undefined) { return undefined; }
+    const logsAt = ({ place, servers }) => groups.size ? groupRows(groups.get(group), place, servers) : servers;
+    return history.moments.find(moment => logsAt(moment).some(({ log }) => entryAt(log, index)?.term === term));
+  }
+
   function draw() {
     if (!current || get("logs").hidden) { return; }
-    const group = groups.size ? names[choice.selectedIndex - 1] ?? groupAt(history, current) : undefined;
+    const group = shownGroup();
     const rows = rowsAt(current, group);
     const isInvolved = violation && (violation.group === undefined || violation.group === group);
     const marks = !isInvolved ? unmarked : current.place < violation.moment.place ? { ...violation, concerns: unmarked.concerns } : violation;
@@ -186,6 +208,9 @@ function makeGrid(history) {
 
   choice.onchange = draw;
   grid.onclick = ({ target }) => {
+    const entryBox = target.closest("[data-index] .box");
+    const origin = entryBox && originOf(entryBox);
+    if (origin) { choose(origin); }
     const middle = Number(target.closest("button")?.dataset.middle);
     if (!middle) { return; }
     unfolded = Array.from({ length: 2 * UNFOLDED_AROUND + 1 }, (_, step) => middle - UNFOLDED_AROUND + step);

@@ -125,25 +125,32 @@ function makeMoments(things, members, size) {
   return { moments, headings };
 }
 
-/** From when to when each client waited for an answer. */
+/** The number of the request that a client's message or a reply is about. JSON has it only in the text. */
+function requestNumber({ text }) { return text.match(/ #(\d+)/)?.[1]; }
+
+/** From when to when each client waited for an answer. A client waits only for its latest request. */
 function makeWaits(moments) {
   const waits = [];
   const open = new Map();
+  const isAwaited = (client, message) => open.has(client) && open.get(client).request === requestNumber(message);
   const end = (client, moment) => {
     const wait = open.get(client);
     if (wait) { wait.to = moment; }
     open.delete(client);
   };
   for (const moment of moments) {
-    for (const { from, message } of moment.sent) {
-      if (message === "Request" && !open.has(from)) {
-        open.set(from, { client: from, from: moment, to: null });
-        waits.push(open.get(from));
-      }
+    for (const thing of moment.things) {
+      const isReply = thing.kind === "message" && thing.message === "Reply";
+      if (isReply && isAwaited(thing.to, thing)) { end(thing.to, moment); }
+      if (thing.kind === "gave_up") { end(thing.client, moment); }
     }
-    for (const { kind, to, message, client } of moment.things) {
-      if (kind === "message" && message === "Reply") { end(to, moment); }
-      if (kind === "gave_up") { end(client, moment); }
+    for (const request of moment.sent.filter(({ message }) => message === "Request")) {
+      const client = request.from;
+      // A retry continues the wait.
+      if (isAwaited(client, request)) { continue; }
+      end(client, moment);
+      open.set(client, { client, request: requestNumber(request), from: moment, to: null });
+      waits.push(open.get(client));
     }
   }
   return waits;
@@ -200,7 +207,7 @@ function makeHistory(run, showsSegments) {
     Object.assign(moment, { place, time, before, servers });
     before = servers;
   });
-  assignTopics(moments);
+  assignTopics(moments, run);
   const recovery = things.find(isRecovery)?.moment;
   const history = { run, recovery, moments, byEvent, messages, waits: makeWaits(moments), headings, clients: most("c"), size };
   return { ...history, groups: makeGroups(history), violation: findViolation(history) };

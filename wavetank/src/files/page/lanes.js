@@ -15,6 +15,11 @@ const SHORT_RUN = 60;
 /** The width of the numbers of events. */
 const NUMBERS_WIDTH = 48;
 
+/** The space before a client's next wait, in rows. */
+const WAIT_GAP_ROWS = 0.3;
+/** The least space between the names of two clients. */
+const NAME_GAP = 3;
+
 const SVG = "http://www.w3.org/2000/svg";
 
 /** An element with attributes and children. */
@@ -60,7 +65,7 @@ function isWarning({ level }) { return level === "warn" || level === "error"; }
 /** What has a line of its own. An annotation repeats what the other lines of its event show, if there are any. */
 function withLines({ things }) {
   const events = things.filter(thing => !thing.isAnnotation || isRecovery(thing));
-  return (events.length ? events : things).filter(({ kind, lit }) => lit || kind !== "entries");
+  return (events.length ? events : things).filter(thing => thing.lit || hasLine(thing));
 }
 
 /** What an event has sent, where nothing else is told of it. */
@@ -75,7 +80,7 @@ function sends(moment) {
 
 /** Whether something happened at a moment that a reader looks for. */
 function isTelling({ lit, headings, things, before, servers }, run) {
-  if (lit || headings.length || things.some(isRecovery)) { return true; }
+  if (lit || headings.length || things.some(isRecovery) || things.some(isDifferent)) { return true; }
   // A service shows no entries, so only its clients show its progress.
   if (run.is_service && things.some(({ client, from }) => client || number(from, "c"))) { return true; }
   // Networks are mended link by link, all at once.
@@ -111,7 +116,7 @@ function makeRows(history, isListed, isOpened) {
     moment.headings.forEach(heading => add(moment, heading.kind, heading.text, heading));
     moment.row = rows.length;
     withLines(moment).forEach(thing => {
-      if (thing.kind !== "durable" || thing.lit) { add(moment, thing.kind, thing.text, thing); }
+      if (thing.kind !== "durable" || thing.lit || isDifferent(thing)) { add(moment, thing.kind, thing.text, thing); }
     });
     if (rows.length === moment.row) {
       const durable = moment.things.find(({ kind }) => kind === "durable");
@@ -181,9 +186,11 @@ function makeLanes(element, history, choose) {
     heads.append(make("span", { style: `left: ${x(`n${server}`)}px` }, `n${server}`));
   }
   const addClient = (left, name) => heads.append(make("span", { style: `left: ${left}px`, class: "client" }, name));
-  if (18 < clientWidth || history.clients === 1) {
-    for (let client = 1; client <= history.clients; client += 1) { addClient(x(`c${client}`), `c${client}`); }
-  } else if (history.clients) {
+  for (let client = 1; client <= history.clients; client += 1) { addClient(x(`c${client}`), `c${client}`); }
+  // The width of a name depends on the font, so it is measured. The last name is the longest.
+  const clientNames = heads.querySelectorAll(".client");
+  if (1 < history.clients && clientWidth < heads.lastChild.offsetWidth + NAME_GAP) {
+    clientNames.forEach(name => name.remove());
     addClient((x("c1") + x(`c${history.clients}`)) / 2, `c1–${history.clients}`);
   }
 
@@ -267,8 +274,12 @@ function makeLanes(element, history, choose) {
     const holds = other => (isFold ? row.first.place : moment.place) <= other.place && other.place <= moment.place;
     const isFound = isFold ? found.some(holds) : found.includes(moment);
     const isStalled = stall && stall.from.row <= place && place <= stall.until.lastRow;
+    const differs = row.thing && isDifferent(row.thing);
+    const plainContent = kind === "step" ? explained(text, row.thing.step) : [text];
+    const content = isFold ? [`⋯ ${text}: expand`] : differs ? markedText(row.thing) : plainContent;
     const classes = [
-      "row", kind, row.thing?.level, lit && "lit", isStalled && "stalled", !isHeading(row) && holds(current) && "current", isFound && "found",
+      "row", kind, row.thing?.level, lit && "lit", differs && "different",
+      isStalled && "stalled", !isHeading(row) && holds(current) && "current", isFound && "found",
     ];
     return make("div", {
       class: classes.filter(Boolean).join(" "),
@@ -278,7 +289,7 @@ function makeLanes(element, history, choose) {
       "data-fold": isFold ? place : null,
     },
     make("span", { class: "number" }, place === moment.row && !isFold ? moment.event : ""),
-    make("span", { class: "text" }, ...isFold ? [`⋯ ${text}: expand`] : kind === "step" ? explained(text, row.thing.step) : [text]));
+    make("span", { class: "text" }, ...content));
   }
 
   /** The lanes of the clients, with a bar where one waits for an answer. */
@@ -292,7 +303,9 @@ function makeLanes(element, history, choose) {
       add(`c${client}`, { class: "lane of-client" }, from - 0.5, to + 0.5);
     }
     for (const { client, from: asked, to: answered } of history.waits) {
-      const [top, bottom] = [asked.lastRow, answered ? answered.row : rows.length];
+      // Without a gap, two waits in a row would look like one.
+      const gap = answered?.sent.some(({ from: sender }) => sender === client) ? WAIT_GAP_ROWS : 0;
+      const [top, bottom] = [asked.lastRow, answered ? answered.row - gap : rows.length];
       if (top <= to && from <= bottom && top < bottom) {
         const attributes = { class: "wait", "stroke-width": Math.min(6, clientWidth / 2) };
         add(client, attributes, Math.max(top, from - 1), Math.min(bottom, to + 1));

@@ -5,12 +5,15 @@ const given = JSON.parse(get("data").textContent);
 /** Two runs that differ are two pages like this one, in frames. In such a frame: which of them. */
 const side = new URLSearchParams(location.search).get("side");
 const report = JSON.parse(get("findings").textContent);
+if (side) { noteDifference(given); }
 const runs = side ? [given[side - 1]] : given.concat(report?.findings.failures.flatMap(({ trace }) => trace ?? []) ?? []);
 const hasTable = Boolean(runs[0]?.row);
 const hasListing = hasTable || Boolean(report);
 let drawn, grid, lanes, strip, story, milestones, moment, findMoments, hits;
 /** Where the reader left the report or the table: how far it was scrolled, and what had the focus. */
 let leftListingAt = null;
+/** In a frame: the connection to the frame of the other run. */
+const otherSide = side ? connectSide(get("lanes"), goFromDifference) : null;
 
 /** A length of time from the beginning of a run. */
 function clock(nanoseconds) { return `${(nanoseconds / 1e9).toFixed(3)} s`; }
@@ -31,7 +34,7 @@ function link(to, text) {
   // The address dates from when the link was made, and the reader may have chosen a server since.
   element.onclick = event => {
     event.preventDefault();
-    go(to);
+    jump(to);
   };
   return element;
 }
@@ -62,7 +65,7 @@ function address(of) {
 function describe(of) {
   const lines = of.headings.concat(withLines(of));
   // What a violation says further stands above.
-  const texts = lines.map(({ kind, level, text }) => make("li", { class: level || kind }, text.split("\n")[0]));
+  const texts = lines.map(line => make("li", { class: line.level || line.kind }, ...markedText(line)));
   if (of.sent.length) { texts.push(make("li", { class: "sends" }, sends(of))); }
   const before = cause(of);
   const links = make("p", { class: "links" });
@@ -91,11 +94,26 @@ function go(to, opens = true) {
   showServers(get("servers"), to);
   story.show(to);
   window.history.replaceState(null, "", address(to));
+  otherSide?.moved(address(to), to.place - end().place);
+}
+
+/** Goes to a moment so that the browser's Back button returns. Single steps are not kept, or Back would have to undo each. */
+function jump(to) {
+  if (to !== moment) { window.history.pushState(null, "", address(to)); }
+  go(to);
+}
+
+/** Goes to the moment at a distance from the difference, or as near to it as the run reaches. */
+function goFromDifference(distance) {
+  const place = Math.min(end().place + distance, drawn.moments.length - 1);
+  go(drawn.moments[Math.max(0, place)]);
 }
 
 /** The event that broke something, or from which on two runs differ, or the last one. */
 function end() {
-  const { opens_at: opensAt } = drawn.run;
+  const { opens_at: opensAt, trace } = drawn.run;
+  const different = side && trace.find(isDifferent)?.moment;
+  if (different) { return different; }
   if (opensAt !== null) { return drawn.moments.find(({ event }) => opensAt <= event) || drawn.moments[drawn.moments.length - 1]; }
   return drawn.violation?.moment || drawn.moments[drawn.moments.length - 1];
 }
@@ -105,14 +123,16 @@ function showRun(run) {
   const segments = run.is_service && run.trace.some(thing => !isSegment(thing) && !isHeading(thing)) ? run.trace.filter(isSegment).length : 0;
   get("segments").parentElement.hidden = !segments;
   get("segment-count").textContent = counted(segments, "TCP segment");
-  get("search").placeholder = run.is_service ? "Search: crash, error, c1 #2" : "Search: election, 2@5, c1 #2";
+  const examples = run.is_service ? "crash, error, c1 #2" : "election, 2@5, c1 #2";
+  // A frame has no room for examples.
+  get("search").placeholder = side ? "Search" : `Search: ${examples}`;
   drawn = makeHistory(run, !segments || get("segments").checked);
   get("run").value = runs.indexOf(run);
   const servers = Array.from({ length: drawn.size }, (_, place) => make("option", { value: place + 1 }, `only n${place + 1}`));
   get("only").replaceChildren(make("option", { value: 0 }, "all servers"), ...servers);
-  const verdict = { pass: "passed", fail: run.check, inconclusive: "inconclusive", differs: "differs" }[run.verdict];
-  get("verdict").className = run.verdict;
-  get("verdict").textContent = verdict;
+  const verdict = run.own_verdict ?? run.verdict;
+  get("verdict").className = verdict;
+  get("verdict").textContent = { pass: "passed", fail: run.check ?? "failed" }[verdict] ?? verdict;
   const message = (run.message || "No violations found.").split("\n");
   const [first, ...rest] = run.headline ? [run.headline, ...message] : message;
   get("message").textContent = first;
@@ -132,10 +152,10 @@ function showRun(run) {
   get("wrong").textContent = { fail: "Go to violation", differs: "Go to difference" }[run.verdict] || "Go to end";
   get("copy").hidden = !run.scenario && !run.command;
   get("copy").textContent = run.scenario ? "Copy scenario up to this point" : "Copy command to reproduce";
-  grid = makeGrid(drawn);
+  grid = makeGrid(drawn, jump);
   const overview = makeOverview(drawn);
   milestones = overview.milestones;
-  strip = makeStrip(get("strip"), drawn, overview.tracks, chosen => go(chosen));
+  strip = makeStrip(get("strip"), drawn, overview.tracks, jump);
   lanes = makeLanes(get("lanes"), drawn, chosen => go(chosen));
   findMoments = makeSearch(drawn, lines);
   look();
@@ -226,10 +246,10 @@ const keys = {
   ArrowDown: () => go(lanes.beside(moment, 1), false),
   ArrowLeft: () => go(lanes.beside(moment, -1), false),
   ArrowUp: () => go(lanes.beside(moment, -1), false),
-  Home: () => go(drawn.moments[0]),
-  End: () => go(end()),
+  Home: () => jump(drawn.moments[0]),
+  End: () => jump(end()),
   Enter: () => go(moment),
-  c: () => { const before = cause(moment); if (before) { go(before.to); } },
+  c: () => { const before = cause(moment); if (before) { jump(before.to); } },
   n: () => go(milestones.find(({ place }) => moment.place < place) || moment),
   p: () => go(milestones.findLast(({ place }) => place < moment.place) || moment),
   "/": () => get("search").focus(),
@@ -250,7 +270,11 @@ document.addEventListener("keydown", event => {
 get("slider").oninput = () => go(drawn.moments[get("slider").value]);
 get("back").onclick = keys.ArrowLeft;
 get("on").onclick = keys.ArrowRight;
-get("wrong").onclick = () => go(end());
+get("wrong").onclick = () => {
+  jump(end());
+  // In a narrow window, the lanes may be outside the screen.
+  get("lanes").scrollIntoView({ block: "nearest" });
+};
 get("copy").onclick = copy;
 get("segments").onchange = () => {
   const server = chosenServer();
@@ -275,7 +299,12 @@ if (hasTable) { get("table").append(...makeTable(given)); }
 get("run").parentElement.hidden = runs.length === 1;
 get("run").onchange = () => { showRun(runs[get("run").value]); go(end()); };
 if (side || report || runs[0].opens_at === null) {
-  if (side) { document.querySelector("h1").textContent = runs[0].name; }
+  if (side) {
+    document.body.classList.add("side");
+    document.querySelector("h1").textContent = runs[0].name;
+    // Half a window has no room for both the strip and the lanes.
+    get("overview").open = false;
+  }
   window.onhashchange = follow;
   window.onresize = () => drawn && lanes.draw();
   // The strip's width also changes when it is expanded, and when a scroll bar appears.
@@ -285,6 +314,5 @@ if (side || report || runs[0].opens_at === null) {
   new ResizeObserver(() => drawn && story.show(moment)).observe(get("story"));
   follow();
 } else {
-  const frames = runs.map(({ name }, place) => make("iframe", { src: `?side=${place + 1}`, title: name }));
-  document.body.replaceChildren(document.querySelector("h1"), make("div", { id: "sides" }, ...frames));
+  showSides(runs);
 }

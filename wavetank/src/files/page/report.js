@@ -78,6 +78,7 @@ function failureCard(failure, place, runs) {
       "Seeds": seedList(failure.seeds),
       "Invariant": failure.invariant,
       "Required faults": failure.needs.join("; "),
+      "Settings": failure.settings,
       "Steps": steps.length ? make("ol", {}, ...steps.map(step => make("li", {}, step))) : "see the full report",
       "Reproduce": commandLine(failure.command),
       "Unshrunk seed": commandLine(failure.seed_command),

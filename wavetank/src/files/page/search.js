@@ -33,7 +33,10 @@ function concernsServer({ things, sent }, server) {
 
 /**
  * A text by which a moment can be found.
- * @typedef {{text: string, thing?: object}} Findable `thing` is missing if the text is about the whole moment
+ * @typedef {object} Findable
+ * @property {string} text
+ * @property {object} [thing] missing if the text is about the whole moment
+ * @property {boolean} [needsServer] whether it is found only by a search for a certain server
  */
 
 /** What the cards of the servers mark as new at a moment. */
@@ -45,16 +48,27 @@ function changedStates({ servers, before }) {
 
 function findableHeading({ text, step }) { return { text: `${text} ${MEANINGS[step] ?? ""}` }; }
 
+/** The words of a topic, after the names of the servers that a thing concerns. So "n3 election" finds what n3 has won. */
+function findableTopic(thing, topic) {
+  const names = serversOf(thing).filter(Boolean).map(server => `n${server}`);
+  // The strip's legend has this word for all of them.
+  const general = SERVER_FAULTS.has(topic) ? "faults" : "";
+  return { text: [...names, topic.words, general].join(" "), thing };
+}
+
 /** @returns {Findable[]} */
 function findablesOf(moment) {
-  // The strip's legend has this word for all of them.
-  const topicWords = topic => SERVER_FAULTS.has(topic) ? `${topic.words} faults` : topic.words;
-  const ofThing = thing => [thing.text, ...thing.topics.map(topicWords)].map(text => ({ text, thing }));
+  const topicsOfThing = thing => thing.topics.map(topic => findableTopic(thing, topic));
+  // A change counts once, on the first server that applies it. A search for another server wants that server's line.
+  const newMembers = moment.things.filter(({ kind }) => kind === "members");
+  const ownChange = thing => ({ ...findableTopic(thing, MEMBERSHIP_CHANGE), needsServer: true });
   return [
     { text: String(moment.event) },
     { text: sends(moment) },
     ...moment.headings.map(findableHeading),
-    ...moment.things.flatMap(ofThing),
+    ...withLines(moment).map(thing => ({ text: thing.text, thing })),
+    ...moment.things.flatMap(topicsOfThing),
+    ...newMembers.map(ownChange),
     ...changedStates(moment),
   ];
 }
@@ -75,7 +89,9 @@ function makeSearch({ moments, headings, messages }, story) {
     // Most readers never search, and a long run has many texts.
     findables ??= collect();
     const finds = finder(query, messageNames);
-    const matches = ({ text, thing }) => finds(text) && (!thing || isAbout(thing, server));
+    const namesServer = Boolean(server) || /\bn\d+\b/i.test(query);
+    const applies = ({ thing, needsServer }) => (namesServer || !needsServer) && (!thing || isAbout(thing, server));
+    const matches = findable => applies(findable) && finds(findable.text);
     return moments.filter(moment => concernsServer(moment, server) && findables[moment.place].some(matches));
   };
 }

@@ -42,24 +42,33 @@ function tableRow(run, place) {
   return make("tr", {}, make("td", {}, resultTag(run)), make("td", {}, runLink(run, place), " ", runId(run), reason));
 }
 
+/** Reduces a text so that "prevote", "PreVote", "pre-vote" and "pre_vote" are the same. */
+function comparable(text) { return text.toLowerCase().replace(/[-_]/g, ""); }
+
+/** The words of a query, and its phrases in quotes. A row must have them all, in any order. */
+function filterTerms(query) {
+  const terms = comparable(query).match(/"[^"]*"?|[^\s"]+/g) ?? [];
+  return terms.map(term => term.replaceAll('"', ""));
+}
+
 /**
  * A field that hides the rows that do not match it, and the chapters without a match.
  * @param {Element[]} bodies each begins with its heading
  * @param {Map<Element, Listed>} runOfRow
  */
 function tableFilter(bodies, runOfRow) {
-  const field = make("input", { id: "filter", type: "search", placeholder: "Filter: not reached, snapshot", "aria-label": "filter the table" });
+  const field = make("input", { id: "filter", type: "search", placeholder: 'Filter: "not reached" snapshot', "aria-label": "filter the table" });
   const matches = make("span", { id: "matches", class: "meaning", role: "status" });
   field.oninput = () => {
-    const phrase = field.value.trim().toLowerCase();
+    const terms = filterTerms(field.value);
     for (const [element, { name, row }] of runOfRow) {
-      const texts = [row.result, row.chapter, row.id ?? "", name, row.reason];
-      element.hidden = !texts.some(text => text.toLowerCase().includes(phrase));
+      const text = comparable([row.result, row.chapter, row.id ?? "", name, row.reason].join("\n"));
+      element.hidden = !terms.every(term => text.includes(term));
     }
     const isMatch = element => runOfRow.has(element) && !element.hidden;
     bodies.forEach(body => { body.hidden = !Array.from(body.rows).some(isMatch); });
     const count = Array.from(runOfRow.keys()).filter(isMatch).length;
-    matches.textContent = phrase ? `${count} of ${runOfRow.size}` : "";
+    matches.textContent = terms.length ? `${count} of ${runOfRow.size}` : "";
   };
   return make("p", {}, field, " ", matches);
 }

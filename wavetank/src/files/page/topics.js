@@ -10,7 +10,7 @@ function newTopic(noun, { plural = `${noun}s`, synonyms = "" } = {}) {
   return { noun, plural, words: `${noun} ${plural} ${synonyms}` };
 }
 
-const ELECTION = newTopic("election", { synonyms: "elected" });
+const ELECTION = newTopic("election", { synonyms: "elected new leader" });
 const MEMBERSHIP_CHANGE = newTopic("membership change");
 const COMPACTION = newTopic("compaction", { synonyms: "compacted" });
 const PARTITION = newTopic("partition", { synonyms: "partitioned network fault" });
@@ -22,10 +22,11 @@ const REFUSAL = newTopic("request refused", { plural: "requests refused" });
 const FAILURE = newTopic("operation failed", { plural: "operations failed" });
 const TIMEOUT = newTopic("operation timed out", { plural: "operations abandoned", synonyms: "timeouts" });
 const DISK_FAULT = newTopic("disk fault");
+const OPERATOR_ERROR = newTopic("operator error");
 const CLOCK_SKEW = newTopic("clock skew");
 const PREEMPTION = newTopic("preemption");
 
-/** The actions that inject a fault into one server. */
+/** The actions that inject a fault into one server. A `skew` is one only if the trace says so. */
 const FAULT_OF_ACTION = {
   crash: newTopic("crash", { plural: "crashes", synonyms: "crashed" }),
   lose_power: newTopic("power loss", { plural: "power losses", synonyms: "crashes crashed" }),
@@ -36,10 +37,11 @@ const FAULT_OF_ACTION = {
   skew: CLOCK_SKEW,
   busy: newTopic("busy state machine"),
   break_disk: DISK_FAULT,
-  stall: DISK_FAULT,
+  stall: newTopic("disk stall", { synonyms: "stalled" }),
   damage: DISK_FAULT,
   keep_fault: newTopic("lasting fault"),
-  mistake: newTopic("operator error"),
+  mistake: OPERATOR_ERROR,
+  wipe: OPERATOR_ERROR,
 };
 
 const SERVER_FAULTS = new Set([...Object.values(FAULT_OF_ACTION), PREEMPTION]);
@@ -47,13 +49,8 @@ const SERVER_FAULTS = new Set([...Object.values(FAULT_OF_ACTION), PREEMPTION]);
 /** What the header counts, in this order. */
 const COUNTED_TOPICS = [ELECTION, MEMBERSHIP_CHANGE, ...SERVER_FAULTS, PARTITION, LOST_MESSAGE];
 
-/** These steps move a clock to its next timer, which is no fault. */
-const TIMER_STEPS = ["elect", "wake", "campaign"];
-
 function topicsOfAction({ action, effect }) {
   if (action.cut) { return [PARTITION]; }
-  const healsClock = action.skew?.ppm === 0 && action.skew.forward === "0";
-  if (healsClock) { return []; }
   const fault = FAULT_OF_ACTION[actsOn(action).verb];
   const losesData = 0 < effect.crashed?.bytes_lost;
   return [fault, losesData && DATA_LOSS].filter(Boolean);
@@ -78,15 +75,19 @@ function topicsOf(thing) {
 
 function isMend({ action }) { return Boolean(action?.mend) || action === "mend_all"; }
 
+/** Whether a change of a clock is a fault. Many steps move clocks only to let time pass. */
+function skewsClock({ action, moment }, run) {
+  if (run.annotations) { return moment.things.some(({ kind }) => kind === "clock_skewed"); }
+  // A stored trace has no annotations. Of its changes, only a new drift is certain to be a fault.
+  return action.skew.ppm !== 0 && action.skew.forward === "0";
+}
+
 /** Gives each thing that happened its `topics`. */
-function assignTopics(moments) {
-  let movesTimers = false;
+function assignTopics(moments, run) {
   let lastCut = null;
-  for (const { headings, things, time } of moments) {
-    const step = headings.findLast(({ kind }) => kind === "step");
-    if (step) { movesTimers = TIMER_STEPS.includes(step.step); }
+  for (const { things, time } of moments) {
     for (const thing of things) {
-      thing.topics = topicsOf(thing).filter(topic => topic !== CLOCK_SKEW || !movesTimers);
+      thing.topics = topicsOf(thing).filter(topic => topic !== CLOCK_SKEW || skewsClock(thing, run));
       if (isMend(thing)) { lastCut = null; }
       if (thing.topics.includes(PARTITION)) {
         // A partition cuts its links one by one, but is one fault. It is complete with the last cut.

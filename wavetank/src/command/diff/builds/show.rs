@@ -38,8 +38,10 @@ pub(super) struct Shown {
 struct Drawn {
     name: String,
     trace: Vec<Event>,
-    /// What the build does at the event that is shown first.
+    /// What the build does at the event that is shown first, or how its run ends.
     words: String,
+    /// The verdict, if that is what `words` describes.
+    verdict: Option<Verdict>,
 }
 
 impl Shown {
@@ -77,6 +79,7 @@ impl Shown {
             annotations: Event::annotations(&drawn[side].trace),
             parts_at: event,
             knows: drawn[side].words.clone(),
+            verdict: drawn[side].verdict.as_ref(),
         });
         let title = format!("both builds in {}", self.run);
         files::write(OutputKind::Page, path, &page::side_by_side(&title, &sides))?;
@@ -105,8 +108,13 @@ impl Shown {
         };
         let name = format!("{} switches to the new build", example.server);
         let sides = [
-            Drawn { name: "the old build".to_owned(), trace: old, words: words(&example.sides[0]) },
-            Drawn { name, trace: switched.trace, words: words(&example.sides[1]) },
+            Drawn {
+                name: "the old build".to_owned(),
+                trace: old,
+                words: words(&example.sides[0]),
+                verdict: None,
+            },
+            Drawn { name, trace: switched.trace, words: words(&example.sides[1]), verdict: None },
         ];
         Ok((sides, event))
     }
@@ -115,12 +123,12 @@ impl Shown {
     fn own_runs(&self, builds: &Builds) -> ([Drawn; 2], Option<u64>) {
         let sides = [("the old build", &builds.old), ("the new build", &builds.new)].map(|(name, tested)| {
             let played = self.run.play(tested, true);
-            let words = match played.verdict {
-                Verdict::Pass => "passes".to_owned(),
-                Verdict::Fail(violation) => format!("violates {}: {}", violation.check, violation.finding()),
-                Verdict::Inconclusive(doubt) => format!("is inconclusive: {doubt}"),
+            let words = match &played.verdict {
+                Verdict::Pass => "No violations found.".to_owned(),
+                Verdict::Fail(violation) => format!("{}: {}", violation.check, violation.finding()),
+                Verdict::Inconclusive(doubt) => doubt.to_string(),
             };
-            Drawn { name: name.to_owned(), trace: played.trace, words }
+            Drawn { name: name.to_owned(), trace: played.trace, words, verdict: Some(played.verdict) }
         });
         let event = first_difference(&sides[0].trace, &sides[1].trace);
         (sides, event)
