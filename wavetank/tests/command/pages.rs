@@ -1,6 +1,7 @@
 //! The pages that the command draws, in a real browser without a network: what shows, and what a pointer and keys find.
 
 mod browser;
+mod diff;
 mod exam;
 mod findings;
 mod grid;
@@ -17,7 +18,7 @@ use std::{
     process::{Command, Stdio},
 };
 
-use browser::{SIGHTS, browser, path, probe};
+use browser::{LAPTOP, SIGHTS, browser, finds, path, probe};
 
 /// A stale read while a server is cut off, with so many operations on another key before it and after it.
 fn history(others: u64) -> String {
@@ -94,7 +95,7 @@ fn the_page_of_a_history_says_what_is_wrong_and_can_be_walked_through() {
             "frame: 0 of more",
             "end: op 15, client 2: get x",
             "frame has moved: true",
-            "link: #op=13",
+            "link: #op=14",
             "too faint: ",
             "too wide: false",
         ];
@@ -146,4 +147,37 @@ fn a_line_leads_through_the_order_that_explains_a_history() {
     let (page, _) = drawn("order", history);
     let found = probe(browser, "order", &page, "", ORDER, SIGHTS[0]);
     assert_eq!(found, ["linearizable", "op-2", "op-1", "wrong: 0"]);
+}
+
+const READ_PROOF: &str = r##"
+const lines = all("#story a");
+found.push(...lines.slice(0, 2).map(line => plain(line).split(": ")[1]));
+found.push(`a long proof: ${7 < lines.length}`, `in sight: ${areInSight("#story .named")}`, `marked: ${all("#story .named").length}`);
+"##;
+
+#[test]
+#[ignore = "needs chromium"]
+fn a_long_proof_begins_with_the_read_and_the_write_that_it_missed() {
+    let mut history = String::new();
+    let mut number = 0;
+    let mut ask = |input: &str, output: &str| {
+        number += 1;
+        writeln!(history, r#"{{"event":"invoke","op":{number},"client":1,"input":{input}}}"#).unwrap();
+        writeln!(history, r#"{{"event":"complete","op":{number},"output":{output}}}"#).unwrap();
+    };
+    // The proof needs each write of the old value, since any of them could otherwise explain the read.
+    for _ in 0..12 {
+        ask(r#"{"put":{"key":"x","value":"old"}}"#, r#""written""#);
+    }
+    ask(r#"{"put":{"key":"x","value":"new"}}"#, r#""written""#);
+    ask(r#"{"get":{"key":"x"}}"#, r#"{"value":"old"}"#);
+    let (page, _) = drawn("long-proof", &history);
+    let expected = [
+        "client 1 sent `put x=new` and got `written`",
+        "client 1 sent `get x` and got `old`",
+        "a long proof: true",
+        "in sight: true",
+        "marked: 2",
+    ];
+    assert_eq!(finds("long-proof", &page, READ_PROOF, LAPTOP), expected);
 }

@@ -3,11 +3,12 @@
 use planted::adapters::CommitsAnyTerm;
 
 use super::{
-    browser::{LAPTOP, finds},
+    browser::{LAPTOP, SIGHTS, Sight, finds},
     grid::FIGURE_8,
     runs::drawn,
     search::EVENTFUL,
 };
+use crate::sandbox::Sandbox;
 
 #[test]
 #[ignore = "needs chromium"]
@@ -35,4 +36,53 @@ fn the_header_counts_the_clients_that_the_recovery_adds() {
     let page = drawn(scenario, wavetank_built_in::reference());
     let expected = ["several: true", "as in the header: true"];
     assert_eq!(finds("header-clients", &page, COUNT_CLIENTS, LAPTOP), expected);
+}
+
+/// Only two of these steps skew a clock. The others move clocks to let time pass, or heal one.
+const CLOCKS: &str = r#"Scenario(
+    story: "Clocks move for many reasons.",
+    script: [
+        elect(server: n1),
+        skew(server: n2, ppm: 50000),
+        run_among(servers: [n1, n2]),
+        wake(n2),
+        skew(server: n3, forward: "10ms"),
+        skew(server: n2, ppm: 0),
+        expect(leader(n1)),
+    ],
+)"#;
+
+#[test]
+#[ignore = "needs chromium"]
+fn only_a_step_that_skews_a_clock_counts_as_a_clock_skew() {
+    let script =
+        r##"found.push(text("#seen").match(/\d+ clock skews?/)[0], all("[data-track=n1] .fault").length);"##;
+    let page = drawn(CLOCKS, wavetank_built_in::reference());
+    assert_eq!(finds("header-clocks", &page, script, LAPTOP), ["2 clock skews", "0"]);
+}
+
+const READ_LABELS: &str = r##"
+const context = one("#context");
+found.push(`"Seen" is whole: ${context.scrollHeight <= context.clientHeight}`);
+const names = all(".heads > span").map(name => name.getBoundingClientRect());
+found.push(`names are apart: ${names.slice(1).every(({ left }, place) => names[place].right + 1 < left)}`);
+one("#grid").scrollIntoView();
+one("#grid").scrollLeft = one("#grid").scrollWidth;
+found.push(`terms in sight: ${areInSight("#grid .pill")}`, `flaws: ${flaws()}`);
+"##;
+
+#[test]
+#[ignore = "needs chromium"]
+fn no_label_is_cut_or_covered_in_any_window() {
+    let sandbox = Sandbox::new("labels");
+    sandbox.write("stale.ron", include_str!("../../../../scenarios/violations/stale_read.ron"));
+    sandbox.wavetank(&["run", "stale.ron", "--html=stale.html"]);
+    sandbox.wavetank(&["replay", "11", "--html=seed.html"]);
+    // In this window, eight clients have almost enough room for their names.
+    let wide = Sight { width: 1400, ..SIGHTS[0] };
+    let expected =
+        [r#""Seen" is whole: true"#, "names are apart: true", "terms in sight: true", "flaws: none"];
+    for (file, sight) in [("stale.html", LAPTOP), ("stale.html", SIGHTS[2]), ("seed.html", wide)] {
+        assert_eq!(finds("labels", &sandbox.read(file), READ_LABELS, sight), expected, "{file} {sight:?}");
+    }
 }

@@ -116,3 +116,30 @@ fn the_note_about_a_copy_does_not_outlast_its_run() {
     let found = finds_at("copy-note", &sandbox.read("runs.html"), "#run=1", COPY_AND_SWITCH, LAPTOP);
     assert_eq!(found, ["Copied.", "in another run: []"]);
 }
+
+const JUMP_AND_RETURN: &str = r##"
+const violation = moment;
+const goBack = () => new Promise(done => {
+  addEventListener("hashchange", done, { once: true });
+  history.back();
+});
+const marked = one("#grid .marked");
+const [entry] = marked.title.split(" ");
+marked.click();
+found.push(`its append: ${text(".row.current").includes(`appends ${entry}`)}`);
+await goBack();
+found.push(`back from the grid: ${moment === violation}`);
+one("#story a").click();
+press("ArrowRight");
+found.push(`left: ${moment !== violation}`);
+await goBack();
+found.push(`back from the story: ${moment === violation}`);
+"##;
+
+#[test]
+#[ignore = "needs chromium"]
+fn an_entry_leads_to_its_append_and_back_returns_from_a_jump() {
+    let expected =
+        ["its append: true", "back from the grid: true", "left: true", "back from the story: true"];
+    assert_eq!(finds("jump-back", &figure_8(), JUMP_AND_RETURN, LAPTOP), expected);
+}

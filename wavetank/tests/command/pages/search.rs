@@ -144,3 +144,36 @@ fn the_list_and_the_search_can_be_limited_to_one_server() {
     let page = drawn(EVENTFUL, wavetank_built_in::reference());
     assert_eq!(finds("search-server", &page, LIMIT_TO_N4, LAPTOP), expected);
 }
+
+const SEARCH_AS_A_READER: &str = r##"
+const hitsOf = query => {
+  enter("#search", query);
+  return hits;
+};
+const allShow = (query, words) => 0 < hitsOf(query).length && hits.every(hit => {
+  go(hit);
+  return text(".row.current").includes(words);
+});
+found.push(`appends: ${allShow("appends", "appends")}`, `as before: ${hitsOf("as before").length}`);
+found.push(`n3 election: ${allShow("n3 election", "n3 t")}`);
+found.push(`new leader: ${hitsOf("new leader").length === hitsOf("election").length}`);
+found.push(`n3 membership: ${allShow("n3 membership", "n3 members")}`);
+enter("#only", 3);
+found.push(`membership of only n3: ${allShow("membership", "n3 members")}`);
+"##;
+
+#[test]
+#[ignore = "needs chromium"]
+fn each_hit_shows_its_line_and_a_kind_can_be_narrowed_to_a_server() {
+    let sandbox = Sandbox::new("search-reader");
+    sandbox.wavetank(&["replay", "11", "--html=run.html"]);
+    let expected = [
+        "appends: true",
+        "as before: 0",
+        "n3 election: true",
+        "new leader: true",
+        "n3 membership: true",
+        "membership of only n3: true",
+    ];
+    assert_eq!(finds("search-reader", &sandbox.read("run.html"), SEARCH_AS_A_READER, LAPTOP), expected);
+}
