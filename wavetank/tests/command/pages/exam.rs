@@ -100,7 +100,8 @@ fn the_way_back_to_the_report_keeps_the_position() {
 
 const READ_QUESTION: &str = r##"
 const settings = all(".failure dt").find(term => plain(term) === "Settings").nextElementSibling;
-found.push(plain(settings).split(", ")[0], ...all(".same-reason b").map(plain));
+const needs = all(".same-reason b").map(plain).filter(reason => reason.startsWith("needs "));
+found.push(plain(settings).split(", ")[0], ...needs);
 for (const query of ["prevote", "consensus joint", '"consensus joint"', '"not supported" transfer']) {
   enter("#filter", query);
   found.push(`${query}: ${text("#matches")}`);
