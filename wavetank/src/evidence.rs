@@ -104,6 +104,8 @@ pub(crate) enum Reason {
     TurnedOff,
     /// No run has planned the fault.
     NotDrawn,
+    /// The fault was injected without effect. It only has one on some designs, so it does not count as planned.
+    NoEffect,
     /// The fault needs a capability that the implementation does not offer.
     NotOffered,
     /// wavetank assumes that it does not happen.

@@ -430,8 +430,8 @@ impl Harness {
     /// faults that the new version does not support, so call [`faults`](Self::faults) before
     /// calling it.
     pub fn upgraded_to(mut self, new: &Self, upgrade: Upgrade) -> Self {
-        self.tested.program =
-            implementation::upgrade(self.tested.program, Arc::clone(&new.tested.program), upgrade);
+        let new_version = self.passed_on(new, |amendment| matches!(amendment, Amendment::Setting { .. }));
+        self.tested.program = implementation::upgrade(self.tested.program, new_version, upgrade);
         self.tested.model = (new.adapt)(self.tested.model);
         self.has_fixed_members = OnceLock::new();
         self

@@ -503,6 +503,11 @@ impl<A: Adapter, S: StateMachine> Running<A, S> {
         self.saving.is_some() || self.writes_first && self.durable < self.writes
     }
 
+    /// Whether it ever has to. With asynchronous writes, it still waits for a snapshot that it has received itself.
+    fn may_wait_for_write(&self) -> bool {
+        self.writes_first || self.raft.internals().sends_snapshots()
+    }
+
     fn supply_election_timeout(&mut self, boot: &Boot, context: &mut Context<'_>) {
         if self.raft.wants_election_timeout() {
             self.raft.set_election_timeout(election_timeout(boot, context));

@@ -96,7 +96,9 @@ impl TypedMessage {
     /// shown in the words of `command`. A `Debug` text that does not look derived stays as it is.
     pub fn render(&self, command: &dyn Fn(&[u8]) -> Option<String>) -> String {
         let text = self.text_with(command);
-        outline(&text).map(|outline| outline.line(self.description().kind, self.0.ends)).unwrap_or(text)
+        outline(&text)
+            .map(|outline| outline.line(self.description().kind, self.is_inferred(), self.0.ends))
+            .unwrap_or(text)
     }
 
     /// Returns the name and the rendered value of each field, unless the `Debug` text does not look derived.

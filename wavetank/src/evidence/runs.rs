@@ -121,7 +121,7 @@ fn unplanned<'a>(summary: &'a Summary, tested: &'a Tested) -> impl Iterator<Item
             Some(true) if name == FORGOTTEN_WRITE && syncs_never_fail => Reason::NotOffered,
             Some(true) if name == RateKind::ClockDrift.name() && tested.omits_drift() => Reason::NotOffered,
             Some(true) if name == SLOW_MESSAGE => return None,
-            Some(true) if was_injected(name) => Reason::Idle,
+            Some(true) if was_injected(name) => Reason::NoEffect,
             Some(true) => Reason::NotDrawn,
             None => return None,
         };
@@ -136,6 +136,7 @@ fn lack_for(reason: Reason) -> Lack {
         Reason::NoRuleApplied => "checks whose rules are only for other designs",
         Reason::TurnedOff => "that you turned off",
         Reason::NotDrawn => "that these seeds did not include",
+        Reason::NoEffect => "that were injected without effect",
         Reason::NotOffered => "that this implementation does not support or declare",
         _ => "without an effect",
     })

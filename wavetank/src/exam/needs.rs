@@ -48,7 +48,7 @@ fn explain_comment(comment: &str) -> Option<String> {
     if let Some((_, explained)) = FEATURES.iter().find(|(known, _)| *known == comment) {
         return Some((*explained).to_owned());
     }
-    comment.starts_with("Some ").then(|| format!("{comment}. This Raft seems to be one of them"))
+    comment.starts_with("Some Rafts ").then(|| format!("{comment}. This Raft seems to be one of them"))
 }
 
 fn explain_refusal(why: &str, trace: &[Event]) -> Option<String> {
@@ -60,7 +60,7 @@ fn explain_refusal(why: &str, trace: &[Event]) -> Option<String> {
         What::Done { action: Action::Order { control, .. }, .. } => Some(control),
         _ => None,
     })?;
-    Some(format!("needs {}, but {why}", feature_of_request(request)))
+    Some(format!("asks for {}, but {why}", feature_of_request(request)))
 }
 
 fn feature_of_request(request: &Control) -> &'static str {

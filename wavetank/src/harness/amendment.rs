@@ -16,14 +16,14 @@ pub(super) enum Amendment {
 
 impl Amendment {
     /// Whether these amendments give the same setting values of their own.
-    pub(super) fn is_replaced_in(&self, others: &[Self]) -> bool {
+    fn is_replaced_in(&self, others: &[Self]) -> bool {
         let Self::Setting { name, .. } = self else { return false };
         others.iter().any(|other| matches!(other, Self::Setting { name: other, .. } if other == name))
     }
 
     /// # Panics
     /// Panics if it names a rule that does not exist.
-    pub(super) fn apply(&self, program: Arc<dyn Implementation>) -> Arc<dyn Implementation> {
+    fn apply(&self, program: Arc<dyn Implementation>) -> Arc<dyn Implementation> {
         let amended = match self {
             Self::Deviation { rule, reason } => implementation::deviating(program, rule, reason),
             Self::Enforced(rule) => implementation::enforcing(program, rule),
@@ -35,6 +35,12 @@ impl Amendment {
 }
 
 impl Harness {
+    /// Returns the implementation of another version, with those amendments of this harness that are `wanted`.
+    pub(super) fn passed_on(&self, new: &Self, wanted: fn(&Amendment) -> bool) -> Arc<dyn Implementation> {
+        let passed = self.amendments.iter().filter(|it| wanted(it) && !it.is_replaced_in(&new.amendments));
+        passed.fold(Arc::clone(&new.tested.program), |program, amendment| amendment.apply(program))
+    }
+
     pub(super) fn amended(mut self, amendment: Amendment) -> Self {
         self.tested.program = amendment.apply(self.tested.program);
         self.amendments.push(amendment);

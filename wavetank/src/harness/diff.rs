@@ -52,9 +52,7 @@ impl Harness {
         let mut old = self.clone();
         old.tested.model = (new.adapt)(old.tested.model);
         old.tested.model.validate()?;
-        let inherited = self.amendments.iter().filter(|amendment| !amendment.is_replaced_in(&new.amendments));
-        let new =
-            inherited.fold(Arc::clone(&new.tested.program), |program, amendment| amendment.apply(program));
+        let new = self.passed_on(new, |_| true);
         let count = match Directions::from_environment()? {
             Directions::Command(words) => {
                 return old.run_subcommand_with(Some(new), words, place).map(|_| None);

@@ -128,7 +128,7 @@ impl Tracked {
             (self.handed_out, self.compacted) = (meta.last.index.0, meta.last.index.0);
             outputs.received_snapshot = Some((meta.last, state));
         }
-        self.pending_writes.begin(write.snapshot.as_ref().map(|meta| meta.configuration.clone()));
+        self.pending_writes.begin(&write);
         outputs.writes.push(write);
     }
 
@@ -141,14 +141,12 @@ impl Tracked {
                 format!("has installed a snapshot up to {base}, but its stored one ends at {stored}");
             Abort::broken(Broken::SnapshotNotStored, message).raise();
         }
-        // Later entries need the state machine of that snapshot.
-        if self.pending_writes.has_snapshot() && is_asynchronous {
-            return false;
-        }
+        // A state machine must not get ahead of the durable log. Otherwise, the replica waits for that.
+        let durable = if is_asynchronous { self.pending_writes.last_untouched() } else { u64::MAX };
         let mut has_change = false;
         // An entry waits until it is stored, since a snapshot must not cover more than the stored log. A commit
         // index beyond the log is left to the checks.
-        while self.handed_out < view.commit
+        while self.handed_out < view.commit.min(durable)
             && let Some(entry) = view.state.entry(self.handed_out + 1)
             && let id = EntryId::new(entry.term, self.handed_out + 1)
             && self.stored.holds(id)
@@ -173,7 +171,7 @@ impl<R: Raft> RaftAdapter<R> {
     /// The same for a request whose refusal has no line in a trace. The Raft's reason is logged instead.
     fn give_and_log(&mut self, input: Input<R::Message>) -> bool {
         let is_accepted = self.give(input);
-        if let Some(reason) = self.context.refusal.take() {
+        if let Some(reason) = self.context.refusal.take().filter(|_| !is_accepted) {
             logging::write(Level::Info, "refused", reason);
         }
         is_accepted
@@ -509,14 +507,10 @@ impl<R: Raft> Adapter for RaftAdapter<R> {
     }
 
     fn hash_state(&self, state: &mut StateHasher) -> bool {
-        // The other fields follow from the Raft's state, or are empty between two inputs.
+        // The other fields follow from the Raft's state, or are empty while no write is pending. The replica hashes
+        // no other state.
         let Tracked { timers, handed_out, compacted, refused_snapshot_at, .. } = &self.tracked;
         (timers, handed_out, compacted, refused_snapshot_at, self.context.next_election_timeout).hash(state);
-        if R::ASYNCHRONOUS_WRITES {
-            self.tracked.pending_writes.hash_state(state);
-            // These are left over while a received snapshot is being saved.
-            (&self.tracked.messages, &self.tracked.leaving, &self.context.notices).hash(state);
-        }
         self.raft.hash_state(state)
     }
 

@@ -152,7 +152,7 @@ impl<M> Context<M> {
     }
 
     /// Asks for an [`Input::Durable`] with this id, once all that the Raft has stored up to the end of this input
-    /// is durable. These inputs arrive in the order of the calls.
+    /// is durable. These inputs arrive in the order of the calls. They do not wait for an [`Input::Compact`].
     /// This needs [`Raft::ASYNCHRONOUS_WRITES`](super::Raft::ASYNCHRONOUS_WRITES).
     pub fn when_durable(&mut self, id: u64) {
         self.notices.push(id);

@@ -2,14 +2,14 @@
 //!
 //! Invariant: writes become durable in order, so whatever waits for all writes so far waits for the last one.
 
-use std::{collections::VecDeque, hash::Hash};
+use std::collections::VecDeque;
 
 use raft_types::{Configuration, NodeId};
 
-use crate::{state_hasher::StateHasher, typed::TypedMessage};
+use crate::{adapter::Persist, typed::TypedMessage};
 
 /// What is due once some writes are durable.
-#[derive(Clone, Debug, Default, Hash)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Waiting {
     pub(super) messages: Vec<(NodeId, TypedMessage)>,
     /// The ids of the Raft's calls of [`when_durable`](super::Context::when_durable).
@@ -20,6 +20,8 @@ pub(super) struct Waiting {
 pub(super) struct PendingWrite {
     /// The members of the snapshot that it installs.
     pub(super) installed_members: Option<Configuration>,
+    /// The last index that it leaves as it is.
+    kept: u64,
     pub(super) waiting: Waiting,
 }
 
@@ -27,8 +29,14 @@ pub(super) struct PendingWrite {
 pub(super) struct PendingWrites(VecDeque<PendingWrite>);
 
 impl PendingWrites {
-    pub(super) fn begin(&mut self, installed_members: Option<Configuration>) {
-        self.0.push_back(PendingWrite { installed_members, waiting: Waiting::default() });
+    pub(super) fn begin(&mut self, write: &Persist) {
+        let kept = match (&write.snapshot, &write.entries) {
+            (Some(_), _) => 0,
+            (None, Some(entries)) => entries.prev().index.0,
+            (None, None) => u64::MAX,
+        };
+        let installed_members = write.snapshot.as_ref().map(|meta| meta.configuration.clone());
+        self.0.push_back(PendingWrite { installed_members, kept, waiting: Waiting::default() });
     }
 
     /// Returns the oldest write, which has become durable.
@@ -41,12 +49,8 @@ impl PendingWrites {
         self.0.back_mut().map(|write| &mut write.waiting)
     }
 
-    pub(super) fn has_snapshot(&self) -> bool {
-        self.0.iter().any(|write| write.installed_members.is_some())
-    }
-
-    /// The replica hashes the writes themselves.
-    pub(super) fn hash_state(&self, state: &mut StateHasher) {
-        Vec::from_iter(self.0.iter().map(|write| &write.waiting)).hash(state);
+    /// The index up to which the stored log is durable.
+    pub(super) fn last_untouched(&self) -> u64 {
+        self.0.iter().map(|write| write.kept).min().unwrap_or(u64::MAX)
     }
 }

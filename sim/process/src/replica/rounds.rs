@@ -67,8 +67,7 @@ impl<A: Adapter, L: LogStore, S: StateMachine> Replica<A, L, S> {
                 running.supply_election_timeout(&self.boot, context);
             }
             if self.outputs.is_empty() && !running.backlog.is_due(context) {
-                // A Raft with asynchronous writes still waits while a snapshot that it has received is saved.
-                if running.writes_first || running.raft.internals().sends_snapshots() {
+                if running.may_wait_for_write() {
                     running.settled_commit = running.raft.observe().commit;
                 }
                 let io = &mut Io { store: &mut self.store, disk: &mut self.disk, context };

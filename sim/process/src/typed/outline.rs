@@ -6,6 +6,7 @@
 use raft_types::NodeId;
 
 use super::syntax::Node;
+use crate::message_kind::MessageKind;
 
 /// The fields in which an envelope keeps the message itself.
 const BODIES: &[&str] =
@@ -68,11 +69,14 @@ impl<'t> Outline<'t> {
     }
 
     /// One line, which begins with `kind`. It leaves out the fields that repeat the sender or the receiver.
-    pub(super) fn line(&self, kind: &str, [from, to]: [NodeId; 2]) -> String {
+    pub(super) fn line(&self, kind: &str, is_inferred: bool, [from, to]: [NodeId; 2]) -> String {
         let mut parts = vec![kind.to_owned()];
         let mut said = words_of(kind);
-        for name in &self.names {
-            if !says_nothing(name, &said, OF_ANY_MESSAGE) {
+        // An inferred kind may be wrong, so the message's own name stays if it is that of another kind.
+        let is_other_kind = |name: &str| name != kind && MessageKind::of(name) != MessageKind::Other;
+        for (place, name) in self.names.iter().enumerate() {
+            let corrects_kind = is_inferred && place + 1 == self.names.len() && is_other_kind(name);
+            if corrects_kind || !says_nothing(name, &said, OF_ANY_MESSAGE) {
                 said.extend(words_of(name));
                 parts.push((*name).to_owned());
             }

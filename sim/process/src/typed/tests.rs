@@ -61,6 +61,11 @@ fn what_tells_messages_apart_stays() {
 }
 
 #[test]
+fn a_wrong_guess_does_not_hide_the_real_kind() {
+    assert_eq!(rendered("RequestVoteReply", "RequestVote { term: 2 }"), "RequestVoteReply RequestVote t2");
+}
+
+#[test]
 fn text_that_is_not_understood_stays_as_it_is() {
     let deep = format!("{}1{}", "A(".repeat(100_000), ")".repeat(100_000));
     for text in

@@ -470,11 +470,13 @@ impl Player {
             }
             Step::Expect(condition) => self.expect(condition),
             Step::ExpectRule(rule, condition) => self.expect_rule(rule, condition),
-            Step::Skew { ppm, forward, .. } => {
+            Step::Skew { server, ppm, forward } => {
+                let drift_before = self.cluster.drift_ppm(self.scene().find(*server)?);
                 self.single_action(step)?;
-                let heals = *forward == Span::ZERO && ppm.is_none_or(|ppm| ppm == 0);
-                // With manual scheduling, this step is how time passes.
-                if !heals && !self.is_manual {
+                let begins_drift = ppm.is_some_and(|ppm| ppm != 0 && ppm != drift_before);
+                // With manual scheduling, a jump is how time passes.
+                let jumps = *forward != Span::ZERO && !self.is_manual;
+                if begins_drift || jumps {
                     self.cluster.mark_clock_skew();
                 }
                 Ok(())

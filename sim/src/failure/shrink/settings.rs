@@ -53,17 +53,17 @@ fn with_value(cluster: &ScenarioCluster, path: &str, value: Value) -> Option<Sce
 /// Offers the script with one more setting at its default, until all are tried. It continues from each one that
 /// `is_taken`.
 pub(super) fn try_defaults(mut script: Script, is_taken: &mut dyn FnMut(&Script) -> bool) {
-    for Setting { path, default, .. } in unusual(&script.cluster) {
-        let Some(cluster) = with_value(&script.cluster, &path, default) else { continue };
-        let plainer = Script { cluster, steps: script.steps.clone() };
-        if is_taken(&plainer) {
-            script = plainer;
-        }
-    }
     // One of the implementation's own settings has its first value if it is left out.
     for name in script.cluster.settings.clone().keys() {
         let mut plainer = script.clone();
         plainer.cluster.settings.remove(name);
+        if is_taken(&plainer) {
+            script = plainer;
+        }
+    }
+    for Setting { path, default, .. } in unusual(&script.cluster) {
+        let Some(cluster) = with_value(&script.cluster, &path, default) else { continue };
+        let plainer = Script { cluster, steps: script.steps.clone() };
         if is_taken(&plainer) {
             script = plainer;
         }

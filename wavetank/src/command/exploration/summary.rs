@@ -226,7 +226,7 @@ fn verdict(found: &Exploration<'_>) -> Line {
     if found.found.breaks_declaration() {
         outcomes += ", but a declared feature is missing";
     } else if tone == Tone::Open && summary.inconclusive.is_empty() && found.found.objection().is_some() {
-        outcomes += ", but see the reason above";
+        outcomes += ", but the result is in doubt";
     }
     Line::new(tone, word, format!(": {seeds} of {}: {outcomes}", found.explored))
 }

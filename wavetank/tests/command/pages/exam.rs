@@ -100,7 +100,7 @@ fn the_way_back_to_the_report_keeps_the_position() {
 
 const READ_QUESTION: &str = r##"
 const settings = all(".failure dt").find(term => plain(term) === "Settings").nextElementSibling;
-const needs = all(".same-reason b").map(plain).filter(reason => reason.startsWith("needs "));
+const needs = all(".same-reason b").map(plain).filter(reason => reason.includes(", but "));
 found.push(plain(settings).split(", ")[0], ...needs);
 for (const query of ["prevote", "consensus joint", '"consensus joint"', '"not supported" transfer']) {
   enter("#filter", query);
@@ -122,7 +122,7 @@ fn a_report_has_settings_missing_features_and_only_real_faults() {
     let expected = [
         "3 servers",
         "needs PreVote, but this Raft held no pre-vote",
-        "needs joint consensus, but n1 refuses: one server at a time",
+        "asks for joint consensus, but n1 refuses: one server at a time",
         "prevote: 1 of 3",
         "consensus joint: 1 of 3",
         r#""consensus joint": 0 of 3"#,

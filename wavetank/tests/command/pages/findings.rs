@@ -192,11 +192,11 @@ fn a_fault_that_was_injected_without_effect_is_not_reported_as_left_out() {
     // The followers of this Raft forward no requests.
     sandbox.write("raft.js", super::exam::RAFT);
     sandbox.wavetank(&["explore", "node ./raft.js", "--seeds=3", "--output=night"]).exited(0);
-    let expected = ["faults that never took effect", "injected: true", "effective: 0"];
+    let expected = ["1 fault that was injected without effect", "injected: true", "effective: 0"];
     assert_eq!(finds("report-idle", &sandbox.read("night/index.html"), READ_FORWARDING, LAPTOP), expected);
     let summary = sandbox.read("night/summary.md");
     assert!(
-        summary.lines().any(|line| line.contains("never took effect") && line.contains("forwarded")),
+        summary.lines().any(|line| line.contains("without effect") && line.contains("forwarded")),
         "{summary}"
     );
 }

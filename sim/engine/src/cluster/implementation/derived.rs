@@ -191,7 +191,9 @@ impl Implementation for Derived {
                 declaration.endures.retain(|fault| new.endures.contains(fault));
                 declaration.options.retain(|option| new.options.contains(option));
                 for (name, values) in &new.settings {
-                    declaration.settings.entry(name.clone()).or_insert_with(|| values.clone());
+                    let known = declaration.settings.entry(name.clone()).or_default();
+                    let added = Vec::from_iter(values.iter().filter(|value| !known.contains(value)).cloned());
+                    known.extend(added);
                 }
             }
             declaration
