@@ -21,7 +21,7 @@ impl Missing<'_> {
     }
 
     fn is_unplanned(&self) -> bool {
-        matches!(self.reason, Reason::TurnedOff | Reason::NotDrawn | Reason::NoEffect | Reason::NotOffered)
+        matches!(self.reason, Reason::TurnedOff | Reason::NotDrawn | Reason::NotOffered)
     }
 }
 
