@@ -1,6 +1,6 @@
 //! Compares two versions of a Raft from a test.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Mutex, PoisonError};
 
 use linearizability::printable::printable;
 use wavetank_sim::limits::cutoff::Cutoff;
