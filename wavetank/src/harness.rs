@@ -519,25 +519,6 @@ impl Harness {
         self.amended(Amendment::RecoveryFactor(factor))
     }
 
-    /// Replaces the values of a [setting](wavetank_process::Declaration::setting) that the implementation has
-    /// declared. With a single value, such as `[true]`, all runs and questions of this test use that.
-    ///
-    /// # Panics
-    /// Panics if there is no such setting, or no value.
-    #[track_caller]
-    pub fn setting(self, name: &str, values: impl IntoIterator<Item = impl std::fmt::Display>) -> Self {
-        let mut declared = self.tested.program.declaration().clone();
-        // A misspelt name would silently test the default.
-        assert!(
-            declared.settings.contains_key(name),
-            "{} has no setting {name:?}. Its settings are {:?}. Add one with `Declaration::setting`",
-            self.tested.name(),
-            Vec::from_iter(declared.settings.keys()),
-        );
-        declared.setting(name, values);
-        self.amended(Amendment::Setting { name: name.to_owned(), values: declared.settings[name].clone() })
-    }
-
     /// Sets the output directory for the text traces, HTML traces and scenarios of failed runs. By
     /// default, scenarios are saved next to the test's source file, and all other files go to the
     /// build directory. The HTML trace of a failed script always goes there.

@@ -34,6 +34,7 @@ pub mod service_branches;
 pub mod lack;
 #[doc(hidden)] // Internal.
 pub mod counter;
+mod settings;
 #[doc(hidden)] // Internal.
 pub mod service;
 mod threads;
@@ -47,7 +48,6 @@ pub mod message;
 mod typed;
 mod process;
 mod semantics;
-mod settings;
 mod options;
 mod integration;
 mod declaration;

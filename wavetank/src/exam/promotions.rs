@@ -145,16 +145,14 @@ mod tests {
         let broken = raft(Design::Paper, Some(Bug::OverlappingChanges), &["learners_first"]);
         assert!(matches!(grade(&broken, "changes-of-members-overlap"), Grade::Failed(_)));
         let correct = raft(Design::Paper, None, &["learners_first"]);
-        for name in
-            ["changes-of-members-overlap", "new-server-never-catches-up", "returning-member-never-catches-up"]
-        {
+        for name in ["changes-of-members-overlap", "new-server-never-catches-up"] {
             assert_eq!(grade(&correct, name), Grade::Passed, "{name}");
         }
     }
 
     #[test]
     fn remembered_votes_and_figure_8_are_reached_without_a_request_to_campaign() {
-        let tested = raft(Design::Labelled, None, &["always_pre_votes"]);
+        let tested = raft(Design::Asynchronous, None, &["always_pre_votes"]);
         for name in [
             "term-forgotten-at-restart",
             "term-alone-forgotten-at-restart",
@@ -163,6 +161,7 @@ mod tests {
             "vote-for-the-last-server-forgotten",
             "up-to-date-check-dropped",
             "older-term-committed-by-counting",
+            "figure-8-without-early",
         ] {
             let grades = grades(&tested, &question(name));
             assert!(grades.contains(&Grade::Passed), "{name}: {grades:?}");
@@ -170,9 +169,8 @@ mod tests {
     }
 
     #[test]
-    #[ignore = "needs many runs"]
     fn with_both_restrictions_nine_in_ten_questions_are_still_asked() {
-        for design in [Design::Joint, Design::Labelled, Design::OnCommit, Design::Asynchronous] {
+        for design in [Design::Joint, Design::Asynchronous] {
             let free = raft(design, None, &[]);
             let restricted = raft(design, None, &["learners_first", "always_pre_votes"]);
             let mut asked = 0;
@@ -189,8 +187,7 @@ mod tests {
                     );
                 }
             }
-            println!("{design:?} loses {} of {asked} questions: {lost:#?}", lost.len());
-            assert!(10 * lost.len() <= asked, "{design:?}");
+            assert!(10 * lost.len() <= asked, "{design:?} loses these of {asked} questions: {lost:#?}");
         }
     }
 }

@@ -35,6 +35,25 @@ impl Amendment {
 }
 
 impl Harness {
+    /// Replaces the values of a [setting](wavetank_process::Declaration::setting) that the implementation has
+    /// declared. With a single value, such as `[true]`, all runs and questions of this test use that.
+    ///
+    /// # Panics
+    /// Panics if there is no such setting, or no value.
+    #[track_caller]
+    pub fn setting(self, name: &str, values: impl IntoIterator<Item = impl std::fmt::Display>) -> Self {
+        let mut declared = self.tested.program.declaration().clone();
+        // A misspelt name would silently test the default.
+        assert!(
+            declared.settings.contains_key(name),
+            "{} has no setting {name:?}. Its settings are {:?}. Add one with `Declaration::setting`",
+            self.tested.name(),
+            Vec::from_iter(declared.settings.keys()),
+        );
+        declared.setting(name, values);
+        self.amended(Amendment::Setting { name: name.to_owned(), values: declared.settings[name].clone() })
+    }
+
     /// Returns the implementation of another version, with those amendments of this harness that are `wanted`.
     pub(super) fn passed_on(&self, new: &Self, wanted: fn(&Amendment) -> bool) -> Arc<dyn Implementation> {
         let passed = self.amendments.iter().filter(|it| wanted(it) && !it.is_replaced_in(&new.amendments));

@@ -77,7 +77,7 @@ fn bugs_in_saving_snapshots_and_changes_are_found_without_labels() {
 fn with_asynchronous_writes_each_early_use_of_a_write_is_found() {
     for (bug, check, words) in [
         (Bug::AcknowledgesEarly, "Promises", "the log on disk ends at"),
-        (Bug::VotesEarly, "Promises", "is not on disk"),
+        (Bug::VotesEarly, "Promises", "RequestVoteReply"),
         (Bug::CountsUnsyncedEntries, "CommitDurability", ""),
     ] {
         let found = violations(Design::Asynchronous, bug).next().unwrap_or_else(|| panic!("{bug:?} passes"));

@@ -1,3 +1,5 @@
+//! How messages of several styles are shown.
+
 use proptest::prelude::*;
 use raft_types::Term;
 
