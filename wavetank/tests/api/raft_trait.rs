@@ -52,7 +52,7 @@ impl<const IS_ASYNCHRONOUS: bool> Raft for Probe<IS_ASYNCHRONOUS> {
         match (input, &*self.act) {
             (Input::ElectionTimeout, "send_now") => context.send_now(self.peer, ping),
             (Input::ElectionTimeout, "ask" | "ask for ever") | (Input::Durable(_), "ask for ever") => {
-                context.when_durable(0)
+                context.when_durable(0);
             }
             (Input::ElectionTimeout, _) => context.send(self.peer, ping),
             _ => return false,
