@@ -27,11 +27,25 @@ test_new_crate() {
     CARGO_TARGET_DIR=$PWD/examples/target cargo test --manifest-path "$crate/Cargo.toml"
 }
 
+# Cargo's tests always unwind, so this runs the new crate's test as an example.
+shows_panic_despite_abort() {
+    local crate=$PWD/target/new-crate
+    mkdir -p "$crate/examples/cluster"
+    sed 's/Input::Tick => .*/Input::Tick => panic!("a planted panic"),/' "$crate/tests/simulation/adapter.rs" \
+        > "$crate/examples/cluster/adapter.rs"
+    echo 'mod adapter; fn main() { wavetank::Harness::raft::<adapter::TinyRaft>().replay(0); }' \
+        > "$crate/examples/cluster/main.rs"
+    ulimit -c 0
+    CARGO_TARGET_DIR=$PWD/examples/target CARGO_PROFILE_DEV_PANIC=abort expect 134 'a planted panic.*panic = "abort"' \
+        cargo run --manifest-path "$crate/Cargo.toml" --example cluster
+}
+
 part_examples() {
     test_examples_twice --workspace
     report_random_tests random_runs_of_noraft test_examples --workspace --test simulation --
     step "compiling the command" build_command
     step "the crate of wavetank new" test_new_crate
+    step "a panic is shown although it aborts" shows_panic_despite_abort
 }
 
 part_coverage() {

@@ -110,13 +110,13 @@ fn lasting_sources() -> Option<&'static str> {
     })
 }
 
-/// Where Cargo finds wavetank, as the fields of a dependency.
-fn dependency(source: Option<&str>) -> Result<String, Mistake> {
+/// Where Cargo finds wavetank, as the fields of a dependency: in the given source, in a clone, or at its address.
+fn dependency(source: Option<&str>, clone: Option<&str>, address: Option<&str>) -> Result<String, Mistake> {
     // A string of JSON is also one of TOML.
     let field = |name: &str, value: &str| format!("{name} = {}", serde_json::Value::from(value));
     let advice =
         "pass --source with the folder of a clone of wavetank, or with a URL such as https://… or ssh://…";
-    match (source, lasting_sources(), manual::address()) {
+    match (source, clone, address) {
         (None, Some(sources), _) => Ok(field("path", sources)),
         (None, None, Some(address)) => Ok(field("git", address)),
         (None, None, None) => {
@@ -134,7 +134,7 @@ fn dependency(source: Option<&str>) -> Result<String, Mistake> {
 }
 
 fn new_crate(folder: &Path, source: Option<&str>, output: &mut Output) -> Result<(), Mistake> {
-    let dependency = dependency(source)?;
+    let dependency = dependency(source, lasting_sources(), manual::address())?;
     let manifest = include_str!("../../embedded/rust/manifest.toml").replace("SOURCE", &dependency);
     let files = [
         ("Cargo.toml", &*manifest),
@@ -183,4 +183,16 @@ pub(super) fn new(
         Kind::Service => new_service(folder, output)?,
     }
     Ok(Exit::Passed)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_command_without_its_sources_uses_its_address_or_refuses() {
+        let address = Some("https://example.com/wavetank");
+        assert_eq!(dependency(None, None, address).ok().unwrap(), r#"git = "https://example.com/wavetank""#);
+        assert!(dependency(None, None, None).is_err());
+    }
 }

@@ -355,7 +355,9 @@ impl Observer for Terminal<'_> {
             return self.printed.print_news(summary, shown, self.output);
         };
         let (done, all, unit) = match (seeds.enough, seeds.until) {
-            (Enough::Events(most), _) => (summary.events.min(most), most, "events"),
+            (Enough::Events(most), _) => {
+                (summary.events.min(most), most, "events before the last runs begin")
+            }
             (_, Some(until)) => (wall.as_secs(), until.as_secs(), "seconds"),
             (_, None) => (summary.runs(), seeds.count(), "seeds"),
         };
