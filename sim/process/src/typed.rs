@@ -5,6 +5,7 @@
 //!
 //! Invariant: a message stays on the thread of its run, so its type need not be `Send`.
 
+mod commands;
 mod syntax;
 mod outline;
 #[cfg(test)]
@@ -21,10 +22,7 @@ use outline::Outline;
 use raft_types::NodeId;
 use send_wrapper::SendWrapper;
 
-use crate::{
-    message::MIN_COMMAND_BYTES,
-    observation::{Description, Promise},
-};
+use crate::observation::{Description, Promise};
 
 trait Value: Any + Debug {}
 
@@ -110,7 +108,7 @@ impl TypedMessage {
     /// Returns the `Debug` text, with commands in the words of `command`.
     #[doc(hidden)] // Internal.
     pub fn text_with(&self, command: &dyn Fn(&[u8]) -> Option<String>) -> String {
-        with_commands_in_words(&self.text(), command)
+        commands::in_words(&self.text(), command)
     }
 
     fn text(&self) -> String {
@@ -120,24 +118,6 @@ impl TypedMessage {
 
 fn outline(text: &str) -> Option<Outline<'_>> {
     Outline::of(&syntax::parse(text)?)
-}
-
-/// Replaces each list of bytes that is a command. `Debug` offers no other way to reach a field of an
-/// unknown type. Only traces show the result.
-fn with_commands_in_words(text: &str, command: &dyn Fn(&[u8]) -> Option<String>) -> String {
-    let in_words = |list: &str| {
-        let bytes = list.split(", ").map(|number| number.parse().ok()).collect::<Option<Vec<u8>>>()?;
-        command(&bytes).filter(|_| MIN_COMMAND_BYTES <= bytes.len())
-    };
-    let mut parts = text.split('[');
-    let mut shown = parts.next().unwrap_or_default().to_owned();
-    for part in parts {
-        match part.split_once(']').and_then(|(list, rest)| Some((in_words(list)?, rest))) {
-            Some((words, rest)) => shown += &format!("{words:?}{rest}"),
-            None => shown += &format!("[{part}"),
-        }
-    }
-    shown
 }
 
 impl Debug for TypedMessage {

@@ -19,7 +19,7 @@ use wavetank_sim::{
         run::{self, Report, Verdict},
         swarm::{FaultModel, RunOptions},
     },
-    script::{Script, Step},
+    script::{ScenarioCluster, Script, Step},
 };
 
 use super::ACCOUNT_LINES;
@@ -131,9 +131,12 @@ impl Found {
     }
 
     /// The settings of the scenario's cluster that differ from the defaults and reach the implementation,
-    /// as text, if a scenario was found.
+    /// as text. Without a scenario, these are only the implementation's own.
     pub(crate) fn settings(&self) -> Option<String> {
-        let scenario = self.scenario.as_ref()?;
+        let Some(scenario) = &self.scenario else {
+            let settings = self.shrunk.options.cluster.settings.clone();
+            return ScenarioCluster { settings, ..ScenarioCluster::default() }.settings();
+        };
         let mut cluster = scenario.cluster().clone();
         let is_off = |fault: &&str| cluster.without.iter().any(|name| name == fault);
         // Their names would fill many lines.

@@ -95,6 +95,13 @@ proptest! {
     }
 
     #[test]
+    fn a_command_is_found_in_a_list_and_in_bytes(sent in prop::collection::vec(any::<u8>(), 16..40)) {
+        let command = |bytes: &[u8]| (bytes == sent).then(|| "put".to_owned());
+        let value = (bytes::Bytes::from(sent.clone()), sent.clone());
+        prop_assert_eq!(message("AppendEntries", value).render(&command), r#"("put", "put")"#);
+    }
+
+    #[test]
     fn a_string_in_a_message_stays_whole(content in any::<String>()) {
         prop_assert_eq!(rendered("Vote", &format!("Vote {{ why: {content:?} }}")), format!("Vote why {content:?}"));
     }
