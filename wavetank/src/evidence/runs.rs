@@ -136,7 +136,6 @@ fn lack_for(reason: Reason) -> Lack {
         Reason::NoRuleApplied => "checks whose rules are only for other designs",
         Reason::TurnedOff => "that you turned off",
         Reason::NotDrawn => "that these seeds did not include",
-        Reason::NoEffect => "faults that were injected without effect",
         Reason::NotOffered => "that this implementation does not support or declare",
         _ => "without an effect",
     })

@@ -37,7 +37,11 @@ impl Evidence {
 
 /// Groups subjects by their lack, with faults apart from checks unless both need one feature.
 pub(crate) fn grouped<'e>(all: impl IntoIterator<Item = Missing<'e>>) -> Vec<Alike<'e>> {
-    let key = |it: &Missing<'e>| (it.reason, it.lack, it.topic == Topic::Check && !it.is_of_implementation());
+    // These two differ only in whether a test objects.
+    let shown = |reason| if reason == Reason::NoEffect { Reason::Idle } else { reason };
+    let key = |it: &Missing<'e>| {
+        (shown(it.reason), it.lack, it.topic == Topic::Check && !it.is_of_implementation())
+    };
     let mut groups = Vec::<Alike<'_>>::new();
     for missing in all {
         match groups.iter_mut().find(|alike| key(&alike.first) == key(&missing)) {
@@ -55,7 +59,9 @@ impl Alike<'_> {
         let text = &self.first.lack.text;
         match (self.first.topic, self.first.reason) {
             (Topic::Check, Reason::Idle) => format!("checks that were never exercised: {names} ({advice})"),
-            (Topic::Fault, Reason::Idle) => format!("faults that never took effect: {names} ({advice})"),
+            (Topic::Fault, Reason::Idle | Reason::NoEffect) => {
+                format!("faults that never took effect: {names} ({advice})")
+            }
             (Topic::Check, Reason::TurnedOff) => format!("checks that need a fault {text}: {names}"),
             (Topic::Fault, _) if self.first.is_unplanned() => match self.names.len() {
                 1 => format!("1 kind of fault {text}"),
