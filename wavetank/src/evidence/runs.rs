@@ -135,7 +135,7 @@ fn lack_for(reason: Reason) -> Lack {
         Reason::Blind => "checks that cannot interpret the implementation's messages",
         Reason::NoRuleApplied => "checks whose rules are only for other designs",
         Reason::TurnedOff => "that you turned off",
-        Reason::NotDrawn => "that these seeds did not include",
+        Reason::NotDrawn | Reason::NoEffect => "that these seeds did not include",
         Reason::NotOffered => "that this implementation does not support or declare",
         _ => "without an effect",
     })

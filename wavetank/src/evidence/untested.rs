@@ -6,6 +6,8 @@ use super::{Evidence, Missing, Reason, Topic, Weight};
 pub(crate) struct Alike<'e> {
     pub(crate) first: Missing<'e>,
     pub(crate) names: Vec<&'e str>,
+    /// Those of them that were [injected without effect](Reason::NoEffect).
+    pub(crate) ineffective: Vec<&'e str>,
 }
 
 impl Missing<'_> {
@@ -21,7 +23,7 @@ impl Missing<'_> {
     }
 
     fn is_unplanned(&self) -> bool {
-        matches!(self.reason, Reason::TurnedOff | Reason::NotDrawn | Reason::NotOffered)
+        matches!(self.reason, Reason::TurnedOff | Reason::NotDrawn | Reason::NoEffect | Reason::NotOffered)
     }
 }
 
@@ -37,17 +39,19 @@ impl Evidence {
 
 /// Groups subjects by their lack, with faults apart from checks unless both need one feature.
 pub(crate) fn grouped<'e>(all: impl IntoIterator<Item = Missing<'e>>) -> Vec<Alike<'e>> {
-    // These two differ only in whether a test objects.
-    let shown = |reason| if reason == Reason::NoEffect { Reason::Idle } else { reason };
+    // More seeds may test both, and a summary has room for one line about them.
+    let shown = |reason| if reason == Reason::NoEffect { Reason::NotDrawn } else { reason };
     let key = |it: &Missing<'e>| {
         (shown(it.reason), it.lack, it.topic == Topic::Check && !it.is_of_implementation())
     };
     let mut groups = Vec::<Alike<'_>>::new();
     for missing in all {
-        match groups.iter_mut().find(|alike| key(&alike.first) == key(&missing)) {
-            Some(alike) => alike.names.push(missing.name),
-            None => groups.push(Alike { first: missing, names: vec![missing.name] }),
-        }
+        let place = groups.iter().position(|alike| key(&alike.first) == key(&missing)).unwrap_or_else(|| {
+            groups.push(Alike { first: missing, names: Vec::new(), ineffective: Vec::new() });
+            groups.len() - 1
+        });
+        groups[place].names.push(missing.name);
+        groups[place].ineffective.extend((missing.reason == Reason::NoEffect).then_some(missing.name));
     }
     groups
 }
@@ -59,16 +63,25 @@ impl Alike<'_> {
         let text = &self.first.lack.text;
         match (self.first.topic, self.first.reason) {
             (Topic::Check, Reason::Idle) => format!("checks that were never exercised: {names} ({advice})"),
-            (Topic::Fault, Reason::Idle | Reason::NoEffect) => {
+            (Topic::Fault, Reason::Idle) => {
                 format!("faults that never took effect: {names} ({advice})")
             }
             (Topic::Check, Reason::TurnedOff) => format!("checks that need a fault {text}: {names}"),
-            (Topic::Fault, _) if self.first.is_unplanned() => match self.names.len() {
-                1 => format!("1 kind of fault {text}"),
-                kinds => format!("{kinds} kinds of faults {text}"),
-            },
+            (Topic::Fault, _) if self.first.is_unplanned() => {
+                match (self.names.len() - self.ineffective.len(), self.ineffective.len()) {
+                    (others, 0) => format!("{} {text}", kinds_of_faults(others)),
+                    (0, ineffective) => format!("{} that had no effect", kinds_of_faults(ineffective)),
+                    (others, ineffective) => {
+                        format!("{} {text}, and {ineffective} that had no effect", kinds_of_faults(others))
+                    }
+                }
+            }
             (Topic::Check | Topic::Fault, _) => format!("{text} ({names})"),
             _ => text.clone(),
         }
     }
+}
+
+fn kinds_of_faults(count: usize) -> String {
+    if count == 1 { "1 kind of fault".to_owned() } else { format!("{count} kinds of faults") }
 }

@@ -85,7 +85,7 @@ impl<'e> Untested<'e> {
     pub(super) fn all_warnings(&self) -> Vec<String> {
         let warned =
             self.telling_parts().filter(|missing| matches!(missing.reason, Reason::Idle | Reason::Blind));
-        let warning = |Alike { first, names }: Alike<'_>| {
+        let warning = |Alike { first, names, .. }: Alike<'_>| {
             let never = if first.topic == Topic::Check {
                 "exercised, and therefore not verified"
             } else {
@@ -114,13 +114,16 @@ impl<'e> Untested<'e> {
 
 /// All that a record lists as not tested. `advice` follows the checks and faults that are only idle.
 pub(in crate::command) fn items(evidence: &Evidence, advice: &str) -> Vec<Item> {
-    let meaning = |name: &&str| {
-        Some(format!("{name}: {}", FaultModel::describe(name).or_else(|| invariants::of(name))?))
-    };
-    let item = |alike: &Alike<'_>| Item {
-        text: alike.text(advice),
-        details: alike.names.iter().filter_map(meaning).chain(alike.first.lack.detail.clone()).collect(),
-        ..Item::default()
+    let item = |alike: &Alike<'_>| {
+        let meaning = |name: &&str| {
+            let remark = if alike.ineffective.contains(name) { " (injected without effect)" } else { "" };
+            Some(format!("{name}{remark}: {}", FaultModel::describe(name).or_else(|| invariants::of(name))?))
+        };
+        Item {
+            text: alike.text(advice),
+            details: alike.names.iter().filter_map(meaning).chain(alike.first.lack.detail.clone()).collect(),
+            ..Item::default()
+        }
     };
     evidence.untested().iter().map(item).collect()
 }

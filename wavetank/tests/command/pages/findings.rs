@@ -178,7 +178,7 @@ fn a_trace_shows_its_story_its_settings_and_its_recovery() {
 const READ_FORWARDING: &str = r##"
 all("#report details").forEach(details => { details.open = true; });
 const name = "forwarded_request";
-found.push(...all("#untested li").map(plain).filter(line => line.includes(name)).map(line => line.split(":")[0]));
+found.push(plain(all("#untested")[0]).includes(`${name} (injected without effect)`) ? "without effect" : "left out");
 const row = all("#tested tr").find(other => plain(other).startsWith(name));
 const [, , injected, effective] = Array.from(row.cells, plain);
 found.push(`injected: ${0 < Number(injected)}`, `effective: ${effective}`);
@@ -192,11 +192,8 @@ fn a_fault_that_was_injected_without_effect_is_not_reported_as_left_out() {
     // The followers of this Raft forward no requests.
     sandbox.write("raft.js", super::exam::RAFT);
     sandbox.wavetank(&["explore", "node ./raft.js", "--seeds=3", "--output=night"]).exited(0);
-    let expected = ["faults that never took effect", "injected: true", "effective: 0"];
+    let expected = ["without effect", "injected: true", "effective: 0"];
     assert_eq!(finds("report-idle", &sandbox.read("night/index.html"), READ_FORWARDING, LAPTOP), expected);
     let summary = sandbox.read("night/summary.md");
-    assert!(
-        summary.lines().any(|line| line.contains("never took effect") && line.contains("forwarded")),
-        "{summary}"
-    );
+    assert!(summary.contains("that had no effect"), "{summary}");
 }
