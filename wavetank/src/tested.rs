@@ -5,10 +5,11 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
+use wavetank_process::Settings;
 use wavetank_sim::{
     checking::checks::MakeCheck,
     cluster::{
-        Keep, Subject,
+        ClusterOptions, Keep, Subject,
         implementation::{Capability, Implementation},
     },
     environment::{
@@ -138,12 +139,17 @@ impl Tested {
         let is_ignored = known
             .get()
             .copied()
-            .unwrap_or_else(|| is_offered && feature.is_ignored_by(self.subject(), &self.options(0).cluster));
+            .unwrap_or_else(|| is_offered && feature.is_ignored_by(self.subject(), &self.trial_cluster()));
         *known.get_or_init(|| is_ignored)
+    }
+
+    /// The cluster that trials resemble. Like the exam, they give the implementation's settings their first values.
+    pub(crate) fn trial_cluster(&self) -> ClusterOptions {
+        ClusterOptions { settings: Settings::new(), ..self.options(0).cluster }
     }
 
     /// Whether a trial shows a feature. `None` if its cluster does not work well enough to tell.
     pub(crate) fn has(&self, feature: Feature) -> Option<bool> {
-        feature.is_in(self.subject(), &self.options(0).cluster)
+        feature.is_in(self.subject(), &self.trial_cluster())
     }
 }

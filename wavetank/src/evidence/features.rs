@@ -118,7 +118,7 @@ pub(crate) fn broken_declarations(tested: &Tested) -> Evidence {
 
 fn is_absent(feature: Feature, tested: &Tested) -> bool {
     let has_unnamed_pre_votes = || {
-        let mut like = tested.options(0).cluster;
+        let mut like = tested.trial_cluster();
         like.raft.pre_vote = true;
         PreVotes::find(tested.subject(), &like).is_some()
     };

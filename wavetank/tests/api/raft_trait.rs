@@ -86,7 +86,7 @@ fn each_wrong_use_gets_its_remedy() {
         (synchronous().setting("round", ["many"]), r#"as `u64`, but its value is "many""#),
     ] {
         let report = harness.try_play("campaign(n1), settle").expect_err(remedy).to_string();
-        assert_says(&Vec::from_iter(report.split_whitespace()).join(" "), &[remedy]);
+        assert_says(&Vec::from_iter(report.split_whitespace()).join(" "), &["violates Adapter", remedy]);
     }
 }
 

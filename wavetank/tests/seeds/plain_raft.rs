@@ -102,6 +102,13 @@ fn runs_choose_among_settings_and_a_shrunk_failure_keeps_only_the_one_that_it_ne
 }
 
 #[test]
+fn trials_use_the_first_value_of_a_setting() {
+    let mostly_broken = ["none"].into_iter().chain(["NeverCommits"; 20]);
+    let costs = harness(Design::Labelled, None).setting("bug", mostly_broken).costs().to_string();
+    assert_eq!(costs, harness(Design::Labelled, None).costs().to_string());
+}
+
+#[test]
 #[should_panic(expected = r#"whole-raft has no setting "learner_first""#)]
 fn a_misspelt_setting_is_refused() {
     _ = harness(Design::Joint, None).setting("learner_first", [true]);

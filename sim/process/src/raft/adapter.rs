@@ -93,6 +93,12 @@ fn unsupported(words: &str) -> ! {
     Abort::Unsupported(words.to_owned()).raise()
 }
 
+/// Ends the run because of a mistake in the user's adapter. The words follow "the adapter of n1".
+#[cold]
+fn misused(words: &str) -> ! {
+    Abort::broken(Broken::Adapter, words.to_owned()).raise()
+}
+
 impl Tracked {
     fn look_at(&mut self, view: &View<'_>) {
         let state = &view.state;
@@ -210,7 +216,7 @@ impl<R: Raft> RaftAdapter<R> {
         for Sent { to, message, waits_for_writes } in context.messages.drain(..) {
             let (to, label) = (server(to), R::label(&message));
             if R::ASYNCHRONOUS_WRITES && label.is_none() {
-                unsupported(&format!(
+                misused(&format!(
                     "has asynchronous writes, so `Raft::label` must describe every message, also {message:?}"
                 ));
             }
@@ -223,7 +229,7 @@ impl<R: Raft> RaftAdapter<R> {
         // Its messages would wait after all, which hides the bugs that these calls are meant to show.
         let is_asynchronous = !tracked.leaving.is_empty() || !context.notices.is_empty();
         if is_asynchronous && !R::ASYNCHRONOUS_WRITES {
-            unsupported("calls `send_now` or `when_durable`. Set `Raft::ASYNCHRONOUS_WRITES` to `true`");
+            misused("calls `send_now` or `when_durable`. Set `Raft::ASYNCHRONOUS_WRITES` to `true`");
         }
     }
 
@@ -266,12 +272,12 @@ impl<R: Raft> RaftAdapter<R> {
                 self.notify(id);
             }
         }
-        unsupported("answers every `Input::Durable` with `when_durable`. Call that only after a write");
+        misused("answers every `Input::Durable` with `when_durable`. Call that only after a write");
     }
 
     fn notify(&mut self, id: u64) {
         if !self.give(Input::Durable(id)) {
-            unsupported(
+            misused(
                 "calls `when_durable`, but refuses `Input::Durable`. Handle that input, and return `true`",
             );
         }

@@ -2,7 +2,7 @@
 
 use std::{any::type_name, str::FromStr};
 
-use crate::abort::Abort;
+use crate::abort::{Abort, Broken};
 
 /// This run's value of each setting that the Raft has [declared](crate::Declaration::setting).
 #[derive(Clone, Debug)]
@@ -11,18 +11,19 @@ pub struct Settings(pub(super) crate::Settings);
 impl Settings {
     /// Returns the value of a setting, as in `let chunk: usize = settings.get("chunk")`.
     ///
-    /// The run ends as `Unsupported` if there is no such setting, or if its value is not a `T`.
+    /// The run fails the check `Adapter` if there is no such setting, or if its value is not a `T`.
     pub fn get<T: FromStr>(&self, name: &str) -> T {
         let Some(value) = self.0.get(name) else {
             let words =
                 format!("reads the setting {name:?}. Add it in `Raft::declare`, with `Declaration::setting`");
-            Abort::Unsupported(words).raise();
+            Abort::broken(Broken::Adapter, words).raise();
         };
         value.parse().unwrap_or_else(|_| {
             let wanted = type_name::<T>();
-            Abort::Unsupported(format!(
-                "reads the setting {name:?} as `{wanted}`, but its value is {value:?}"
-            ))
+            Abort::broken(
+                Broken::Adapter,
+                format!("reads the setting {name:?} as `{wanted}`, but its value is {value:?}"),
+            )
             .raise()
         })
     }
