@@ -53,7 +53,8 @@ fn a_killed_exploration_goes_on_where_it_was_and_shards_add_up() {
     assert_eq!(summary(&["merge", &two, &one]), summary(&seeds));
     // Before there was a lock, two processes side by side could write down each seed twice.
     fs::write(&journal, text.repeat(2)).expect("it can be written");
-    assert_eq!(summary(&["merge", &one])["seeds"], 37);
+    // The other shard is missing.
+    assert_eq!(wavetank(&["merge", &one, "--json"]).exited(3).last_json()["seeds"], 37);
     assert_eq!(summary(&shard("1/2", &one))["seeds"], 37);
 
     wavetank(&["merge", &one, &one])
@@ -126,6 +127,7 @@ fn a_damaged_block_is_run_again_and_hides_no_failure_behind_it() {
 #[ignore = "needs python3"]
 fn the_memory_of_a_merge_does_not_grow_with_the_passing_seeds() {
     const RUNS: u64 = 1_000;
+    const CHECKS: &str = r#""checks":{"Votes":{"evaluations":1,"non_trivial":1}}"#;
     const PEAK: &str = "import resource, subprocess, sys
 subprocess.run(sys.argv[1:], check=True, stdout=subprocess.DEVNULL)
 print(resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss)";
@@ -133,8 +135,10 @@ print(resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss)";
     let peak = |blocks: u64| {
         let richness = Vec::from_iter((0..RUNS).map(|events| format!(r#"{{"events":{events}}}"#))).join(",");
         let block = |number| {
-            let summary =
-                format!(r#"{{"first_seed":{},"passed":{RUNS},"richness":[{richness}]}}"#, number * RUNS);
+            let summary = format!(
+                r#"{{"first_seed":{},"passed":{RUNS},{CHECKS},"richness":[{richness}]}}"#,
+                number * RUNS
+            );
             let task =
                 format!(r#""implementation":"raft-core","seeds":[0,{}],"is_timed":false"#, blocks * RUNS - 1);
             format!(r#"{{{task},"wall":{{"secs":1,"nanos":0}},"summary":{summary}}}"#) + "\n"

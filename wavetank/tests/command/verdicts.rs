@@ -90,9 +90,9 @@ fn nondeterminism_is_noticed_after_the_first_seeds_and_keeps_its_violation() {
         |program| sandbox.wavetank(&["explore", program, "--seeds", "20", "--shrink", "0", "--threads", "1"]);
     explore(&program).exited(1).says("is not deterministic");
 
-    let once = "                if self.commit > 9 and not os.path.exists('once'): open('once', 'w'); self.commit = 1\n";
+    let once = "                if self.commit > 9 and not os.path.exists('once'): open('once', 'w'); self.term -= 1\n";
     let forgets = sandbox.raft("forgets.py", &[imports, (COMMITS, &format!("{COMMITS}{once}"))]);
-    explore(&forgets).exited(1).says("is not deterministic").says("also violates Monotonic");
+    explore(&forgets).exited(1).says("is not deterministic").says("also violates ElectionQuorum");
 }
 
 #[test]
@@ -151,10 +151,7 @@ fn an_exam_without_its_first_questions_is_inconclusive() {
     let sandbox = Sandbox::with_python("two-voters");
     let program = sandbox.raft("raft.py", &[(DECLARES, "self.answer.update(cluster_sizes=[2])")]);
     let told = sandbox.wavetank(&["exam", &program, "--until=0"]);
-    told.exited(3)
-        .says("a first election")
-        .says("clusters of three or more voters")
-        .says("membership changes");
+    told.exited(3).says("a first election").says("its `cluster_sizes` do").says("lacks: snapshots, changes");
 }
 
 #[test]
