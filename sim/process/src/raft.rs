@@ -12,6 +12,7 @@
 
 mod members;
 mod state;
+mod seed;
 mod settings;
 mod input;
 mod labels;

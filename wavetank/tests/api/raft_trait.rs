@@ -1,11 +1,18 @@
 //! What the trait `Raft` gives a Raft at its start, and what it says about a wrong use of its context.
 
+use std::{cell::RefCell, collections::BTreeSet};
+
 use wavetank::{
     Failure, Harness,
     raft::{Context, Declaration, Entry, Input, Label, Log, Raft, Role, Start, State, View},
 };
 
 use crate::child::assert_says;
+
+thread_local! {
+    /// The id and the seed of each server that has started.
+    static STARTS: RefCell<Vec<(u64, u64)>> = const { RefCell::new(Vec::new()) };
+}
 
 #[derive(Clone, Debug)]
 #[expect(dead_code, reason = "traces show the fields")]
@@ -33,7 +40,8 @@ impl<const IS_ASYNCHRONOUS: bool> Raft for Probe<IS_ASYNCHRONOUS> {
         declaration.setting("round", [1]);
     }
 
-    fn start(Start { id, settings, log, .. }: Start) -> Self {
+    fn start(Start { id, seed, settings, log, .. }: Start) -> Self {
+        STARTS.with_borrow_mut(|starts| starts.push((id, seed)));
         Self {
             peer: if id == 1 { 2 } else { 1 },
             act: settings.get("act"),
@@ -71,6 +79,20 @@ impl<const IS_ASYNCHRONOUS: bool> Raft for Probe<IS_ASYNCHRONOUS> {
     fn stored(&self) -> State<'_> {
         State::new(0, None, Log::of(&self.log, Entry::clone))
     }
+}
+
+#[test]
+fn seeds_do_not_cancel_against_ids_and_give_each_server_its_own_timeout() {
+    Harness::raft::<Probe<false>>()
+        .play(r#"Scenario(story: "Five servers start.", cluster: (voters: 5), script: [settle])"#);
+    let starts = STARTS.take();
+    let distinct = |value: fn(u64, u64) -> u64| {
+        BTreeSet::from_iter(starts.iter().map(|(id, seed)| value(*id, *seed))).len()
+    };
+    assert_eq!(distinct(|id, seed| seed ^ id), 5);
+    assert_eq!(distinct(|id, seed| seed.wrapping_sub(id)), 5);
+    assert_eq!(distinct(|_, seed| seed % 10), 5);
+    assert!(2 < distinct(|id, seed| seed.wrapping_sub(id) % 10));
 }
 
 #[test]
