@@ -143,7 +143,7 @@ impl Tested {
         *known.get_or_init(|| is_ignored)
     }
 
-    /// The cluster that trials resemble. Like the exam, they give the implementation's settings their first values.
+    /// The cluster options for trials. As in the exam, the implementation's own settings have their defaults.
     pub(crate) fn trial_cluster(&self) -> ClusterOptions {
         ClusterOptions { settings: Settings::new(), ..self.options(0).cluster }
     }

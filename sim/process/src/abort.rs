@@ -62,6 +62,11 @@ impl Abort {
         Self::Broken { invariant, message, indexes: Vec::new() }
     }
 
+    /// The user's adapter has a bug. The message completes a sentence that begins with "the adapter of n1".
+    pub(crate) fn adapter_bug(message: impl Into<String>) -> Self {
+        Self::broken(Broken::Adapter, message.into())
+    }
+
     /// A server has removed its entries from `index` on, although it had committed up to `committed`.
     pub fn committed_removed(index: LogIndex, committed: LogIndex) -> Self {
         let message =

@@ -39,7 +39,7 @@ impl Evidence {
 
 /// Groups subjects by their lack, with faults apart from checks unless both need one feature.
 pub(crate) fn grouped<'e>(all: impl IntoIterator<Item = Missing<'e>>) -> Vec<Alike<'e>> {
-    // More seeds may test both, and a summary has room for one line about them.
+    // These two reasons share a line, to keep the summary short.
     let shown = |reason| if reason == Reason::NoEffect { Reason::NotDrawn } else { reason };
     let key = |it: &Missing<'e>| {
         (shown(it.reason), it.lack, it.topic == Topic::Check && !it.is_of_implementation())

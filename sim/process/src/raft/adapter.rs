@@ -94,12 +94,6 @@ fn unsupported(words: &str) -> ! {
     Abort::Unsupported(words.to_owned()).raise()
 }
 
-/// Ends the run because of a mistake in the user's adapter. The words follow "the adapter of n1".
-#[cold]
-fn misused(words: &str) -> ! {
-    Abort::broken(Broken::Adapter, words.to_owned()).raise()
-}
-
 impl Tracked {
     fn look_at(&mut self, view: &View<'_>) {
         let state = &view.state;
@@ -217,9 +211,10 @@ impl<R: Raft> RaftAdapter<R> {
         for Sent { to, message, waits_for_writes } in context.messages.drain(..) {
             let (to, label) = (server(to), R::label(&message));
             if R::ASYNCHRONOUS_WRITES && label.is_none() {
-                misused(&format!(
+                Abort::adapter_bug(format!(
                     "has asynchronous writes, so `Raft::label` must describe every message, also {message:?}"
-                ));
+                ))
+                .raise();
             }
             let description = label.map_or_else(|| turn.infer(to, &has_stored_vote), |it| it.description());
             let promise = description.promise.between(tracked.id, to);
@@ -230,7 +225,10 @@ impl<R: Raft> RaftAdapter<R> {
         // Its messages would wait after all, which hides the bugs that these calls are meant to show.
         let is_asynchronous = !tracked.leaving.is_empty() || !context.notices.is_empty();
         if is_asynchronous && !R::ASYNCHRONOUS_WRITES {
-            misused("calls `send_now` or `when_durable`. Set `Raft::ASYNCHRONOUS_WRITES` to `true`");
+            Abort::adapter_bug(
+                "calls `send_now` or `when_durable`. Set `Raft::ASYNCHRONOUS_WRITES` to `true`",
+            )
+            .raise();
         }
     }
 
@@ -273,14 +271,18 @@ impl<R: Raft> RaftAdapter<R> {
                 self.notify(id);
             }
         }
-        misused("answers every `Input::Durable` with `when_durable`. Call that only after a write");
+        Abort::adapter_bug(
+            "answers every `Input::Durable` with `when_durable`. Call that only after a write",
+        )
+        .raise();
     }
 
     fn notify(&mut self, id: u64) {
         if !self.give(Input::Durable(id)) {
-            misused(
+            Abort::adapter_bug(
                 "calls `when_durable`, but refuses `Input::Durable`. Handle that input, and return `true`",
-            );
+            )
+            .raise();
         }
     }
 

@@ -34,7 +34,7 @@ pub enum Change {
 pub(super) fn server(id: u64) -> NodeId {
     NodeId::new(id).unwrap_or_else(|| {
         let message = "shows the server id 0. Servers are numbered from 1: use `None` for no server";
-        Abort::broken(Broken::Adapter, message.to_owned()).raise()
+        Abort::adapter_bug(message).raise()
     })
 }
 

@@ -1,14 +1,17 @@
-//! The seed that a Raft gets. Those of a scenario's servers are their ids, which a Raft may combine them with.
+//! Derives `Start::seed`.
+//!
+//! In a scenario, a server's raw seed is its id. A Raft that computes `seed ^ id` would then have the same timeouts
+//! on every server, so the seed is hashed.
 
-/// Remainders are shuffled in groups of this size, so that a long timeout takes no longer.
+/// Remainders are permuted within groups of this size, so that the cost does not grow with `ticks`.
 const GROUP: u64 = 16;
 
 fn hash(number: u64) -> u64 {
     xxhash_rust::xxh3::xxh3_64(&number.to_le_bytes())
 }
 
-/// Returns a number that looks unrelated to `seed`. If two seeds differ modulo `ticks`, so do the results, because a
-/// Raft may take that remainder for its only timeout.
+/// Hashes a seed, so that seeds that differ modulo `ticks` still do. A Raft may derive a fixed election timeout from
+/// that remainder.
 pub(super) fn scrambled(seed: u64, ticks: u64) -> u64 {
     let remainder = seed % ticks;
     let first = remainder - remainder % GROUP;

@@ -2,7 +2,7 @@
 
 use std::{any::type_name, str::FromStr};
 
-use crate::abort::{Abort, Broken};
+use crate::abort::Abort;
 
 /// This run's value of each setting that the Raft has [declared](crate::Declaration::setting).
 #[derive(Clone, Debug)]
@@ -16,14 +16,13 @@ impl Settings {
         let Some(value) = self.0.get(name) else {
             let words =
                 format!("reads the setting {name:?}. Add it in `Raft::declare`, with `Declaration::setting`");
-            Abort::broken(Broken::Adapter, words).raise();
+            Abort::adapter_bug(words).raise();
         };
         value.parse().unwrap_or_else(|_| {
             let wanted = type_name::<T>();
-            Abort::broken(
-                Broken::Adapter,
-                format!("reads the setting {name:?} as `{wanted}`, but its value is {value:?}"),
-            )
+            Abort::adapter_bug(format!(
+                "reads the setting {name:?} as `{wanted}`, but its value is {value:?}"
+            ))
             .raise()
         })
     }

@@ -11,7 +11,7 @@ use raft_types::{Entry, EntryId, LogIndex};
 
 use super::branches;
 use crate::{
-    abort::{Abort, Broken},
+    abort::Abort,
     adapter::{Adapter, Boot, Committed, log_behind},
     process::{Context, Label, LocalTime, Output},
 };
@@ -50,7 +50,7 @@ pub(super) fn report_gap(raft: &impl Adapter, applied: LogIndex, next: LogIndex)
         "returned index {next} in `outputs.committed` directly after index {applied}. Return every committed entry \
          there, with `command: None` for a no-op or a membership change{doubt}"
     );
-    Abort::broken(Broken::Adapter, message).raise();
+    Abort::adapter_bug(message).raise();
 }
 
 impl Backlog {

@@ -1,8 +1,10 @@
 //! Finds the commands in the `Debug` text of a message, which is the only way to reach a field of an unknown type.
+//!
+//! Traces, `diff` and the cost profile use this. No check does.
 
 use crate::message::MIN_COMMAND_BYTES;
 
-/// Replaces each command by its words. It may be shown as a list of numbers, or as a byte string like those of `Bytes`.
+/// Replaces each command by its rendering. `Vec<u8>` prints a command as a list, and `Bytes` as a byte string.
 pub(super) fn in_words(text: &str, command: &dyn Fn(&[u8]) -> Option<String>) -> String {
     let mut shown = String::new();
     let mut rest = text;
@@ -20,7 +22,7 @@ pub(super) fn in_words(text: &str, command: &dyn Fn(&[u8]) -> Option<String>) ->
     shown
 }
 
-/// Reads `[1, 2]` at the start of a text, and returns the rest too.
+/// Parses a list such as `[1, 2]`, and returns it with the remaining text.
 fn list(text: &str) -> Option<(Vec<u8>, &str)> {
     let inside = text.strip_prefix('[')?;
     let (numbers, end) = inside.split_at(inside.find(['[', ']'])?);
@@ -28,7 +30,7 @@ fn list(text: &str) -> Option<(Vec<u8>, &str)> {
     Some((bytes, end.strip_prefix(']')?))
 }
 
-/// The same for `b"\x01a"`.
+/// Parses a byte string such as `b"\x01a"`, and returns it with the remaining text.
 fn byte_string(text: &str) -> Option<(Vec<u8>, &str)> {
     let mut letters = text.strip_prefix("b\"")?.chars();
     let mut bytes = Vec::new();
