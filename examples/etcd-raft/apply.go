@@ -22,8 +22,23 @@ type batch struct {
 	then    func()
 }
 
+// appliedAtStart returns the index that the state machine has reached when the server starts.
+func (s *server) appliedAtStart() uint64 {
+	covered := s.storage.latest.Index
+	if !s.options.keepsApplied {
+		return covered
+	}
+	// The storage only knows the members of the snapshot, so later changes must be applied again.
+	if s.hasCommittedChange() {
+		return s.changes[0] - 1
+	}
+	return s.start.Commit
+}
+
 // apply queues committed entries, and calls then when the library may consider them applied.
 func (s *server) apply(entries []entry, then func()) {
+	s.checkDurable(entries)
+	s.countHandedOut(entries)
 	s.batches = append(s.batches, batch{entries, then})
 }
 
@@ -47,9 +62,13 @@ func (s *server) applyBatch() {
 		}
 		s.changes = s.changes[1:]
 		if s.keepsAVoter(logged(e).Change) {
-			s.noteMembers(convert[members](s.node.ApplyConfChange(decode[confChange](e.Data))))
+			s.forgetRemoved()
+			returned := convert[members](s.node.ApplyConfChange(changeIn(e)))
+			s.noteMembers(returned)
+			s.checkConfState(returned)
 		}
 	}
+	s.countApplied(next.entries)
 	next.then()
 	s.compact()
 }

@@ -1,7 +1,8 @@
 // Etcd-raft connects etcd's unmodified Raft library to wavetank. See README.md.
 //
 // This file has the lines of the JSON protocol in docs/protocol.md. server.go passes each input to
-// the library, ready.go and apply.go carry out what the library returns, and contract.go checks it.
+// the library, and work.go reads what the library returns. ready.go and apply.go carry that out, and
+// the files contract*.go check it.
 // Only library.go imports the library, so that quality/found/etcd-raft/adapter can swap in version 3.4.
 package main
 
@@ -14,9 +15,11 @@ import (
 
 var (
 	// Leases are off by default. The library documents that they are unsafe if clocks drift or
-	// processes pause, and random runs do both.
+	// processes pause, and random runs do both. `start` does not say which runs.
 	leases  = flag.Bool("leases", false, "serve reads with ReadOnlyLeaseBased in runs with CheckQuorum")
 	verbose = flag.Bool("v", false, "write the library's log to standard error")
+	// This cannot vary between runs, because wavetank reads `removed_leader_stays` only once.
+	removedLeaderStays = flag.Bool("removed-leader-stays", false, "turn StepDownOnRemoval off")
 )
 
 // An input has a server and one other field.
@@ -53,20 +56,21 @@ type start struct {
 }
 
 type answer struct {
-	Role    string            `json:"role"`
-	Term    uint64            `json:"term"`
-	Vote    uint64            `json:"vote,omitempty"`
-	Leader  uint64            `json:"leader,omitempty"`
-	Commit  uint64            `json:"commit"`
-	Members *members          `json:"members,omitempty"`
-	Install *snapshotMetadata `json:"install,omitempty"`
-	Log     *newEntries       `json:"log,omitempty"`
-	Store   map[string]uint64 `json:"store,omitempty"`
-	Send    []send            `json:"send,omitempty"`
-	Reads   []readResult      `json:"reads,omitempty"`
-	Refuse  string            `json:"refuse,omitempty"`
-	Fail    *failure          `json:"fail,omitempty"`
-	Ticks   int               `json:"ticks"`
+	Role     string            `json:"role"`
+	Term     uint64            `json:"term"`
+	Vote     uint64            `json:"vote,omitempty"`
+	Leader   uint64            `json:"leader,omitempty"`
+	Commit   uint64            `json:"commit"`
+	Members  *members          `json:"members,omitempty"`
+	Install  *snapshotMetadata `json:"install,omitempty"`
+	Log      *newEntries       `json:"log,omitempty"`
+	Store    map[string]uint64 `json:"store,omitempty"`
+	Send     []send            `json:"send,omitempty"`
+	Progress []progress        `json:"progress,omitempty"`
+	Reads    []readResult      `json:"reads,omitempty"`
+	Refuse   string            `json:"refuse,omitempty"`
+	Fail     *failure          `json:"fail,omitempty"`
+	Ticks    int               `json:"ticks"`
 	*declaration
 }
 
@@ -94,6 +98,13 @@ type send struct {
 	To      uint64   `json:"to"`
 	Early   bool     `json:"early,omitempty"`
 	Message envelope `json:"message"`
+}
+
+type progress struct {
+	To        uint64 `json:"to"`
+	Match     uint64 `json:"match"`
+	Next      uint64 `json:"next"`
+	isLearner bool
 }
 
 type readResult struct {
@@ -154,7 +165,7 @@ func declare() *declaration {
 		Endures:       []string{"slow_disk", "deaf", "mute", "bad_link", "pauses", "load"},
 		Semantics: map[string]any{
 			"confirms_answers":     !*leases,
-			"removed_leader_stays": !hasNewerFeatures,
+			"removed_leader_stays": *removedLeaderStays || !hasNewerFeatures,
 			"deviations":           map[string]string{"timer-kept": "the library restarts the timer in each new term"},
 		},
 	}

@@ -4,6 +4,7 @@ import "math"
 
 // The numbers of message types in the library's wire format.
 const (
+	msgBeat           = 1
 	msgProp           = 2
 	msgApp            = 3
 	msgAppResp        = 4
@@ -18,8 +19,6 @@ const (
 	msgReadIndexResp  = 16
 	msgPreVote        = 17
 	msgPreVoteResp    = 18
-	msgStorageAppend  = 19
-	msgStorageApply   = 21
 )
 
 // names has wavetank's name for each type of message that servers exchange.
@@ -58,6 +57,7 @@ func typeOf(m message) int { return int(get(m.Type)) }
 // send sends a message, either immediately or when all writes so far are durable.
 func (s *server) send(m message, early bool) {
 	s.checkMessage(m)
+	s.countSent(m)
 	e := envelope{
 		Type:    names[typeOf(m)],
 		Term:    get(m.Term),
@@ -70,7 +70,7 @@ func (s *server) send(m message, early bool) {
 		// The library forwards these without a term.
 		e.Term = s.state.term
 	case kind == msgSnap:
-		e.Snapshot = convert[wholeSnapshot](m.Snapshot).Metadata.Index
+		e.Snapshot = lastIndexOf(m.Snapshot)
 	case kind == msgVote && !s.options.asyncWrites:
 		// With asynchronous writes, the request leaves before the candidate's own vote is durable.
 		e.VotesFor = s.start.ID

@@ -20,12 +20,18 @@ var trialLimits = limits{MessageBytes: 64, InflightMessages: 8, PreVote: true, C
 // all servers, so each start takes them from its seed.
 type options struct {
 	limits
-	inflightBytes    uint64 // 0 for no limit
-	uncommittedBytes uint64 // 0 for no limit
-	applyingBytes    uint64
-	asyncWrites      bool
-	forwards         bool // a follower forwards proposals and reads to its leader
+	inflightBytes     uint64 // 0 for no limit
+	uncommittedBytes  uint64 // 0 for no limit
+	applyingBytes     uint64
+	asyncWrites       bool
+	forwardsProposals bool
+	forwardsReads     bool
+	keepsApplied      bool // the state machine survives a restart
+	usesChangeV1      bool // a single membership change is proposed as the older type, as the etcd server does
+	delaysSnapshots   bool // the storage needs time to prepare each snapshot
 }
+
+func (o options) usesLeases() bool { return *leases && o.CheckQuorum }
 
 const (
 	// seedBitsOfID are the bits in which the seeds of a scenario differ by default. They are
@@ -45,11 +51,18 @@ func chooseOptions(from start) options {
 	o.inflightBytes = pick(&digits, 0, o.MessageBytes+1, o.MessageBytes+fewEntriesBytes)
 	o.uncommittedBytes = pick[uint64](&digits, 0, 0, fewEntriesBytes, 10*fewEntriesBytes)
 	// The default is MessageBytes. If that is 0, versions since 3.6 panic at the first commit.
-	o.applyingBytes = pick[uint64](&digits, manyEntriesBytes, manyEntriesBytes, 1, fewEntriesBytes)
+	o.applyingBytes = pick(&digits, manyEntriesBytes, max(o.MessageBytes, 1), 1, fewEntriesBytes)
 	// The two modes share little code, so a scenario has servers of both kinds.
 	isEven := from.ID%2 == 0
 	o.asyncWrites = pick(&digits, isEven, !isEven) && hasNewerFeatures
-	o.forwards = pick(&digits, false, true)
+	o.forwardsProposals = pick(&digits, false, true)
+	// Some questions need followers that forward reads, and none needs one that does not.
+	o.forwardsReads = pick(&digits, true, false)
+	// In a scenario, the first four servers have each combination of this and asyncWrites.
+	isInSecondPair := from.ID/2%2 == 1
+	o.keepsApplied = pick(&digits, isInSecondPair, !isInSecondPair)
+	o.usesChangeV1 = pick(&digits, isEven, !isEven)
+	o.delaysSnapshots = pick(&digits, false, true)
 	return o
 }
 
@@ -74,10 +87,14 @@ func (s *server) config() *config {
 		MaxInflightMsgs:           s.options.InflightMessages,
 		MaxUncommittedEntriesSize: s.options.uncommittedBytes,
 		MaxCommittedSizePerReady:  s.options.applyingBytes,
-		DisableProposalForwarding: !s.options.forwards,
+		DisableProposalForwarding: !s.options.forwardsProposals,
 		Logger:                    logger{},
 	}
-	if *leases && c.CheckQuorum {
+	if c.MaxCommittedSizePerReady == c.MaxSizePerMsg {
+		// Zero must mean the same.
+		c.MaxCommittedSizePerReady = 0
+	}
+	if s.options.usesLeases() {
 		c.ReadOnlyOption = readOnlyLeaseBased
 	}
 	setNewerOptions(c, s.options)

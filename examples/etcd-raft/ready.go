@@ -4,13 +4,15 @@ import "encoding/binary"
 
 // A disk tracks what has to happen when writes become durable. Each answer is at most one write.
 type disk struct {
-	afterWrite []func()   // for the write of the present answer
-	pending    [][]func() // for each earlier write that is not durable, oldest first
+	afterWrite  []func()   // for the write of the present answer
+	pending     [][]func() // for each earlier write that is not durable, oldest first
+	lastWritten entryID    // the last entry that the library has asked to write
 }
 
 // settle does all work that waits neither for the disk nor for the state machine.
 func (s *server) settle() {
-	for {
+	// After a failed check, the library may never run out of work.
+	for s.out.Fail == nil {
 		switch {
 		case len(s.batches) != 0 && s.isDue(s.batches[0]):
 			s.applyBatch()
@@ -18,27 +20,35 @@ func (s *server) settle() {
 			next := s.afterWrite[0]
 			s.afterWrite = s.afterWrite[1:]
 			next()
-		case !s.awaitsAdvance && s.node.HasReady():
+		case s.awaitsAdvance:
+			return
+		case s.node.HasReady():
 			s.handleReady(s.node.Ready())
 		default:
+			s.checkIdle()
 			return
 		}
 	}
 }
 
 func (s *server) handleReady(rd ready) {
+	if s.options.asyncWrites {
+		s.checkStorageMessages(rd)
+	}
 	before := s.state
 	if rd.SoftState != nil {
 		s.state.role = roles[rd.RaftState]
 		s.state.leader = rd.Lead
 	}
-	if !isEmptyHardState(rd.HardState) {
-		s.state.term = get(rd.Term)
-		s.state.vote = get(rd.Vote)
-		s.state.commit = get(rd.Commit)
+	w := s.workIn(rd)
+	if w.hard != (hardValues{}) {
+		// wavetank writes the values that the answer reports.
+		s.state.hardValues = w.hard
 	}
 	hasNewVote := s.state.term != before.term || s.state.vote != before.vote
-	s.checkReady(rd, hasNewVote)
+	s.checkMustSync(rd.MustSync, w, hasNewVote)
+	s.checkNewEntries(w.entries)
+	s.checkApplyOrder(w)
 	if s.state.role == "leader" && before.commit < s.state.commit && s.hasCommittedChange() {
 		// Only a commit index that is written tells wavetank that it was reached before the change
 		// was applied, and so by the old members.
@@ -67,13 +77,13 @@ func (s *server) handleAsynchronously(rd ready) {
 		}
 		respond := func() {
 			for _, response := range own {
-				must(s.receive(response))
+				s.step(response)
 			}
 		}
-		switch typeOf(m) {
-		case msgStorageAppend:
-			s.write(rd.Snapshot, m.Entries, respond)
-		case msgStorageApply:
+		switch get(m.To) {
+		case localAppendThread:
+			s.write(m.Snapshot, m.Entries, respond)
+		case localApplyThread:
 			s.apply(m.Entries, respond)
 		default:
 			s.send(m, true)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math/rand"
 	"reflect"
+	"slices"
 	"sort"
 )
 
@@ -23,14 +24,16 @@ type server struct {
 	awaitsAdvance bool
 	disk
 	stateMachine
+	used usage
 
 	out      answer // to the present input
 	previous answer
 }
 
 type state struct {
-	role                       string
-	leader, term, vote, commit uint64
+	role   string
+	leader uint64
+	hardValues
 }
 
 // roles is indexed by the library's StateType.
@@ -43,16 +46,19 @@ type timers struct {
 }
 
 func newServer(from start) *server {
+	chosen := chooseOptions(from)
+	recovered := hardValues{term: from.Term, vote: from.Vote, commit: from.Commit}
 	s := &server{
 		start:    from,
-		options:  chooseOptions(from),
+		options:  chosen,
 		random:   rand.New(rand.NewSource(from.Seed)),
-		storage:  newStorage(from),
-		state:    state{role: "follower", term: from.Term, vote: from.Vote, commit: from.Commit},
+		storage:  newStorage(from, chosen),
+		state:    state{role: "follower", hardValues: recovered},
+		used:     usage{windows: map[uint64]*window{}, heartbeats: map[uint64]int{}},
 		previous: answer{Term: from.Term, Vote: from.Vote},
 	}
-	s.handedOut = s.storage.latest.Index
-	s.noteChanges(newEntries{After: s.handedOut, Entries: from.Log})
+	s.noteChanges(newEntries{After: s.storage.latest.Index, Entries: from.Log})
+	s.handedOut = s.appliedAtStart()
 	logger{}.Debugf("options: %+v", s.options)
 
 	drawTimeoutsFrom(s.random)
@@ -60,6 +66,7 @@ func newServer(from start) *server {
 	s.node, err = newRawNode(s.config())
 	must(err)
 	s.noteMembers(s.storage.latest.Members)
+	s.checkLocalMessage()
 	private := reflect.ValueOf(s.node).Elem().FieldByName("raft").Elem()
 	s.timers = timers{
 		electionElapsed:  private.FieldByName("electionElapsed"),
@@ -72,7 +79,7 @@ func newServer(from start) *server {
 // answer handles an input. The next input overwrites the answer.
 func (s *server) answer(in *input) *answer {
 	drawTimeoutsFrom(s.random)
-	s.out = answer{Send: s.out.Send[:0]}
+	s.out = answer{Send: s.out.Send[:0], Fail: s.out.Fail} // a check may have failed in newServer
 	if refusal := s.handle(in); refusal != nil {
 		s.out.Refuse = refusal.Error()
 	}
@@ -96,6 +103,10 @@ func (s *server) answer(in *input) *answer {
 	if !s.hasCommittedChange() {
 		s.out.Members = &s.members
 	}
+	// While a Ready waits for Advance, the library may be in a later term than the answer says.
+	if s.state.role == "leader" && !s.awaitsAdvance {
+		s.out.Progress = slices.DeleteFunc(progressOf(s.node), func(p progress) bool { return p.To == s.start.ID })
+	}
 	s.previous = s.out
 	return &s.out
 }
@@ -106,12 +117,13 @@ func (s *server) handle(in *input) error {
 	case in.Ticks != 0:
 		// Like a time.Ticker, this drops the ticks that a paused process has missed.
 		for i := min(in.Ticks, s.previous.Ticks); 0 < i; i-- {
+			s.used.ticks++
 			s.node.Tick()
 		}
 	case in.Receive.Message.Data != nil:
-		return s.receive(decode[message](in.Receive.Message.Data))
+		s.receive(decode[message](in.Receive.Message.Data))
 	case in.Propose != nil:
-		return s.node.Propose([]byte(*in.Propose))
+		return s.propose([]byte(*in.Propose))
 	case in.Durable != nil:
 		s.finishWrite()
 	case in.Applied != 0:
@@ -123,11 +135,11 @@ func (s *server) handle(in *input) error {
 	case in.Transfer != 0:
 		return s.transfer(in.Transfer)
 	case in.ForgetLeader:
-		return forgetLeader(s.node)
+		return s.forget()
 	case in.Unreachable != 0:
 		s.node.ReportUnreachable(in.Unreachable)
 	case in.Change != nil:
-		return s.node.ProposeConfChange(convert[confChange](in.Change))
+		return s.proposeChange(in.Change)
 	case in.Snapshot != nil:
 		s.storage.latest = *in.Snapshot
 	case in.Compact != 0:
@@ -141,29 +153,37 @@ func (s *server) handle(in *input) error {
 	return nil
 }
 
-func (s *server) receive(m message) error {
+func (s *server) receive(m message) {
 	// The library takes the members from a snapshot immediately. An older change must not be applied
 	// on top of them, so the application has to finish first. The leader will send the snapshot again.
 	if typeOf(m) == msgSnap && s.hasCommittedChange() {
-		return nil
+		return
 	}
-	err := s.node.Step(m)
-	// A forwarded proposal may be dropped, and a reply may come from a server that was removed.
-	if err == errProposalDropped || err == errStepPeerNotFound {
-		return nil
+	s.countReceived(m)
+	s.step(m)
+}
+
+func (s *server) proposeChange(c *change) error {
+	isSimple := len(c.Changes) == 1 && c.Transition == 0
+	if isSimple && s.options.usesChangeV1 {
+		return s.node.ProposeConfChange(convert[confChangeV1](c.Changes[0]))
 	}
-	return err
+	return s.node.ProposeConfChange(convert[confChange](c))
 }
 
 // read uses the number of the read as its context. A client that repeats a read keeps the number, just
 // as the etcd server repeats a context.
 func (s *server) read(number uint64) error {
-	// The library has no way to refuse a read. It drops the read if there is no leader.
 	leader := s.node.BasicStatus().Lead
-	if leader == 0 || leader != s.start.ID && !s.options.forwards {
+	if leader != s.start.ID && !s.options.forwardsReads {
 		return errors.New("not the leader")
 	}
+	s.used.reads++
 	s.node.ReadIndex(binary.BigEndian.AppendUint64(nil, number))
+	// The library has no way to refuse a read. It drops the read if there is no leader.
+	if leader == 0 {
+		return errors.New("there is no leader")
+	}
 	return nil
 }
 
@@ -189,6 +209,7 @@ func (s *server) noteMembers(expected members) {
 		LearnersNext:   sorted(c.LearnersNext),
 		AutoLeave:      expected.AutoLeave, // Status leaves this out
 	}
+	s.checkTracked()
 }
 
 func sorted(set map[uint64]struct{}) []uint64 {

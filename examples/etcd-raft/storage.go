@@ -1,13 +1,18 @@
 package main
 
-// entryConfChangeV2 is the number of that entry type in the library's wire format.
-const entryConfChangeV2 = 2
+// The numbers of entry types in the library's wire format.
+const (
+	entryConfChangeV1 = 1
+	entryConfChangeV2 = 2
+)
 
 // A storage implements the library's Storage. It holds what is durable.
 type storage struct {
 	*memoryStorage
-	start  start
-	latest snapshotMetadata // before the first snapshot, the founding members at index 0
+	start           start
+	latest          snapshotMetadata // before the first snapshot, the founding members at index 0
+	delaysSnapshots bool
+	prepared        uint64 // the index of the last snapshot that the library has asked for
 }
 
 // A wholeSnapshot has the JSON form of the library's snapshot. wavetank keeps the data.
@@ -15,8 +20,8 @@ type wholeSnapshot struct {
 	Metadata snapshotMetadata `json:"metadata"`
 }
 
-func newStorage(from start) *storage {
-	s := &storage{memoryStorage: newMemoryStorage(), start: from}
+func newStorage(from start, o options) *storage {
+	s := &storage{memoryStorage: newMemoryStorage(), start: from, delaysSnapshots: o.delaysSnapshots}
 	s.latest.Members = members{Voters: from.Voters, Learners: from.Learners}
 	if from.Snapshot != nil {
 		s.install(*from.Snapshot)
@@ -47,16 +52,29 @@ func (s *storage) InitialState() (hardState, confState, error) {
 	return convert[hardState](state), convert[confState](s.latest.Members), nil
 }
 
-func (s *storage) Snapshot() (snapshot, error) {
+func (s *storage) Snapshot() (none snapshot, _ error) {
+	if s.delaysSnapshots && s.prepared != s.latest.Index {
+		s.prepared = s.latest.Index
+		return none, errSnapshotNotReady
+	}
 	return convert[snapshot](wholeSnapshot{s.latest}), nil
 }
 
-func isChange(e entry) bool { return get(e.Type) == entryConfChangeV2 }
+func isChange(e entry) bool {
+	return get(e.Type) == entryConfChangeV1 || get(e.Type) == entryConfChangeV2
+}
+
+func changeIn(e entry) anyConfChange {
+	if get(e.Type) == entryConfChangeV1 {
+		return decode[confChangeV1](e.Data)
+	}
+	return decode[confChange](e.Data)
+}
 
 // logged returns an entry as wavetank sees it.
 func logged(e entry) loggedEntry {
 	if isChange(e) {
-		return loggedEntry{Term: get(e.Term), Change: convert[*change](decode[confChange](e.Data))}
+		return loggedEntry{Term: get(e.Term), Change: convert[*change](changeIn(e).AsV2())}
 	}
 	return loggedEntry{Term: get(e.Term), Command: string(e.Data)}
 }
