@@ -18,7 +18,7 @@ parts_for_path() {
         quality/services/on-etcd/*) echo go hooks:small ;;
         # The example for etcd's library imports these.
         adapters/go/lines/* | adapters/go/internal/pipe/*) echo go smoke ;;
-        adapters/go/* | examples/hashicorp-*/* | quality/services/*) echo go ;;
+        adapters/go/* | examples/hashicorp-*/* | quality/services/* | quality/mutants/go/*) echo go ;;
         adapters/loader/* | quality/binaries/* | wavetank/embedded/service/*) echo more-tests binaries ;;
         adapters/service/* | adapters/linux/* | quality/linux/*) echo more-tests go binaries ;;
         wavetank/tests/servers/*) echo go binaries ;;

@@ -106,3 +106,18 @@ part_stores() {
         SETTING=unsafe step "$store with its unsafe setting" exits_with 1 lose_power "$store" 3000
     done
 }
+
+# Prints the report of a sample of $2 mutants, for the plan $1 in quality/mutants/go.
+measure_go_mutants() {
+    # Each release gets a fresh sample, and an interrupted one resumes on the same day.
+    "$GO" -C quality/mutants/go run . -wavetank "$CARGO_TARGET_DIR/release/wavetank" \
+        -out "$CARGO_TARGET_DIR/go-mutants/$1" -seed "$(date +%Y%m%d)" -sample "$2" "$1.json"
+}
+
+# Only an unmutated library can fail this part. Whether a survivor matters takes a reader.
+part_go_mutants() {
+    need_go
+    step "the command" cargo build -p wavetank --release --locked
+    step "etcd's library" measure_go_mutants etcd-raft "$(amount 160 2)"
+    step "HashiCorp's library" measure_go_mutants hashicorp-raft "$(amount 40 1)"
+}
