@@ -5,6 +5,7 @@ import (
 	"errors"
 	"flag"
 	"io"
+	"reflect"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -145,6 +146,8 @@ func (t *transport) await(call *wavetank.Call, timeouts int, response any) error
 	if reply.Data == nil {
 		return errors.New("the receiver returned an error")
 	}
+	// The library reuses a response. Decode would keep its Success, whereas the TCP transport sets all fields.
+	reflect.ValueOf(response).Elem().SetZero()
 	wavetank.Decode(reply.Data, response)
 	return nil
 }
