@@ -3,19 +3,17 @@
 //	examples/hashicorp-raft/build
 //	wavetank exam ./examples/hashicorp-raft/hashicorp-raft
 //
-// This file starts the library and forwards requests to it. The other files implement its
-// interfaces: stores.go and snapshots.go provide storage, machine.go provides the state machine, and
-// transport.go provides the network.
+// This file starts the library and forwards requests to it. options.go configures it, and contract.go
+// checks its results. The other files implement its interfaces: stores.go and snapshots.go provide
+// storage, machine.go provides the state machine, and transport.go provides the network.
 package main
 
 import (
 	"errors"
 	"flag"
-	"io"
 	"math/rand/v2"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
 	"wavetank"
@@ -66,18 +64,18 @@ func main() {
 // A node is one server of the library.
 type node struct {
 	*wavetank.Server
-	raft      *raft.Raft
-	stores    *stores
-	transport *transport
+	options    options
+	raft       *raft.Raft
+	machine    *machine
+	leadership leadership
+	stores     *stores
+	transport  *transport
 	// campaigning tells a candidate from a pre-candidate, which have one state in the library.
 	campaigning bool
 	// waiting counts the goroutines that wait for the disk or for the state machine.
 	waiting int
-}
-
-// contract returns the check for something that the library promises to its stores or callers.
-func contract(promise string) wavetank.Check {
-	return wavetank.Check{Name: "Contract", Invariant: promise}
+	// hasJustInstalled is set by a snapshot from a leader, until the members are checked.
+	hasJustInstalled bool
 }
 
 // maxCachedEntries is small, so that entries are often evicted from the library's LogCache.
@@ -85,6 +83,8 @@ const maxCachedEntries = 8
 
 func start(s *wavetank.Server) (wavetank.Raft, error) {
 	n := &node{Server: s}
+	n.options = n.chooseOptions()
+	n.leadership.notifications = make(chan bool, maxNotifications)
 	n.stores = openStores(n)
 	n.transport = &transport{node: n, requests: make(chan raft.RPC), installed: map[installation]int{}}
 	var logs raft.LogStore = n.stores
@@ -94,45 +94,17 @@ func start(s *wavetank.Server) (wavetank.Raft, error) {
 			return nil, err
 		}
 	}
-	n.raft, err = raft.NewRaft(configure(s), newMachine(n), logs, n.stores, n.stores, n.transport)
-	return n, err
-}
-
-func configure(s *wavetank.Server) *raft.Config {
-	c := raft.DefaultConfig()
-	c.LocalID = serverID(s.ID)
-	c.HeartbeatTimeout = s.ElectionTimeout
-	c.ElectionTimeout = s.ElectionTimeout
-	c.LeaderLeaseTimeout = s.ElectionTimeout
-	c.CommitTimeout = s.HeartbeatInterval
-	c.MaxAppendEntries = min(max(s.Limits.MessageEntries, 1), 1024)
-	c.PreVoteDisabled = !s.Limits.PreVote
-	c.BatchApplyCh = rand.N(2) == 0
-	// A removed server may be added again.
-	c.ShutdownOnRemove = false
-
-	c.SnapshotInterval = s.ElectionTimeout
-	c.SnapshotThreshold = 8 << rand.N(3)
-	// Unless the run says otherwise, that is none: a question expects that a snapshot empties the log.
-	c.TrailingLogs = uint64(s.Limits.KeptEntries)
-	if s.Limits.SnapshotEntries > 0 {
-		c.SnapshotThreshold = uint64(s.Limits.SnapshotEntries)
-	}
-	if !*snapshots {
-		c.SnapshotInterval = 1000 * time.Hour
-	}
-
-	logging := &hclog.LoggerOptions{Name: "n" + string(c.LocalID), Level: hclog.Debug}
-	if !*verbose {
-		logging.Level = hclog.Error + 1
-		logging.Output = io.Discard
-	}
-	c.Logger = hclog.New(logging)
-	return c
+	config := n.configure()
+	n.machine = newMachine(n)
+	return n, n.startLibrary(config, n.machine.pickInterface(), logs)
 }
 
 // Status implements [wavetank.Raft].
 func (n *node) Status() wavetank.Status {
+	n.readNotifications()
+	if n.isIdle() {
+		n.checkIdle()
+	}
 	status := wavetank.Status{Leader: parseID(n.raft.Leader()), Commit: n.raft.CommitIndex()}
 	switch state := n.raft.State(); {
 	case state == raft.Candidate && n.campaigning:
@@ -164,7 +136,7 @@ func (n *node) await(method string, future raft.Future) error {
 		case err := <-outcome:
 			return err
 		case <-checks.C:
-			if n.raft.State() != raft.Leader && n.waiting == 0 && !n.IsPreempted() {
+			if n.raft.State() != raft.Leader && n.isIdle() {
 				idleChecks++
 			}
 		}
@@ -183,7 +155,11 @@ func (n *node) wait(block func()) {
 
 // Propose implements [wavetank.Raft].
 func (n *node) Propose(command string) error {
-	err := n.await("Apply", n.raft.Apply([]byte(command), 0))
+	future := n.raft.Apply([]byte(command), 0)
+	err := n.await("Apply", future)
+	if err == nil {
+		n.checkApplied(command, future)
+	}
 	if errors.Is(err, raft.ErrNotLeader) || errors.Is(err, raft.ErrLeadershipTransferInProgress) {
 		return err
 	}
@@ -193,6 +169,9 @@ func (n *node) Propose(command string) error {
 
 // Read implements [wavetank.Reader] as §6.4 of the dissertation says, and as Consul does.
 func (n *node) Read() (uint64, error) {
+	if n.options.readsByBarrier {
+		return n.readByBarrier()
+	}
 	term := n.Term()
 	commit := n.raft.CommitIndex()
 	isCurrent := n.raft.State() == raft.Leader && commit != 0 && n.Log()[commit-1].Term == term
@@ -203,6 +182,18 @@ func (n *node) Read() (uint64, error) {
 		return 0, errors.New("no entry from the current term was committed when the read began")
 	}
 	return commit, nil
+}
+
+// readByBarrier commits an empty entry, which follows every write that has completed.
+func (n *node) readByBarrier() (uint64, error) {
+	future := n.raft.Barrier(0)
+	if err := n.await("Barrier", future); err != nil {
+		return 0, err
+	}
+	// The future has an index, although its declared type does not say so.
+	barrier := future.(raft.IndexFuture)
+	n.checkBarrier(barrier)
+	return barrier.Index(), nil
 }
 
 // Transfer implements [wavetank.Transferer].

@@ -44,16 +44,37 @@ func (n *node) Change(change wavetank.Change) error {
 	step := change.Steps[0]
 	id := serverID(step.Server)
 	address := serverAddress(step.Server)
+	var prevIndex uint64
+	if n.options.passesPrevIndex {
+		prevIndex = lastChange(n.Log())
+	}
+	request := func(method string, future raft.IndexFuture) error {
+		err := n.await(method, future)
+		if err == nil {
+			n.checkChanged(prevIndex, future)
+		}
+		return err
+	}
 	switch {
 	case step.Kind == wavetank.AddVoter:
-		return n.await("AddVoter", n.raft.AddVoter(id, address, 0, n.ElectionTimeout))
+		return request("AddVoter", n.raft.AddVoter(id, address, prevIndex, n.ElectionTimeout))
 	case step.Kind == wavetank.Remove:
-		return n.await("RemoveServer", n.raft.RemoveServer(id, 0, n.ElectionTimeout))
+		return request("RemoveServer", n.raft.RemoveServer(id, prevIndex, n.ElectionTimeout))
 	case slices.Contains(n.membersAfter(n.Log()), member(step.Server, raft.Voter)):
-		return n.await("DemoteVoter", n.raft.DemoteVoter(id, 0, n.ElectionTimeout))
+		return request("DemoteVoter", n.raft.DemoteVoter(id, prevIndex, n.ElectionTimeout))
 	default:
-		return n.await("AddNonvoter", n.raft.AddNonvoter(id, address, 0, n.ElectionTimeout))
+		return request("AddNonvoter", n.raft.AddNonvoter(id, address, prevIndex, n.ElectionTimeout))
 	}
+}
+
+// lastChange returns the index of the last configuration in the first entries of the log.
+func lastChange(entries []wavetank.Entry) uint64 {
+	index := len(entries)
+	// The founding entry has no Change.
+	for 1 < index && entries[index-1].Change == nil {
+		index--
+	}
+	return uint64(index)
 }
 
 // membersAfter returns the members that are in force after the first entries of the log.

@@ -50,7 +50,7 @@ func (p *pipeline) AppendEntries(request *raft.AppendEntriesRequest,
 		return nil, errors.New("the pipeline is full")
 	}
 	future := &appendFuture{
-		call:     p.transport.node.Begin(p.to, appendMessage(request)),
+		call:     p.transport.node.Begin(p.to, p.transport.appendMessage(request)),
 		start:    time.Now(),
 		request:  request,
 		response: response,

@@ -61,8 +61,13 @@ type sink struct {
 	closed bool
 }
 
-func (k *sink) ID() string    { return k.Meta.ID }
-func (k *sink) Cancel() error { return nil }
+func (k *sink) ID() string { return k.Meta.ID }
+
+// Cancel discards the snapshot, unless it is closed already.
+func (k *sink) Cancel() error {
+	k.closed = true
+	return nil
+}
 
 func (k *sink) Write(data []byte) (int, error) {
 	if k.closed {
@@ -72,6 +77,20 @@ func (k *sink) Write(data []byte) (int, error) {
 	k.Data = append(k.Data, data...)
 	k.Meta.Size = int64(len(k.Data))
 	return len(data), nil
+}
+
+func (k *sink) endsIn(log []wavetank.Entry) bool {
+	return k.Meta.Index <= uint64(len(log)) && log[k.Meta.Index-1].Term == k.Meta.Term
+}
+
+// checkContents compares a snapshot with the log, which wavetank does not do.
+func (k *sink) checkContents() {
+	n := k.stores.node
+	n.checkMembers("a snapshot", k.Meta.Configuration, k.Meta.Index)
+	if applied := number(k.Data); k.Meta.Index < applied || n.firstCommand(applied, k.Meta.Index) != 0 {
+		n.Failf(contract("a snapshot has the state as of its last entry"),
+			"a snapshot up to %d has the state after entry %d", k.Meta.Index, applied)
+	}
 }
 
 // Close writes the snapshot. Only the newest one goes to the disk, since a restart reads no other.
@@ -84,10 +103,15 @@ func (k *sink) Close() error {
 	if index := k.Meta.Index; s.covered < index {
 		s.covered = index
 		s.node.Put(keySnapshot, wavetank.Encode(k.snapshot))
-		if log := s.node.Log(); uint64(len(log)) < index || log[index-1].Term != k.Meta.Term {
+		if !k.endsIn(s.node.Log()) {
+			if !k.endsIn(s.received) {
+				s.node.Failf(contract("a snapshot names an entry of its own log, or of the leader's"),
+					"no log has an entry %d of term %d", index, k.Meta.Term)
+			}
 			s.node.ReplaceLog(0, s.received[:index]...)
 			s.node.Reached(momentSnapshotReceived)
 		}
+		k.checkContents()
 	}
 	s.node.wait(s.node.Sync)
 	s.snapshots = append(s.snapshots, &k.snapshot)

@@ -33,6 +33,8 @@ type stores struct {
 	snapshots []*snapshot // newest first
 	// covered is the last index of the newest snapshot that has been written.
 	covered uint64
+	// highest is the highest index that an entry has had since the start.
+	highest uint64
 	// received are the entries that the longest snapshot from a leader covers.
 	received []wavetank.Entry
 }
@@ -48,6 +50,7 @@ func openStores(n *node) *stores {
 			entry := new(raft.Log)
 			wavetank.Decode(value, entry)
 			s.entries[entry.Index] = entry
+			s.highest = max(s.highest, entry.Index)
 		case key == keySnapshot:
 			s.snapshots = []*snapshot{new(snapshot)}
 			wavetank.Decode(value, s.snapshots[0])
@@ -113,6 +116,9 @@ func (s *stores) GetLog(index uint64, into *raft.Log) error {
 	return nil
 }
 
+// IsMonotonic implements [raft.MonotonicLogStore].
+func (s *stores) IsMonotonic() bool { return s.node.options.isMonotonic }
+
 // StoreLog implements [raft.LogStore].
 func (s *stores) StoreLog(entry *raft.Log) error {
 	return s.StoreLogs([]*raft.Log{entry})
@@ -120,6 +126,9 @@ func (s *stores) StoreLog(entry *raft.Log) error {
 
 // StoreLogs implements [raft.LogStore].
 func (s *stores) StoreLogs(entries []*raft.Log) error {
+	if s.IsMonotonic() {
+		s.checkNoGap(entries[0].Index)
+	}
 	for i, entry := range entries {
 		if entry.Index == 0 || entry.Index != entries[0].Index+uint64(i) {
 			s.node.Failf(contract("a batch has consecutive entries"),
@@ -134,8 +143,16 @@ func (s *stores) StoreLogs(entries []*raft.Log) error {
 	for _, entry := range entries {
 		copied := *entry
 		s.entries[entry.Index] = &copied
+		s.highest = max(s.highest, entry.Index)
 	}
 	return nil
+}
+
+func (s *stores) checkNoGap(next uint64) {
+	if end, _ := s.LastIndex(); end != 0 && end+1 < next {
+		s.node.Failf(contract("a monotonic store gets no gap"),
+			"StoreLogs got entry %d, but the store ends at %d", next, end)
+	}
 }
 
 // shown returns an entry as wavetank sees it.
@@ -156,14 +173,7 @@ func (s *stores) shown(entry *raft.Log) wavetank.Entry {
 // DeleteRange implements [raft.LogStore]. It removes either the end of the log, or entries that
 // a snapshot covers. For wavetank, those stay in the log.
 func (s *stores) DeleteRange(first, last uint64) error {
-	if last < first {
-		s.node.Failf(contract("a range does not end before it begins"),
-			"DeleteRange got the reversed range from %d to %d", first, last)
-	}
-	if end, _ := s.LastIndex(); s.covered < last && last < end {
-		s.node.Failf(contract("only a suffix or a compacted prefix is deleted"),
-			"DeleteRange leaves a gap, since no snapshot covers entry %d", last)
-	}
+	s.checkRange(first, last)
 	for index := first; index <= last; index++ {
 		s.node.Put(entryKey(index), nil)
 	}
@@ -175,6 +185,31 @@ func (s *stores) DeleteRange(first, last uint64) error {
 		delete(s.entries, index)
 	}
 	return nil
+}
+
+func (s *stores) checkRange(first, last uint64) {
+	if last < first {
+		s.node.Failf(contract("a range does not end before it begins"),
+			"DeleteRange got the reversed range from %d to %d", first, last)
+	}
+	end, _ := s.LastIndex()
+	if s.covered < last && last < end {
+		s.node.Failf(contract("only a suffix or a compacted prefix is deleted"),
+			"DeleteRange leaves a gap, since no snapshot covers entry %d", last)
+	}
+	// With a monotonic store, the library removes all entries after it has installed a snapshot.
+	isCompaction := last < end && !s.IsMonotonic()
+	if trailing := uint64(s.node.Limits.KeptEntries); isCompaction && s.highest < last+trailing {
+		s.node.Failf(contract("a compaction leaves TrailingLogs entries"),
+			"DeleteRange removes entry %d of %d, although %d must stay", last, s.highest, trailing)
+	}
+	// No leader replaces entries of its own term, and it may count on those that were acknowledged.
+	start, _ := s.FirstIndex()
+	isWipe := s.IsMonotonic() && first == start && s.covered < last && last == end
+	if isWipe && s.entries[end].Term == s.node.Term() {
+		s.node.Failf(contract("a monotonic store keeps the leader's entries that follow a snapshot"),
+			"DeleteRange removes all entries up to %d, but the snapshot ends at %d", last, s.covered)
+	}
 }
 
 // errNotFound has the words that the library looks for.
@@ -214,13 +249,14 @@ func (s *stores) Set(key, value []byte) error {
 // SetUint64 implements [raft.StableStore].
 func (s *stores) SetUint64(key []byte, value uint64) error {
 	n := s.node
-	if string(key) == keyTerm && n.raft == nil {
-		// NewRaft writes the term that it has just read.
+	isStarting := n.raft == nil
+	if string(key) == keyTerm && isStarting && value == n.Term() {
+		// NewRaft writes the term that it has just read. That changes nothing, and need not delay the start.
 		return nil
 	}
 	if string(key) == keyTerm && value != n.Term() {
 		n.SetTerm(value, 0)
-		n.campaigning = n.raft.State() == raft.Candidate
+		n.campaigning = !isStarting && n.raft.State() == raft.Candidate
 	}
 	s.write(string(key), wavetank.Encode(value))
 	return nil

@@ -58,10 +58,14 @@ func (t *transport) EncodePeer(_ raft.ServerID, address raft.ServerAddress) []by
 
 func (t *transport) AppendEntries(to raft.ServerID, _ raft.ServerAddress,
 	request *raft.AppendEntriesRequest, response *raft.AppendEntriesResponse) error {
-	return t.call(to, appendMessage(request), response)
+	return t.call(to, t.appendMessage(request), response)
 }
 
-func appendMessage(r *raft.AppendEntriesRequest) *wavetank.Message {
+func (t *transport) appendMessage(r *raft.AppendEntriesRequest) *wavetank.Message {
+	if limit := t.node.maxAppendEntries(); limit < len(r.Entries) {
+		t.node.Failf(contract("a request has at most MaxAppendEntries entries"),
+			"AppendEntries got %d entries, with a limit of %d", len(r.Entries), limit)
+	}
 	m := &wavetank.Message{Type: "Heartbeat", Term: r.Term, Data: wavetank.Encode(r)}
 	// The library's TCP transport recognises heartbeats in the same way.
 	if r.PrevLogEntry != 0 || len(r.Entries) != 0 || r.LeaderCommitIndex != 0 {
@@ -157,7 +161,7 @@ func (n *node) Serve(from wavetank.ID, m *wavetank.Message) *wavetank.Message {
 	responses := make(chan raft.RPCResponse, 1)
 	rpc := n.decodeRequest(m)
 	rpc.RespChan = responses
-	if m.Type == "Heartbeat" && *fastPath {
+	if m.Type == "Heartbeat" && *fastPath && !n.options.queuesHeartbeats {
 		n.transport.heartbeat(rpc)
 	} else {
 		n.transport.requests <- rpc
