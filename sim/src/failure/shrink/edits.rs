@@ -26,7 +26,7 @@ use super::{
 pub(super) type Edit = fn(&mut Part<'_>) -> Option<Script>;
 
 /// Each edit with its weight.
-const EDITS: [(Edit, usize); 10] = [
+const EDITS: [(Edit, usize); 11] = [
     (left_out, 2),
     (thinned, 4),
     (settled, 2),
@@ -34,6 +34,7 @@ const EDITS: [(Edit, usize); 10] = [
     (with_a_simpler_step, 1),
     (with_a_long_value, 1),
     (with_a_wait, 1),
+    (asked_once, 1),
     (with_automatic_scheduling, 1),
     (without_a_server, 1),
     (in_a_plainer_cluster, 1),
@@ -210,6 +211,22 @@ fn automatic(mut script: Script) -> Script {
         script.steps.retain(|step| !matches!(step, Step::Choose(_)));
     }
     script
+}
+
+/// A client sends its request to the right server immediately, instead of to another one first.
+fn asked_once(part: &mut Part<'_>) -> Option<Script> {
+    let mut script = part.script.clone();
+    let is_retry = |step: &Step| matches!(step, Step::Retry { .. });
+    let retry_place = part.range.start + script.steps[part.range.start..].iter().position(is_retry)?;
+    let Step::Retry { client, to } = script.steps.remove(retry_place) else { return None };
+    let is_request =
+        |step: &Step| !is_input(step) && step.endpoints().contains(&EndpointName::Client(client));
+    let request_place = script.steps[..retry_place].iter().rposition(is_request)?;
+    let mut request = script.steps.remove(request_place);
+    request.for_each_server(&mut |server| *server = to);
+    // The request takes the place of the retry, which has moved up by one.
+    script.steps.insert(retry_place - 1, request);
+    Some(script)
 }
 
 /// Disks answer and timers fire by themselves. One disk may stall at the beginning of the part.

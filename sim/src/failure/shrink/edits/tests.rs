@@ -108,6 +108,13 @@ fn one_long_value_replaces_many_writes() {
 }
 
 #[test]
+fn a_client_asks_the_right_server_first() {
+    let before = script(&[r#"get(to: n1, key: "x")"#, "settle", "retry(to: n2)", "heal"]);
+    let after = script(&["settle", r#"get(to: n2, key: "x")"#, "heal"]);
+    assert_exactly(&results(asked_once, &before, 1..2), &[after]);
+}
+
+#[test]
 fn manual_disks_and_timers_become_automatic() {
     let skew = r#"skew(server: n1, forward: "1s")"#;
     let before = with(script(&["choose([2])", skew, "settle"]), |cluster| cluster.by_hand = Some(vec![1]));
