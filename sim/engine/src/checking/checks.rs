@@ -420,6 +420,12 @@ pub trait Check: Send {
         true
     }
 
+    /// Returns `true` if the check should receive [sent](FactKind::Sent) messages that promise nothing, such as
+    /// entries and heartbeats. It always receives those of a pre-vote.
+    fn wants_sent_without_promise(&self) -> bool {
+        self.wants_all_sent()
+    }
+
     /// Checks a fact about the server at `position` in `cluster`. The slice may include servers
     /// that are not [members](ObservedServer::members).
     fn check(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) -> Finding;
@@ -507,6 +513,7 @@ pub trait BuiltIn: Clone + Hash + Send + 'static {
     const WANTS: &'static [FactKind] = &FactKind::ALL;
     const WANTS_IDLE_SERVERS: bool = false;
     const WANTS_ALL_SENT: bool = true;
+    const WANTS_SENT_WITHOUT_PROMISE: bool = Self::WANTS_ALL_SENT;
 
     fn check(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) -> Finding;
 }
@@ -530,6 +537,10 @@ impl<C: BuiltIn> Check for C {
 
     fn wants_all_sent(&self) -> bool {
         C::WANTS_ALL_SENT
+    }
+
+    fn wants_sent_without_promise(&self) -> bool {
+        C::WANTS_SENT_WITHOUT_PROMISE
     }
 
     fn check(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) -> Finding {

@@ -167,6 +167,12 @@ impl Cluster {
         Tally { warnings: self.world.checker.checks().warnings().clone(), ..self.world.statistics.tally }
     }
 
+    /// Returns the number of elections so far. Unlike [`tally`](Self::tally), this is cheap enough for every event.
+    #[inline]
+    pub fn elections(&self) -> u64 {
+        self.world.statistics.tally.elections
+    }
+
     /// Returns the number of times each coverage point was reached, keyed by name.
     pub fn branches(&self) -> &BTreeMap<&'static str, u64> {
         self.world.statistics.branches()

@@ -90,6 +90,7 @@ impl BuiltIn for Monotonic {
         FactKind::Crashed,
     ];
     const WANTS_IDLE_SERVERS: bool = true;
+    const WANTS_SENT_WITHOUT_PROMISE: bool = false;
 
     fn check(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) -> Finding {
         let server = &cluster[position];

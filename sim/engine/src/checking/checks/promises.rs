@@ -39,6 +39,7 @@ impl BuiltIn for Promises {
     const INVARIANT: &str = "any state that a message promises is accurate, and is durable before the \
         message is sent (paper, Figure 2).";
     const WANTS: &[FactKind] = &[FactKind::Sent];
+    const WANTS_SENT_WITHOUT_PROMISE: bool = false;
 
     fn check(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) -> Finding {
         let server = &cluster[position];

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, mem, sync::Arc};
 
 use bytes::Bytes;
-use wavetank_process::{MessageKind, Promise, RequestId, StateHasher, raft_core::NodeId};
+use wavetank_process::{Description, MessageKind, Promise, RequestId, StateHasher, raft_core::NodeId};
 
 use super::{
     About, Answer, Check, CheckCounters, Fact, FactKind, Finding, ObservedServer, RuleWarning,
@@ -46,8 +46,26 @@ struct Wanted {
     by_kind: [Vec<usize>; FactKind::ALL.len()],
     /// The positions of the checks that want the states of idle servers.
     when_idle: Vec<usize>,
-    /// The positions of the checks that want sent messages which are no part of an election.
-    all_sent: Vec<usize>,
+    /// The positions of the checks that want sent acknowledgements.
+    acknowledgements: Vec<usize>,
+    /// The positions of the checks that want sent messages which promise nothing, and are no part of a pre-vote.
+    plain_messages: Vec<usize>,
+}
+
+impl Wanted {
+    /// The positions of the checks that want this message when it is sent.
+    #[inline(always)]
+    fn sent(&self, message: &Description) -> &[usize] {
+        let is_of_pre_vote = || {
+            message.is_named(MessageKind::RequestPreVote)
+                || message.is_named(MessageKind::RequestPreVoteReply)
+        };
+        match message.promise {
+            Promise::None if !is_of_pre_vote() => &self.plain_messages,
+            Promise::Holds { .. } if !is_of_pre_vote() => &self.acknowledgements,
+            _ => &self.by_kind[FactKind::Sent as usize],
+        }
+    }
 }
 
 /// The broken rules that have not failed the run.
@@ -115,7 +133,10 @@ impl CheckSet {
         };
         let by_kind = FactKind::ALL.map(|kind| positions(&|check| check.wants(kind)));
         let when_idle = positions(&|check| check.wants(FactKind::Unchanged) && check.wants_idle_servers());
-        let all_sent = positions(&|check| check.wants(FactKind::Sent) && check.wants_all_sent());
+        let acknowledgements = positions(&|check| check.wants(FactKind::Sent) && check.wants_all_sent());
+        let plain_messages =
+            positions(&|check| check.wants(FactKind::Sent) && check.wants_sent_without_promise());
+        let wanted = Arc::new(Wanted { by_kind, when_idle, acknowledgements, plain_messages });
         let checks = checks.into_iter().map(|check| (check, CheckCounters::default())).collect();
         let tolerated = Tolerated {
             allowed: BTreeMap::new(),
@@ -123,7 +144,7 @@ impl CheckSet {
             warnings: Warnings::default(),
             design,
         };
-        Self { checks, wanted: Arc::new(Wanted { by_kind, when_idle, all_sent }), tolerated }
+        Self { checks, wanted, tolerated }
     }
 
     /// A copy, or the name of a check that cannot be copied.
@@ -162,10 +183,10 @@ impl CheckSet {
         excuses: &dyn Fn(&str) -> bool,
     ) -> Option<Found> {
         let mut first = None;
-        let wanted_by = match fact.kind() {
-            FactKind::Unchanged if !cluster[server].has_log_changed() => &self.wanted.when_idle,
-            FactKind::Sent if !is_vote_or_pre_vote(fact) => &self.wanted.all_sent,
-            kind => &self.wanted.by_kind[kind as usize],
+        let wanted_by = match (fact, fact.kind()) {
+            (Fact::Sent { message, .. }, _) => self.wanted.sent(message),
+            (_, FactKind::Unchanged) if !cluster[server].has_log_changed() => &self.wanted.when_idle,
+            (_, kind) => &self.wanted.by_kind[kind as usize],
         };
         // The vector would be read again after each call.
         let checks = self.checks.as_mut_slice();
@@ -214,14 +235,6 @@ impl CheckSet {
     pub(crate) fn counters(&self) -> BTreeMap<String, CheckCounters> {
         inserted(self.checks.iter().map(|(check, counters)| (check.name().to_owned(), *counters)))
     }
-}
-
-/// Whether a server sends a vote, or a request or a reply of a pre-vote.
-fn is_vote_or_pre_vote(fact: &Fact<'_>) -> bool {
-    let Fact::Sent { message, .. } = fact else { return false };
-    matches!(message.promise, Promise::Vote { .. })
-        || message.is_named(MessageKind::RequestPreVote)
-        || message.is_named(MessageKind::RequestPreVoteReply)
 }
 
 /// Keeps the first violation, or else the first warning, and adds what its fact is about.

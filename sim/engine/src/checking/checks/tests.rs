@@ -97,6 +97,11 @@ fn no_check_skips_a_fact_that_affects_its_findings() {
     let next = Observation { term: Term(3), ..now };
     let broken = Observation { commit: LogIndex(9), ..next };
     let (from, to) = (node(2), node(2));
+    let plain = Description {
+        kind: "AppendEntries",
+        promise: wavetank_process::Promise::None,
+        ..acknowledgement(2, 2)
+    };
     let facts = [
         Fact::Observed { before: &before, now: &now },
         Fact::Observed { before: &now, now: &next },
@@ -105,6 +110,7 @@ fn no_check_skips_a_fact_that_affects_its_findings() {
         Fact::Received { from, message: &acknowledgement(2, 2) },
         Fact::Sent { to, message: &vote(2, 1) },
         Fact::Sent { to, message: &acknowledgement(2, 2) },
+        Fact::Sent { to, message: &plain },
         Fact::Wrote { kept: Some(LogIndex(1)) },
         Fact::Persisted,
         Fact::Crashed,
@@ -115,9 +121,12 @@ fn no_check_skips_a_fact_that_affects_its_findings() {
         for fact in facts.iter().chain(&facts) {
             let finding = all.check(fact, 0, &servers());
             let name = all.name();
-            let is_acknowledgement =
-                matches!(fact, Fact::Sent { message, .. } if **message == acknowledgement(2, 2));
-            if filtered.wants(fact.kind()) && (filtered.wants_all_sent() || !is_acknowledgement) {
+            let is_wanted = match fact {
+                Fact::Sent { message, .. } if **message == acknowledgement(2, 2) => filtered.wants_all_sent(),
+                Fact::Sent { message, .. } if **message == plain => filtered.wants_sent_without_promise(),
+                _ => true,
+            };
+            if filtered.wants(fact.kind()) && is_wanted {
                 assert_eq!(filtered.check(fact, 0, &servers()), finding, "{name}: {fact:?}");
                 continue;
             }

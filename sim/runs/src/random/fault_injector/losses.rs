@@ -49,7 +49,7 @@ impl Fault for LostServer {
             return false;
         }
         if let Some(Predecessor { elections, until, .. }) = self.predecessor {
-            return cluster.tally().elections == elections && cluster.now() < until;
+            return cluster.elections() == elections && cluster.now() < until;
         }
         let Some(leader) = cluster.leading_server() else { return false };
         let server = leader.id;
@@ -57,7 +57,7 @@ impl Fault for LostServer {
             return false;
         }
         let until = cluster.now() + cluster.options().longest_election_timeout() * SUCCESSION_TIMEOUTS;
-        self.predecessor = Some(Predecessor { server, elections: cluster.tally().elections, until });
+        self.predecessor = Some(Predecessor { server, elections: cluster.elections(), until });
         partition::isolate(turn, server);
         true
     }

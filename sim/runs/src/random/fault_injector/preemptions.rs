@@ -104,7 +104,7 @@ impl Ongoing {
             held_threads: 0,
             awaited: Awaited::Nothing,
             state: cluster.shown(server),
-            elections: cluster.tally().elections,
+            elections: cluster.elections(),
             last_event: None,
         }
     }
@@ -138,7 +138,7 @@ impl Ongoing {
         match self.awaited {
             Awaited::Nothing => true,
             Awaited::OtherRoleOrTerm => has_changed,
-            Awaited::Leader => has_changed && self.elections < cluster.tally().elections,
+            Awaited::Leader => has_changed && self.elections < cluster.elections(),
         }
     }
 }

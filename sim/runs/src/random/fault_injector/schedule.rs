@@ -148,7 +148,7 @@ impl Schedule {
 
     /// Is called after each event. Returns whether a leader was elected since the last call.
     pub(super) fn notice_election(&mut self, cluster: &Cluster) -> bool {
-        let elections = cluster.tally().elections;
+        let elections = cluster.elections();
         let is_new = mem::replace(&mut self.elections, elections) < elections;
         self.fresh_for = if is_new { FRESH_EVENTS } else { self.fresh_for.saturating_sub(1) };
         is_new

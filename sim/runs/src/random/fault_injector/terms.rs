@@ -223,11 +223,11 @@ impl TermStep<'_> {
         let voters = self.choose_voters(candidate);
         let attempts = if self.turn.cluster.can_win(candidate, |_| true) { ELECTIONS } else { 1 };
         self.terms.began = self.turn.cluster.events();
-        let elections = self.turn.cluster.tally().elections;
+        let elections = self.turn.cluster.elections();
         Steering::of(self.turn.cluster).campaign(candidate, &voters, attempts);
         let counter = self.turn.counters.of(FaultKind::ShortTerm);
         counter.fired += 1;
-        counter.effective += u64::from(elections < self.turn.cluster.tally().elections);
+        counter.effective += u64::from(elections < self.turn.cluster.elections());
 
         let term = |id| self.turn.cluster.shown(id).map(|shown| shown.term);
         let heard = voters.into_iter().filter(|voter| term(*voter) == term(candidate));

@@ -57,7 +57,7 @@ impl FaultTimer {
         let disk = server.map(|server| cluster.disk_counters(position(server))).unwrap_or_default();
         match self.proof {
             Proof::Growth(count) => count(cluster, disk),
-            Proof::Released => cluster.tally().elections,
+            Proof::Released => cluster.elections(),
             Proof::Elsewhere | Proof::Resumed => 0,
         }
     }

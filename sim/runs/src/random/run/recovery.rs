@@ -265,7 +265,7 @@ impl Run {
     /// return `false`.
     fn was_deposed_since_probe(&mut self) -> bool {
         let before = self.recovery.elections_at_probe.take();
-        before.is_some_and(|before| before < self.cluster.tally().elections)
+        before.is_some_and(|before| before < self.cluster.elections())
     }
 
     /// Whether a lost member cannot be replaced. The reason may be that members do not change in
@@ -351,7 +351,7 @@ impl Run {
         // A stale leader can still lose requests, so the election that has replaced it counts as a later one.
         let leaders = self.cluster.ids().filter(|id| self.cluster.believes_to_lead(*id)).count();
         let has_stale_leader = 1 < leaders;
-        let elections = self.cluster.tally().elections.saturating_sub(u64::from(has_stale_leader));
+        let elections = self.cluster.elections().saturating_sub(u64::from(has_stale_leader));
         self.recovery.elections_at_probe = Some(elections);
         self.probe(until);
         Some(Stage::Demand { demand: Demand::Service, until })
@@ -366,7 +366,7 @@ impl Run {
         if leader.is_some_and(|leader| self.cluster.is_faulty(leader)) {
             return None;
         }
-        let demand = Demand::Rest { elections: self.cluster.tally().elections + REST_ELECTIONS };
+        let demand = Demand::Rest { elections: self.cluster.elections() + REST_ELECTIONS };
         Some(Stage::Rest { demand: Some(demand), until: self.after(REST) })
     }
 

@@ -37,10 +37,8 @@ impl Progress {
         let writes = cluster.recorder().acknowledged_writes();
         let restored = cluster.as_service().restored_snapshots();
         let time = cluster.now().since(Time::ZERO).0 / (cluster.election_timeout().0 / PER_TIMEOUT).max(1);
-        let achieved = writes * PER_WRITE
-            + cluster.tally().elections * PER_ELECTION
-            + restored * PER_RESTORED_SNAPSHOT
-            + time;
+        let achieved =
+            writes * PER_WRITE + cluster.elections() * PER_ELECTION + restored * PER_RESTORED_SNAPSHOT + time;
         let first_timeouts =
             FIRST_TIMEOUTS + cluster.as_service().allowance_for(SETUP).0 / cluster.election_timeout().0;
         let is_early = self.begins_early && !cluster.as_service().delays_faults();
