@@ -11,10 +11,18 @@ use wavetank_process::raft_core::{LogIndex, NodeId};
 /// The parts of a state, by name.
 type StateInWords = BTreeMap<String, String>;
 
+/// The state of the first server that has reached an index.
+#[derive(Clone, Debug)]
+struct First {
+    server: NodeId,
+    digest: u128,
+    state: StateInWords,
+}
+
 /// For each applied index, the state of the first server that reached it.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Contents {
-    first: BTreeMap<LogIndex, (NodeId, StateInWords)>,
+    first: BTreeMap<LogIndex, First>,
     /// The number of bytes in `first`.
     bytes: usize,
     /// The number of bytes in all states so far.
@@ -30,6 +38,9 @@ const MAX_BYTES: usize = 1 << 24;
 /// happens whenever entries are applied. Beyond this limit, differences are not named.
 const MAX_NOTED: usize = 1 << 26;
 
+/// What a part counts in addition to its text. Many small parts cost far more than their bytes.
+const BYTES_PER_PART: usize = 64;
+
 /// How many of the differing parts are named.
 const MAX_NAMED: usize = 3;
 
@@ -42,31 +53,31 @@ impl Contents {
         self.difference.take()
     }
 
-    /// Whether more states can be noted.
-    pub(super) fn has_room(&self) -> bool {
-        self.noted < MAX_NOTED
+    /// Whether a state is worth putting in words: it is not the first one at its index again, and there is room.
+    pub(super) fn wants(&self, applied: LogIndex, digest: u128) -> bool {
+        self.noted < MAX_NOTED && self.first.get(&applied).is_none_or(|first| first.digest != digest)
     }
 
     /// Notes the state of a server, and compares it with the first one at this index.
-    pub(super) fn note(&mut self, server: NodeId, applied: LogIndex, state: StateInWords) {
+    pub(super) fn note(&mut self, server: NodeId, applied: LogIndex, digest: u128, state: StateInWords) {
         self.difference = None;
         self.noted += size(&state);
-        if let Some((first, other)) = self.first.get(&applied) {
-            self.difference = difference((*first, other), (server, &state));
+        if let Some(first) = self.first.get(&applied) {
+            self.difference = difference((first.server, &first.state), (server, &state));
             return;
         }
         self.bytes += size(&state);
-        self.first.insert(applied, (server, state));
+        self.first.insert(applied, First { server, digest, state });
         while MAX_BYTES < self.bytes
-            && let Some((_, (_, forgotten))) = self.first.pop_first()
+            && let Some((_, forgotten)) = self.first.pop_first()
         {
-            self.bytes -= size(&forgotten);
+            self.bytes -= size(&forgotten.state);
         }
     }
 }
 
 fn size(state: &StateInWords) -> usize {
-    state.iter().map(|(name, value)| name.len() + value.len()).sum()
+    state.iter().map(|(name, value)| BYTES_PER_PART + name.len() + value.len()).sum()
 }
 
 /// The first parts that differ; `None` if none do.
@@ -115,10 +126,11 @@ mod tests {
             parts.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect()
         };
         let mut contents = Contents::default();
-        contents.note(NodeId::new(1).unwrap(), LogIndex(7), state(one));
-        contents.note(NodeId::new(3).unwrap(), LogIndex(8), state(other));
+        contents.note(NodeId::new(1).unwrap(), LogIndex(7), 1, state(one));
+        assert!(!contents.wants(LogIndex(7), 1) && contents.wants(LogIndex(7), 2));
+        contents.note(NodeId::new(3).unwrap(), LogIndex(8), 2, state(other));
         assert_eq!(contents.difference, None, "these are states at different indexes");
-        contents.note(NodeId::new(3).unwrap(), LogIndex(7), state(other));
+        contents.note(NodeId::new(3).unwrap(), LogIndex(7), 2, state(other));
         contents.difference
     }
 

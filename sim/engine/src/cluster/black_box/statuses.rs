@@ -54,9 +54,9 @@ pub(super) fn record(status: Status, server: &SimulatedServer, world: &mut World
     world.contents.take_difference();
     // The status already contains the state as text, so this is cheap enough to do without a trace.
     let is_known = world.service.statuses.states.is_known(status.applied, digest);
-    if !is_known && world.contents.has_room() {
+    if !is_known && world.contents.wants(status.applied, digest) {
         let contents = server.inspect(|process| Some(process.contents()));
-        world.contents.note(id, status.applied, contents.unwrap_or_default());
+        world.contents.note(id, status.applied, digest, contents.unwrap_or_default());
     }
     if status.applied != LogIndex(0) {
         compare(status.applied, digest, id, world);

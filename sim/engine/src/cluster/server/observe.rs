@@ -95,10 +95,13 @@ impl SimulatedServer {
         let has_applied_more = has_applied_more(before.as_ref(), &now);
         if has_applied_more {
             self.count_membership_changes(world, &now);
-            if world.journal.keeps_trace() && world.contents.has_room() && now.is_restored() {
+            if world.journal.keeps_trace()
+                && now.is_restored()
+                && world.contents.wants(now.applied, now.machine_digest)
+            {
                 // A process may panic when it shows its state machine.
                 let contents = self.inspect(|process| panics::catch(|| process.contents()).ok());
-                world.contents.note(self.id, now.applied, contents.unwrap_or_default());
+                world.contents.note(self.id, now.applied, now.machine_digest, contents.unwrap_or_default());
             }
         }
         if let Some(before) = before.filter(|before| before.is_restored() && now.is_restored()) {
