@@ -9,6 +9,7 @@
 //! as a [`Gap`].
 
 mod act;
+mod traffic;
 mod listener;
 mod conversation;
 mod sentences;
@@ -29,8 +30,9 @@ use wavetank_sim::{
     script::ScenarioCluster,
 };
 
-use act::{Done, SentMessage, State};
+use act::{Done, State};
 pub(crate) use raft_rs::file as raft_rs;
+use traffic::Traffic;
 
 use crate::{
     files::{mistake::Mistake, scenario::Scenario},
@@ -43,8 +45,7 @@ use crate::{
 pub(crate) struct Schedule {
     scenario: Scenario,
     acts: Vec<Done>,
-    /// Every message between servers, in the order in which they were sent.
-    messages: Vec<SentMessage>,
+    messages: Traffic,
     /// The states of the servers before the first step, and after each.
     states: Vec<BTreeMap<NodeId, State>>,
     /// The commands of clients, by the entries that hold them.
@@ -87,6 +88,7 @@ impl Schedule {
             Verdict::Inconclusive(doubt) if ends_early(&doubt) => Some(doubt),
             _ => None,
         });
+        let messages = Traffic::of(messages);
         let acts = conversation::without_idle_heartbeats(acts, &messages);
         Ok(Self { scenario: scenario.clone(), acts, messages, states, commands, violation, doubt })
     }

@@ -111,9 +111,20 @@ pub(super) fn of_members(
 pub(super) struct Log {
     /// The entry before the first one.
     pub(super) base: EntryId,
-    pub(super) entries: Vec<EntryId>,
-    /// The membership changes among them.
+    /// The last entry of each term. Every step has a copy of each log, so all entries would take quadratic space.
+    pub(super) ends_of_terms: Vec<EntryId>,
+    /// The membership changes among the entries.
     pub(super) changes: BTreeMap<LogIndex, ConfChange>,
+}
+
+impl Log {
+    pub(super) fn entries(&self) -> impl Iterator<Item = EntryId> {
+        let previous_ends = [&self.base].into_iter().chain(&self.ends_of_terms);
+        previous_ends.zip(&self.ends_of_terms).flat_map(|(previous, end)| {
+            (previous.index.0 + 1..=end.index.0)
+                .map(|index| EntryId { term: end.term, index: LogIndex(index) })
+        })
+    }
 }
 
 /// The kind that an implementation [describes](wavetank_process::Description::kind) with this name.

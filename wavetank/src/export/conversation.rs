@@ -4,7 +4,10 @@
 use wavetank_process::MessageKind;
 use wavetank_sim::cluster::event::Loss;
 
-use super::act::{Act, Done, SentMessage};
+use super::{
+    act::{Act, Done},
+    traffic::Traffic,
+};
 
 /// A conversation of fewer messages is written message by message.
 pub(super) const SHORT: usize = 3;
@@ -34,7 +37,7 @@ pub(super) fn is_in_order(conversation: &[Done]) -> bool {
 }
 
 /// The acts without rounds of heartbeats that change nothing.
-pub(super) fn without_idle_heartbeats(acts: Vec<Done>, messages: &[SentMessage]) -> Vec<Done> {
+pub(super) fn without_idle_heartbeats(acts: Vec<Done>, messages: &Traffic) -> Vec<Done> {
     let mut kept = Vec::<Done>::new();
     for (part, end) in parts(&acts) {
         let is_idle = match &kept[..] {
@@ -47,8 +50,7 @@ pub(super) fn without_idle_heartbeats(acts: Vec<Done>, messages: &[SentMessage])
                         )
                 };
                 let is_heartbeat = |done: &Done| matches!(done.act, Act::Deliver(number) | Act::Lose(number, _) if is_of_round(number));
-                let is_over =
-                    !messages.iter().any(|message| *beat <= message.sent && message.waits_after(end));
+                let is_over = !messages.waiting_after(end).any(|(_, message)| *beat <= message.sent);
                 is_over && part.iter().all(|done| is_heartbeat(done) && done.shown == before.shown)
             }
             _ => false,
@@ -64,14 +66,14 @@ pub(super) fn without_idle_heartbeats(acts: Vec<Done>, messages: &[SentMessage])
 
 /// The acts for a form in which links can be cut, and servers can be down. A conversation that leaves nothing
 /// under way becomes [`Act::Settle`], which implies the losses that follow from that.
-pub(super) fn settled(acts: &[Done], messages: &[SentMessage]) -> Vec<Done> {
+pub(super) fn settled(acts: &[Done], messages: &Traffic) -> Vec<Done> {
     let is_implied = |done: &Done| matches!(done.act, Act::Lose(_, loss) if loss != Loss::Dropped);
     let mut settled = Vec::new();
     for (part, end) in parts(acts) {
         let said = part.iter().filter(|done| !is_implied(done)).cloned().collect::<Vec<_>>();
         // Otherwise it may matter that a message has overtaken another.
         let all_arrive = said.iter().all(|done| matches!(done.act, Act::Deliver(_))) && is_in_order(&said);
-        let is_over = !messages.iter().any(|message| message.waits_after(end));
+        let is_over = messages.waiting_after(end).next().is_none();
         match said.last() {
             Some(last) if all_arrive && is_over && SHORT <= said.len() => {
                 let leaders = said.iter().flat_map(|done| done.leaders.clone()).collect();

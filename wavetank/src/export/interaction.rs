@@ -228,8 +228,8 @@ impl<'s> Writer<'s> {
         let receivers = delivered.iter().map(|message| message.to).collect::<BTreeSet<_>>();
         let losers = lost.iter().map(|message| message.to).collect::<BTreeSet<_>>();
         let is_concerned =
-            |message: &&SentMessage| receivers.contains(&message.to) || losers.contains(&message.to);
-        let is_over = !messages.iter().filter(is_concerned).any(|message| message.waits_after(end));
+            |message: &SentMessage| receivers.contains(&message.to) || losers.contains(&message.to);
+        let is_over = !messages.waiting_after(end).any(|(_, message)| is_concerned(message));
         let is_plain = delivered.iter().all(|message| Names::of(message.kind).is_some())
             && !lost.iter().any(SentMessage::is_snapshot)
             && conversation::is_in_order(conversation);
@@ -331,12 +331,10 @@ impl<'s> Writer<'s> {
         let messages = &self.schedule.messages;
         let message = messages[number];
         let (first, rest) = acts.split_first()?;
-        let is_like = |other: &usize| {
-            let other = messages[*other];
-            other.to == message.to && other.kind == message.kind && other.waits_after(first.event)
-        };
-        let like = (0..messages.len())
-            .filter(is_like)
+        let like = messages
+            .waiting_after(first.event)
+            .filter(|(_, other)| other.to == message.to && other.kind == message.kind)
+            .map(|(other, _)| other)
             .filter(|other| !self.done_early.contains(other))
             .collect::<Vec<_>>();
         let is_delivered = matches!(first.act, Act::Deliver(_));
@@ -369,12 +367,8 @@ impl<'s> Writer<'s> {
     /// Lets two election timeouts pass: in the first one, the leader may still have heard from a quorum.
     fn step_down(&mut self, leader: NodeId, event: u64) -> Option<()> {
         // The heartbeats of that time have to be dropped, and no others with them.
-        if self
-            .schedule
-            .messages
-            .iter()
-            .any(|message| message.kind == MessageKind::Heartbeat && message.waits_after(event))
-        {
+        let mut waiting = self.schedule.messages.waiting_after(event);
+        if waiting.any(|(_, message)| message.kind == MessageKind::Heartbeat) {
             return None;
         }
         let tick = format!("tick-election {}", leader.number());

@@ -86,6 +86,8 @@ struct Listener {
     events_heard: usize,
     /// How many of the cluster's messages have been noted, or were passed over.
     messages_heard: usize,
+    /// The numbers of the messages that were sent in each event.
+    sent_in: BTreeMap<u64, Vec<usize>>,
     /// When each server has last heard from a leader.
     last_contact: BTreeMap<NodeId, Time>,
     /// The events in which something was done to a server, or reached it. What it does in other events
@@ -105,6 +107,21 @@ impl Listener {
         let step = self.heard.states.len();
         let shown = self.shown.clone();
         self.heard.acts.push(Done { act, event, step, words: words.to_owned(), leaders: Vec::new(), shown });
+    }
+
+    fn push_message(&mut self, message: SentMessage) {
+        self.sent_in.entry(message.sent).or_default().push(self.heard.messages.len());
+        self.heard.messages.push(message);
+    }
+
+    /// The messages that were sent in an event, with their numbers.
+    fn messages_of(&self, event: u64) -> impl Iterator<Item = (usize, &SentMessage)> {
+        let numbers = self.sent_in.get(&event).into_iter().flatten();
+        numbers.map(|number| (*number, &self.heard.messages[*number]))
+    }
+
+    fn number_of(&self, message: &SentMessage) -> Option<usize> {
+        self.messages_of(message.sent).find(|(_, other)| *other == message).map(|(number, _)| number)
     }
 
     /// The acts of the present event, the last one first.
@@ -230,7 +247,7 @@ impl Listener {
                 ended: None,
             };
             if !self.is_part_of_snapshot(&message, events) {
-                self.heard.messages.push(message);
+                self.push_message(message);
             }
         }
         self.messages_heard = cluster.messages().len();
@@ -245,9 +262,7 @@ impl Listener {
         };
         match message.kind {
             MessageKind::SnapshotChunkReply => true,
-            MessageKind::InstallSnapshot => {
-                self.heard.messages.contains(message) || events.iter().any(is_answer)
-            }
+            MessageKind::InstallSnapshot => self.number_of(message).is_some() || events.iter().any(is_answer),
             _ => false,
         }
     }
@@ -259,11 +274,10 @@ impl Listener {
                 states.entry(server.id).and_modify(|state| state.is_up = false);
                 continue;
             };
-            let log = server.written().map(|written| {
-                let indexes = (written.base.index.0 + 1..).map(LogIndex);
-                let entries =
-                    written.log.iter().zip(indexes).map(|(entry, index)| EntryId { term: entry.term, index });
-                Log { base: written.base, entries: entries.collect(), changes: written.changes.clone() }
+            let log = server.written().map(|written| Log {
+                base: written.base,
+                ends_of_terms: written.ends_of_terms(),
+                changes: written.changes.clone(),
             });
             states.insert(server.id, State { shown, is_up: true, members: server.members().clone(), log });
         }
@@ -349,20 +363,18 @@ impl Listener {
         let Some(server) = message.to.server() else { return };
         self.prompted.insert((event.event, server));
         let sent = event.cause.unwrap_or(event.event);
-        let request = cluster.messages().iter().find_map(|old| match &old.payload.parcel {
-            Parcel::Request { bytes, .. } if old.id.event == sent && old.from == message.from => Some(bytes),
+        let earlier = cluster.messages().partition_point(|old| old.id.event < sent);
+        let mut sent_then = cluster.messages()[earlier..].iter().take_while(|old| old.id.event == sent);
+        let request = sent_then.find_map(|old| match &old.payload.parcel {
+            Parcel::Request { bytes, .. } if old.from == message.from => Some(bytes),
             _ => None,
         });
         let recorder = cluster.recorder();
         let command = request.and_then(|bytes| recorder.request(bytes).ok()).unwrap_or_default();
         let is_read = matches!(request.and_then(|bytes| recorder.command(bytes)), Some(Command::Get { .. }));
         let leads = self.shown.get(&server).is_some_and(|shown| shown.role == Role::Leader);
-        let forwards = |kind| {
-            self.heard
-                .messages
-                .iter()
-                .any(|message| message.sent == event.event && message.from == server && message.kind == kind)
-        };
+        let forwards =
+            |kind| self.messages_of(event.event).any(|(_, sent)| sent.from == server && sent.kind == kind);
         let act = if forwards(MessageKind::Propose) {
             Act::Propose(server, command)
         } else if forwards(MessageKind::ReadIndex) || (is_read && leads) {
@@ -393,11 +405,15 @@ impl Listener {
 
     /// The command that has reached a server in this event, if another one has forwarded it.
     fn forwarded_command(&self, event: u64, server: NodeId) -> Option<String> {
-        let has_arrived = |message: &&SentMessage| {
-            message.kind == MessageKind::Propose && message.to == server && message.ended == Some(event)
-        };
-        let message = self.heard.messages.iter().find(has_arrived)?;
-        let from_client = self.heard.acts.iter().find_map(|done| match &done.act {
+        // These acts are among the latest.
+        let acts = || self.heard.acts.iter().rev();
+        let of_event = acts().skip_while(|done| done.event != event).take_while(|done| done.event == event);
+        let mut arrived = of_event.filter_map(|done| match done.act {
+            Act::Deliver(number) => Some(self.heard.messages[number]),
+            _ => None,
+        });
+        let message = arrived.find(|message| message.kind == MessageKind::Propose && message.to == server)?;
+        let from_client = acts().find_map(|done| match &done.act {
             Act::Propose(_, command) if done.event == message.sent => Some(command.clone()),
             _ => None,
         });
@@ -438,9 +454,9 @@ impl Listener {
         let under_way = SentMessage { from, to, kind, sent, ended: None };
         // The cluster does not keep what is lost when it is sent.
         if loss == Some(Loss::Cut) && kind != MessageKind::SnapshotChunkReply {
-            self.heard.messages.push(under_way);
+            self.push_message(under_way);
         }
-        match (self.heard.messages.iter().position(|message| *message == under_way), loss) {
+        match (self.number_of(&under_way), loss) {
             (Some(number), loss) => {
                 self.heard.messages[number].ended = Some(event.event);
                 let act = loss.map_or(Act::Deliver(number), |loss| Act::Lose(number, loss));

@@ -179,7 +179,7 @@ impl Schedule {
         // It sends another snapshot only after a report on the first, and the tests make none.
         let is_for_same_server =
             |other: &SentMessage| other.is_snapshot() && other.to == self.messages[number].to;
-        let is_first = !self.messages[..number].iter().any(is_for_same_server);
+        let is_first = !self.messages[..number].iter().rev().any(is_for_same_server);
         // Its storage makes a snapshot at once, while a new member of the scenario waits for the next one.
         let is_change =
             |done: &Done| matches!(done.act, Act::Do(Action::Order { control: Control::Change(_), .. }));
@@ -193,9 +193,10 @@ impl Schedule {
         if message.is_snapshot() && !self.is_snapshot_sent_alike(number) {
             return None;
         }
-        let earlier = self.messages[..number].iter().filter(|other| other.waits_after(event));
-        let overtaken = earlier
-            .filter(|other| (other.from, other.to, other.kind) == (message.from, message.to, message.kind));
+        let earlier = self.messages.waiting_after(event).take_while(|(other, _)| *other < number);
+        let overtaken = earlier.filter(|(_, other)| {
+            (other.from, other.to, other.kind) == (message.from, message.to, message.kind)
+        });
         let call = format!("{method}({}, {}, {kind})", message.from.number(), message.to.number());
         Some(match overtaken.count() {
             0 => call,

@@ -93,7 +93,7 @@ fn every_kind_of_message_goes_through_all_three_forms() {
             "the test ends after step 5 of the script because it cannot express this: n2 receives a read request"
         ]
     );
-    let sent = schedules.iter().flat_map(|schedule| &schedule.messages).map(|message| message.kind);
+    let sent = schedules.iter().flat_map(|schedule| schedule.messages.iter()).map(|message| message.kind);
     assert_eq!(sent.collect::<BTreeSet<_>>(), KINDS.iter().map(|(kind, ..)| kind_of(kind)).collect());
 }
 

@@ -176,6 +176,17 @@ impl DurableState {
         self.log.last().map_or(self.base, |entry| EntryId { term: entry.term, index })
     }
 
+    /// Returns the last entry of each run of entries with the same term.
+    #[doc(hidden)] // For exported tests.
+    pub fn ends_of_terms(&self) -> Vec<EntryId> {
+        let mut index = self.base.index;
+        let end_of = |run: &[AuditEntry]| {
+            index.0 += run.len() as u64;
+            EntryId { term: run[0].term, index }
+        };
+        self.log.chunk_by(|one, next| one.term == next.term).map(end_of).collect()
+    }
+
     /// Returns the entry at `index`, if it is in the log.
     pub fn entry(&self, index: LogIndex) -> Option<AuditEntry> {
         let place = usize::try_from(index.0.checked_sub(self.base.index.0 + 1)?).ok()?;

@@ -54,16 +54,16 @@ fn role(server: NodeId, State { shown, members, .. }: &State) -> String {
 }
 
 fn entries(log: &Log, commands: &BTreeMap<EntryId, String>) -> String {
-    if log.entries.is_empty() {
+    if log.ends_of_terms.is_empty() {
         let last = log.base.index.0 + FIRST;
         return format!("log is empty: first index={}, last index={last}\n", last + 1);
     }
-    let lines = log.entries.iter().map(|entry| {
+    let lines = log.entries().map(|entry| {
         let content = match log.changes.get(&entry.index) {
             Some(change) => format!("EntryConfChangeV2 {}", short_change(change)),
             None => format!(
                 "EntryNormal \"{}\"",
-                commands.get(entry).map(|command| as_word(command)).unwrap_or_default()
+                commands.get(&entry).map(|command| as_word(command)).unwrap_or_default()
             ),
         };
         format!("{}/{} {}\n", entry.term.0, entry.index.0 + FIRST, content.trim_end())
@@ -74,7 +74,7 @@ fn entries(log: &Log, commands: &BTreeMap<EntryId, String>) -> String {
 /// The directive that shows what a server has committed. `None` if the term of that entry is not known.
 fn committed(server: NodeId, State { shown, members, log, .. }: &State) -> Option<String> {
     let log = log.as_ref()?;
-    let last = [&log.base].into_iter().chain(&log.entries).find(|entry| entry.index == shown.commit)?;
+    let last = [log.base].into_iter().chain(log.entries()).find(|entry| entry.index == shown.commit)?;
     // The snapshot at the beginning has term 1.
     let term = last.term.0.max(1);
     let Members { incoming, outgoing, learners, learners_next, leaves_by_itself } = members;
