@@ -152,8 +152,11 @@ impl<'a> Scanner<'a, '_> {
     /// Reads a log line by line. Only maps may span several lines.
     fn scan_lines(mut self) -> Result<(), ReadError> {
         let mut loggers = Loggers::of(self.text);
+        let mut follows_map = false;
         while !self.rest.is_empty() {
-            let end = self.rest.find('\n').map_or(self.rest.len(), |end| end + 1);
+            // One line may have all events. To examine its whole rest after each would take quadratic time.
+            let next_map = if follows_map { self.end_of_next_map() } else { None };
+            let end = next_map.unwrap_or_else(|| self.end_of_line());
             let line = &self.rest[..end];
             let event = event_in(line);
             let event_begin = event.map_or(end, |event| end - event.len());
@@ -168,15 +171,30 @@ impl<'a> Scanner<'a, '_> {
                 self.contents.leave_out(COMMENT, self.line);
             } else if let Some(begin) = map_in(self.rest, end).filter(|begin| *begin < event_begin) {
                 self.take_map(begin, end)?;
+                follows_map = true;
                 continue;
             } else if let Some(events) = event {
                 self.take_events(events, time_in(&self.rest[..event_begin]))?;
             } else {
                 self.contents.leave_out(NO_EVENT, self.line);
             }
-            self.pass(end);
+            self.pass(self.end_of_line());
+            follows_map = false;
         }
         Ok(())
+    }
+
+    fn end_of_line(&self) -> usize {
+        self.rest.find('\n').map_or(self.rest.len(), |end| end + 1)
+    }
+
+    /// Where the next map ends, if all of it is in this line, and no event in words comes first.
+    fn end_of_next_map(&self) -> Option<usize> {
+        let stop = self.rest.find(['{', '\n'])?;
+        let mut behind = &self.rest[map_in(self.rest, stop + 1)?..];
+        take_value(&mut behind).ok()??;
+        let piece = &self.rest[..self.rest.len() - behind.len()];
+        (!piece.contains('\n') && event_in(piece).is_none()).then_some(piece.len())
     }
 
     fn pass(&mut self, bytes: usize) {
