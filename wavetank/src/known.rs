@@ -34,7 +34,7 @@ use std::{
     collections::BTreeMap,
     env, mem,
     path::Path,
-    sync::{Mutex, MutexGuard, PoisonError},
+    sync::{LazyLock, Mutex, MutexGuard, PoisonError},
 };
 
 use wavetank_sim::{
@@ -98,8 +98,8 @@ pub(crate) enum Source<'a> {
 pub(crate) struct Questions {
     /// The name of each question, and a fingerprint that changes with any edit of it.
     pub(crate) fingerprints: BTreeMap<&'static str, String>,
-    /// Changes if a question is added or removed, or its steps change.
-    pub(crate) fingerprint: String,
+    /// Changes if a question is added or removed, or its steps change. It is lazy, because it parses all questions.
+    pub(crate) fingerprint: LazyLock<String>,
 }
 
 impl Questions {

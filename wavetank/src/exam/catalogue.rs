@@ -34,6 +34,8 @@
 //!   Add the precondition that the server has not campaigned when `then` begins. For the Rafts in
 //!   `tests/programs/timers.rs`, the result and the warnings must be the same with every timer seed.
 
+use std::sync::LazyLock;
+
 use wavetank_process::StateHasher;
 use wavetank_sim::script::{Condition, RoleName, Script, Step};
 
@@ -446,7 +448,7 @@ pub(crate) fn questions(only: &[String]) -> Vec<Question> {
 /// Returns what a file of known failures needs to know about the questions.
 pub(crate) fn for_known_failures() -> known::Questions {
     let fingerprints = QUESTIONS.iter().map(|file| (file.name, file.fingerprint()));
-    known::Questions { fingerprints: fingerprints.collect(), fingerprint: exam_fingerprint() }
+    known::Questions { fingerprints: fingerprints.collect(), fingerprint: LazyLock::new(exam_fingerprint) }
 }
 
 /// Returns the fingerprint of the whole exam, as a file of known failures records it.

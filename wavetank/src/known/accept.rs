@@ -114,7 +114,7 @@ fn apply(file: &mut KnownFile, seen: &Seen) -> Change {
     // questions may still date from an earlier version.
     let has_questions = file.entries.iter().any(|entry| !entry.questions.is_empty());
     if seen.has_whole_exam || (file.exam.is_none() && has_questions) {
-        file.exam = Some(file.questions.fingerprint.clone());
+        file.exam = Some(String::clone(&file.questions.fingerprint));
     }
     update_tested(file, seen);
     Change { added: file.entries.len() - kept, removed, updated }

@@ -30,7 +30,7 @@ use std::{
     fmt::Write as _,
     io::ErrorKind,
     path::{Path, PathBuf},
-    sync::Arc,
+    sync::{Arc, LazyLock},
 };
 
 use ron::value::RawValue;
@@ -224,14 +224,14 @@ impl KnownFile {
             return Some(("rates", "a rate needs at least one run, and no more hits than runs".to_owned()));
         }
         // Another version of wavetank may have had other questions.
-        let is_unknown = |name: &&String| !self.has_other_questions() && !self.questions.has(name);
+        let is_unknown = |name: &&String| !self.questions.has(name) && !self.has_other_questions();
         let question = entry.questions.iter().find(is_unknown)?;
         Some((question, "the exam has no such question: correct it, or remove it".to_owned()))
     }
 
     /// Returns `true` if the entries were accepted with a version of wavetank that had other questions.
     pub(super) fn has_other_questions(&self) -> bool {
-        self.exam.as_ref().is_some_and(|exam| *exam != self.questions.fingerprint)
+        self.exam.as_ref().is_some_and(|exam| *exam != *self.questions.fingerprint)
     }
 
     /// Returns `true` if the entry excuses this violation.
@@ -312,7 +312,7 @@ impl KnownFile {
 /// Returns the error message if the text is invalid.
 pub fn rewrite_known_failures(source: &str) -> Result<String, String> {
     let fingerprints = BTreeMap::from([("no-write", "0".to_owned())]);
-    let questions = Questions { fingerprints, fingerprint: "0".to_owned() };
+    let questions = Questions { fingerprints, fingerprint: LazyLock::new(|| "0".to_owned()) };
     let file = KnownFile::new(Path::new("known.ron"), questions.into()).filled_from("known.ron", source);
     file.map(|file| file.to_text()).map_err(|error| error.to_string())
 }
@@ -427,7 +427,8 @@ mod tests {
 
     #[test]
     fn a_text_that_reads_back_differently_is_refused() {
-        let questions = Arc::new(Questions { fingerprints: BTreeMap::new(), fingerprint: String::new() });
+        let questions =
+            Arc::new(Questions { fingerprints: BTreeMap::new(), fingerprint: LazyLock::new(String::new) });
         let with_trailer = |comment: String| KnownFile {
             trailer: vec![comment],
             ..KnownFile::new(Path::new("known.ron"), Arc::clone(&questions))
