@@ -3,6 +3,8 @@
 
 use std::{
     io::{self, Write as _},
+    sync::mpsc::{self, RecvTimeoutError, Sender},
+    thread,
     time::Duration,
 };
 
@@ -22,8 +24,33 @@ pub(super) struct Progress {
     is_limit: bool,
     /// The bar, which is hidden unless standard error is a terminal.
     bar: ProgressBar,
-    /// When the next line is due, if the bar is hidden.
-    next_line: Duration,
+    /// The thread that prints lines for a hidden bar ends when this is dropped.
+    _printer: Option<Sender<()>>,
+}
+
+/// Prints the message of a hidden bar from time to time. A thread does this, since one run may take minutes.
+fn print_lines(bar: &ProgressBar) -> Sender<()> {
+    let (sender, end) = mpsc::channel();
+    let bar = bar.clone();
+    let print = move || {
+        let mut previous = String::new();
+        let mut unchanged = Duration::ZERO;
+        while end.recv_timeout(LINE_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+            let words = bar.message();
+            unchanged = if words == previous { unchanged + LINE_INTERVAL } else { Duration::ZERO };
+            let line = match unchanged {
+                _ if words.is_empty() => String::new(),
+                Duration::ZERO => format!("{words}\n"),
+                _ => format!("{words} (unchanged for {})\n", render::duration(unchanged)),
+            };
+            // If standard error is closed, the line is dropped.
+            _ = io::stderr().write_all(line.as_bytes());
+            previous = words;
+        }
+    };
+    // Without a thread, the work goes on silently.
+    _ = thread::Builder::new().spawn(print);
+    sender
 }
 
 impl Progress {
@@ -34,7 +61,8 @@ impl Progress {
         let template = if all == 0 { "{wide_msg}" } else { "{bar:16} {wide_msg}" };
         let style = ProgressStyle::with_template(template).expect("the template is well formed");
         let bar = ProgressBar::new(all).with_style(style.progress_chars("█░"));
-        Self { all, unit, is_limit: false, bar, next_line: LINE_INTERVAL }
+        let printer = bar.is_hidden().then(|| print_lines(&bar));
+        Self { all, unit, is_limit: false, bar, _printer: printer }
     }
 
     /// Shows the progress of work whose amount is unknown.
@@ -49,14 +77,8 @@ impl Progress {
 
     /// Updates the progress. `found` says what the work has found so far.
     pub(super) fn update(&mut self, done: u64, found: &str, elapsed: Duration) {
-        let words = self.words(done, found, elapsed);
-        if self.bar.is_hidden() && self.next_line <= elapsed {
-            self.next_line = elapsed + LINE_INTERVAL;
-            // If standard error is closed, the line is dropped.
-            _ = writeln!(io::stderr(), "{words}");
-        }
         self.bar.set_position(done);
-        self.bar.set_message(words);
+        self.bar.set_message(self.words(done, found, elapsed));
     }
 
     fn words(&self, done: u64, found: &str, elapsed: Duration) -> String {
@@ -67,6 +89,9 @@ impl Progress {
         }
         if is_limit {
             return format!("{so_far} of at most {whole} {unit}, {found}");
+        }
+        if done == 0 {
+            return format!("0 of {whole} {unit}, {found}");
         }
         let left = render::duration(time_left(done, all, elapsed));
         format!("{so_far} of {whole} {unit}, {found}, {left} left")

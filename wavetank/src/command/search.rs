@@ -163,6 +163,11 @@ impl Watch<'_> {
         // To draw the options of a seed takes as long as ten events.
         let seeds = search.seeds.iter().filter(|_| Diagnosis::is_possible(search.tested));
         let early = seeds.flat_map(|seeds| seeds.range.clone().take(EARLY_SEEDS));
+        let questions = search.questions.len() as u64;
+        let mut bar = (0 < questions).then(|| Bar::of(Progress::new(questions, "questions")));
+        if let Some(bar) = &mut bar {
+            bar.progress.update(0, "starting", Duration::ZERO);
+        }
         let mut terminal = Terminal {
             diagnosed_seeds: early
                 .filter(|seed| sizes.insert(search.tested.options(*seed).cluster.voters))
@@ -170,7 +175,7 @@ impl Watch<'_> {
             watch: self,
             search: &search,
             output,
-            bar: Mutex::default(),
+            bar: Mutex::new(bar),
             new_code: Mutex::default(),
             diagnosis: &diagnosis,
             has_printed_diagnosis: false,
