@@ -9,7 +9,7 @@
 mod lock;
 
 use std::{
-    io::{self, BufRead as _, BufReader, Write as _},
+    io::{self, BufRead as _, BufReader, Read as _, Write as _},
     path::{Path, PathBuf},
 };
 
@@ -27,6 +27,9 @@ pub(super) const CHANGED: &str = "this executable or the implementation under te
 
 /// How every line begins.
 const LINE_START: &str = r#"{"implementation":"#;
+
+/// The most bytes of a line. The largest lines, which a model check writes, have a few MiB.
+const MAX_LINE_BYTES: u64 = 1 << 28;
 
 /// The mistake that the results in a folder cannot be used.
 pub(super) fn problem(folder: &Path, problem: &str) -> Mistake {
@@ -55,9 +58,18 @@ pub(super) fn read<L: DeserializeOwned>(
     let mut damaged = None;
     for number in 1_u64.. {
         line.clear();
-        position += reader.read_until(b'\n', &mut line).map_err(unreadable)? as u64;
-        if line.is_empty() {
+        let length =
+            reader.by_ref().take(MAX_LINE_BYTES).read_until(b'\n', &mut line).map_err(unreadable)? as u64;
+        position += length;
+        if length == 0 {
             break;
+        }
+        if length == MAX_LINE_BYTES {
+            let most = MAX_LINE_BYTES >> 20;
+            let why = format!(
+                "line {number} of {name} has {most} MiB or more: remove it, or use a different folder"
+            );
+            return Err(problem(folder, &why));
         }
         match serde_json::from_slice(&line) {
             Ok(parsed) if line.ends_with(b"\n") => add(parsed).map_err(|why| problem(folder, &why))?,

@@ -12,6 +12,9 @@ use crate::files::mistake::{Mistake, Place};
 /// The most steps to which `repeat` or variants may extend a script.
 pub(super) const MAX_STEPS: usize = 10_000;
 
+/// The most steps that a list may have as it is written. A script that retells a whole random run has fewer.
+const MAX_WRITTEN_STEPS: usize = 1_000_000;
+
 /// The most bytes of steps and remarks to which `repeat` or variants may extend a script.
 pub(super) const MAX_BYTES: usize = 4_000_000;
 
@@ -43,6 +46,12 @@ impl Size {
 
 /// Parses a list of steps, each of which is a part of `source`.
 pub(super) fn parse(path: &str, source: &str, list: &[&RawValue]) -> Result<Vec<Scripted>, Mistake> {
+    if let Some(excess) = list.get(MAX_WRITTEN_STEPS) {
+        let (place, _) = Place::of(source, excess.get_ron());
+        let title = format!("this list has {} steps", list.len());
+        let advice = format!("expected at most {MAX_WRITTEN_STEPS} steps: split the scenario");
+        return Err(Mistake::new(path, source, place, title, advice));
+    }
     let mut steps = Vec::new();
     let mut size = Size::default();
     for raw in list {
