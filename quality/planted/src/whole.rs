@@ -34,7 +34,5 @@ pub fn program(Variant { design, bug }: Variant) -> Arc<dyn Implementation> {
     }
     declaration.setting("design", [format!("{design:?}")]);
     declaration.setting("bug", [bug.map_or("none".to_owned(), |bug| format!("{bug:?}"))]);
-    declaration.setting("learners_first", [false]);
-    declaration.setting("always_pre_votes", [false]);
     crate::implementation::with_boot(replica, declaration, |_| ())
 }

@@ -3,7 +3,7 @@
 
 use std::collections::VecDeque;
 
-use wavetank_process::raft::{Input, Label, Raft, Role, Start, State, View};
+use wavetank_process::raft::{Declaration, Input, Label, Raft, Role, Start, State, View};
 
 use super::{
     message::{Body, Message},
@@ -61,6 +61,10 @@ impl Raft for Asynchronous {
     const NAME: &str = Server::NAME;
     const ASYNCHRONOUS_WRITES: bool = true;
     type Message = Message;
+
+    fn declare(declaration: &mut Declaration) {
+        Server::declare(declaration);
+    }
 
     fn start(start: Start) -> Self {
         Self { server: Server::start(start), syncs: VecDeque::new() }

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, rc::Rc};
 
-use wavetank_process::raft::{Input, Label, Raft, Role, Snapshot, Start, State, View};
+use wavetank_process::raft::{Declaration, Input, Label, Raft, Role, Snapshot, Start, State, View};
 
 use super::{
     message::{Body, Image, Message},
@@ -88,6 +88,13 @@ impl Server {
 impl Raft for Server {
     const NAME: &str = "whole-raft";
     type Message = Message;
+
+    fn declare(declaration: &mut Declaration) {
+        declaration.setting("design", ["Joint"]);
+        declaration.setting("bug", ["none"]);
+        declaration.setting("learners_first", [false]);
+        declaration.setting("always_pre_votes", [false]);
+    }
 
     fn start(start: Start) -> Self {
         let variant = Variant::of(&start.settings);
