@@ -13,7 +13,7 @@ use wavetank_tokio::{
     process::{
         Boot, Declaration, FollowerProgress, InForce, LastingFault, Observation, Outcome, RaftOption, Role,
         Semantics,
-        raft_core::{ConfChange, EntryId, LogIndex, NodeId},
+        raft_core::{ConfChange, Configuration, EntryId, LogIndex, NodeId},
         unframe_command,
     },
 };
@@ -32,7 +32,7 @@ use crate::{
     storage::Storage,
     stored::Stored,
     truncation::Truncation,
-    types::{Ballot, FIRST_TERM, Payload, Types, Written, entry_id, render_command},
+    types::{Ballot, FIRST_TERM, Payload, Types, Written, configuration, entry_id, render_command},
 };
 
 /// A background flush is delayed by an election timeout divided by this. It must end well before
@@ -309,6 +309,16 @@ impl<A: Application> wavetank_tokio::Application for Server<A> {
             Some(FollowerProgress { to: NodeId::new(*to)?, matched, next: None })
         });
         reports.collect()
+    }
+
+    fn configuration_in_force(&self) -> Option<Configuration> {
+        // The metrics may be ahead of the storage, or behind it. All kinds of them change together.
+        let last = entry_id::<A::Types>(self.raft.data_metrics().borrow_watched().last_log.as_ref());
+        let is_current = last == self.storage.last();
+        let effective = &self.metrics.borrow_watched().membership_config;
+        // A new server knows no members until it gets the first entry.
+        let knows_members = effective.log_id().is_some();
+        (is_current && knows_members).then(|| configuration::<A::Types>(effective.membership()))
     }
 
     fn view(storage: &Storage) -> Option<&dyn LogView> {

@@ -158,6 +158,10 @@ impl Storage {
         }
     }
 
+    pub(crate) fn last(&self) -> EntryId {
+        self.log.last()
+    }
+
     /// The members that the log lists last.
     pub(crate) fn members(&self) -> Configuration {
         self.log.members(self.log.last().index.0).expect("the log has its last entry")

@@ -9,7 +9,9 @@ use serde::{
 };
 use wavetank_process::{
     Boot, Declaration, FollowerProgress, LastingFault, Observation, Outcome, Semantics, Setup,
-    StateMachine as _, raft_core::ConfChange, request_in,
+    StateMachine as _,
+    raft_core::{ConfChange, Configuration},
+    request_in,
 };
 use wavetank_store::Kv;
 
@@ -257,6 +259,12 @@ pub trait Application: Send + Sync + Sized + 'static {
     /// Like [`observe`](Self::observe), this is called while all tasks and threads are paused.
     fn progress(&self) -> Vec<FollowerProgress> {
         Vec::new()
+    }
+
+    /// Returns the members by which the server counts votes and replicas, so that the checks can compare them with
+    /// its log. Return `None` while your Raft's view of its log differs from what the storage has.
+    fn configuration_in_force(&self) -> Option<Configuration> {
+        None
     }
 
     /// Returns a view of the log in the storage. For a [`Store`](crate::Store), return

@@ -310,6 +310,10 @@ impl<A: Application> Process for Tokio<A> {
         self.view(|view| view.configuration()).filter(|_| is_restored)
     }
 
+    fn configuration_in_force(&self) -> Option<Configuration> {
+        self.show(|_| self.server()?.configuration_in_force())
+    }
+
     fn snapshot(&self) -> Option<SnapshotMeta> {
         self.view(|view| view.snapshot())
     }
