@@ -26,6 +26,7 @@ type server struct {
 	*raft.Raft
 	transport *transport
 	disk      *disk
+	start     func() // starts the library from the server's stores
 	// While this is set, the server blocks after it has won an election.
 	holdsVictory atomic.Bool
 }
@@ -72,9 +73,12 @@ func newCluster(suffrages ...raft.ServerSuffrage) cluster {
 		must(raft.BootstrapCluster(config, s.disk, s.disk, snapshots, s.transport, members))
 		// This hides the method for pre-votes, so that all versions hold the same elections.
 		withoutPreVotes := struct{ raft.Transport }{s.transport}
-		var err error
-		s.Raft, err = raft.NewRaft(config, &raft.MockFSM{}, s.disk, s.disk, snapshots, withoutPreVotes)
-		must(err)
+		s.start = func() {
+			var err error
+			s.Raft, err = raft.NewRaft(config, &raft.MockFSM{}, s.disk, s.disk, snapshots, withoutPreVotes)
+			must(err)
+		}
+		s.start()
 		c = append(c, s)
 	}
 	c.connect()
@@ -220,10 +224,14 @@ func (t *transport) InstallSnapshot(to raft.ServerID, address raft.ServerAddress
 // A disk can be slow. Like BoltDB, it makes one write at a time.
 type disk struct {
 	*raft.InmemStore
-	slow  atomic.Bool
-	mu    sync.Mutex
-	terms []uint64
+	slow      atomic.Bool
+	monotonic atomic.Bool
+	mu        sync.Mutex
+	terms     []uint64
 }
+
+// IsMonotonic implements raft.MonotonicLogStore.
+func (d *disk) IsMonotonic() bool { return d.monotonic.Load() }
 
 func (d *disk) SetUint64(key []byte, value uint64) error {
 	d.mu.Lock()

@@ -25,6 +25,7 @@ func main() {
 	fmt.Println("a deposed leader writes in its successor's term:", aDeposedLeaderWritesInALaterTerm())
 	fmt.Println("a transfer outlives its term:", aTransferOutlivesItsTerm())
 	fmt.Println("a late snapshot undoes a membership change:", aLateSnapshotUndoesAChange())
+	fmt.Println("a late snapshot erases a monotonic log:", aLateSnapshotErasesAMonotonicLog())
 	fmt.Println("a late snapshot crashes a follower, which ends this program:")
 	aLateSnapshotCrashesAFollower()
 	fmt.Println("not seen")
@@ -248,6 +249,35 @@ func aLateSnapshotUndoesAChange() string {
 		return "not seen"
 	}
 	return fmt.Sprintf("SEEN: with the same log, the leader has %d voters and the follower %d", voters(c[0]), voters(c[2]))
+}
+
+// With a MonotonicLogStore, such a snapshot removes the whole log, including later entries that the
+// follower has acknowledged. After a restart, it votes for a server that lacks a committed write.
+// Version 1.1.2 has no such stores.
+func aLateSnapshotErasesAMonotonicLog() string {
+	c := newCluster(raft.Voter, raft.Voter, raft.Voter)
+	defer c.stop()
+	c[2].disk.monotonic.Store(true)
+	deliver := c.delaySnapshot()
+	c.cut(0, 1)
+	c.write(1)
+	committed := c[0].LastIndex()
+	deliver()
+	c.cut(0, 2)
+	must(c[2].Shutdown().Error())
+	c[2].start()
+	c[1].campaign()
+	if !eventually(timeout/2, c[1].leads) {
+		return "not seen: the server without the write is not elected"
+	}
+	must(c[1].Barrier(0).Error())
+	var written, replacement raft.Log
+	must(c[0].disk.GetLog(committed, &written))
+	must(c[1].disk.GetLog(committed, &replacement))
+	if written.Term == replacement.Term {
+		return "not seen"
+	}
+	return fmt.Sprintf("SEEN: the new leader has replaced the acknowledged write at index %d", committed)
 }
 
 // Such a snapshot also moves the follower's applied index back. If the follower has compacted its
