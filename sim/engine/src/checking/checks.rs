@@ -18,7 +18,7 @@
 //! takes the incorrect step (committing an entry from an earlier term by counting replicas) in
 //! almost every run.
 //!
-//! To write a custom check, implement [`Check`] and pass it to the simulator. `ARCHITECTURE.md` lists the steps to add
+//! To write a custom check, implement [`Check`] and pass it to the simulator. `CONTRIBUTING.md` lists the steps to add
 //! a built-in check or a rule.
 //!
 //! Checks only run in response to facts. To enforce a time limit, read [`ObservedServer::clock`]
