@@ -115,6 +115,9 @@ pub(super) struct Item {
     pub(super) details: Vec<String>,
     /// The most frequent reason comes first.
     pub(super) reasons: Vec<Reason>,
+    /// The faults that the line counts as injected without effect.
+    #[serde(skip)]
+    pub(super) ineffective: Vec<String>,
 }
 
 /// The questions of an exam that have no result for the same reason.

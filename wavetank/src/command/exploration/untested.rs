@@ -122,6 +122,7 @@ pub(in crate::command) fn items(evidence: &Evidence, advice: &str) -> Vec<Item> 
         Item {
             text: alike.text(advice),
             details: alike.names.iter().filter_map(meaning).chain(alike.first.lack.detail.clone()).collect(),
+            ineffective: alike.ineffective.iter().map(ToString::to_string).collect(),
             ..Item::default()
         }
     };

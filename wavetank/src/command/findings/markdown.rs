@@ -2,7 +2,7 @@
 
 use linearizability::printable::printable;
 
-use super::{Failure, FindingsText};
+use super::{Failure, FindingsText, Item};
 use crate::{files::output::SUMMARY_MARK, known::KnownFailure, report};
 
 /// The most items of each list.
@@ -33,7 +33,7 @@ impl FindingsText {
             ("Known failures", Vec::from_iter(self.known.iter().map(known))),
             ("Warnings and notes", self.warnings.iter().chain(notices).cloned().collect()),
             ("Simulated", self.simulated.iter().map(|line| report::in_one_line(line.trim_start())).collect()),
-            ("Not tested", self.untested.iter().map(|item| item.text.clone()).collect()),
+            ("Not tested", self.untested.iter().map(with_ineffective_faults).collect()),
             ("Tested", self.briefs().chain(&self.figures).cloned().collect()),
         ] {
             if !items.is_empty() {
@@ -44,6 +44,11 @@ impl FindingsText {
         }
         blocks.join("\n\n") + "\n"
     }
+}
+
+/// A file has room for names that the terminal only counts.
+fn with_ineffective_faults(Item { text, ineffective, .. }: &Item) -> String {
+    if ineffective.is_empty() { text.clone() } else { format!("{text}: {}", ineffective.join(", ")) }
 }
 
 fn omitted(items: usize) -> Option<String> {
