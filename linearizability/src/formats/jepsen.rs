@@ -276,6 +276,22 @@ mod tests {
     }
 
     #[test]
+    fn events_on_one_line_are_read_like_those_on_many() {
+        let events = [
+            "{:process 0, :type :invoke, :f :write, :value 1}",
+            "{:other {:map 1}}",
+            "{1 2} {:process 0, :type :ok, :f :write, :value 1}",
+            "text {:process 1,\n :type :invoke, :f :read, :value nil}",
+            "{:process 1, :type :ok, :f :read, :value 1}",
+        ];
+        let log = |events: &[&str], separator| format!("user=> (pr history)\n{}\n", events.join(separator));
+        assert_eq!(shown(&log(&events, " ")).len(), 2);
+        assert_eq!(shown(&log(&events, " ")), shown(&log(&events, "\n")));
+        let hidden = "{:pro\u{200b}cess 0, :type :ok, :f :write, :value 1}";
+        assert!(read(&log(&[events[0], hidden], " ")).is_err());
+    }
+
+    #[test]
     fn transactions_are_refused_with_the_kind_of_tool_that_judges_them() {
         for value in ["[[:append 5 1]]", "[[:r 5 nil] [:append 5 1]]"] {
             let refusal =

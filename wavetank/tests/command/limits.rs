@@ -8,9 +8,13 @@
 
 use std::{
     env, fs,
+    io::{BufRead as _, BufReader},
     ops::ControlFlow,
     process::{Child, Command, Stdio},
-    sync::atomic::{AtomicU64, Ordering},
+    sync::{
+        atomic::{AtomicU64, Ordering},
+        mpsc,
+    },
     thread,
     time::Duration,
 };
@@ -289,4 +293,41 @@ fn a_test_shrinks_no_longer_than_it_says() {
     });
     assert!(comes_true(|| test.is_finished()), "it goes on");
     assert!(test.join().unwrap(), "it has not found the bug");
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn progress_is_printed_while_a_run_does_not_end() {
+    let sandbox = Sandbox::with_python("slow-seed");
+    let program = hanging(&sandbox, "event['server'] > 14");
+    let mut process = start(&sandbox, &["explore", &program, "--seeds=1000"]);
+    let lines = BufReader::new(process.stderr.take().expect("it is piped")).lines().map_while(Result::ok);
+    let (sender, repeated) = mpsc::channel();
+    thread::spawn(move || {
+        lines.filter(|line| line.contains("unchanged for")).try_for_each(|line| sender.send(line))
+    });
+    let line = repeated.recv_timeout(PATIENCE);
+    _ = process.kill();
+    ended(&sandbox, process);
+    assert!(line.expect("a line of progress").contains("of 1,000 seeds"));
+}
+
+#[test]
+fn a_journal_without_line_ends_is_refused() {
+    let sandbox = Sandbox::new("endless-line");
+    let journal = fs::File::create(sandbox.0.join("explored.jsonl")).expect("the folder is writable");
+    // The file is sparse.
+    journal.set_len(8 << 30).expect("it can grow");
+    sandbox.wavetank(&["merge", "."]).exited(2).complains("line 1 of explored.jsonl has 256 MiB or more");
+}
+
+#[test]
+#[ignore = "parses a million steps"]
+fn a_script_with_too_many_steps_is_refused() {
+    let sandbox = Sandbox::new("many-steps");
+    sandbox.write(
+        "long.ron",
+        &format!("Scenario(story: \"Long.\", script: [{}])", "settle,\n".repeat(1_000_001)),
+    );
+    sandbox.wavetank(&["run", "long.ron"]).exited(2).complains("expected at most 1000000 steps");
 }
