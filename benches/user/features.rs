@@ -1,0 +1,33 @@
+//! Runs one feature through `Harness`, for `benches/interfaces`: `features RAFT FEATURE [ARGUMENT]`.
+
+// The crate uses one of the designs.
+#![allow(dead_code)]
+
+mod adapter;
+mod raft;
+
+use std::{env, path::Path};
+
+use wavetank::Harness;
+use wavetank_tokio::Tokio;
+
+struct Plain;
+
+impl raft::Design for Plain {}
+
+fn main() {
+    let arguments = Vec::from_iter(env::args().skip(1));
+    let harness = || match arguments[0].as_str() {
+        "tokio" => Harness::server::<Tokio<raft::Server<Plain>>>(),
+        _ => Harness::raft::<adapter::TinyRaft>(),
+    };
+    let with_seeds = || harness().seeds(0..arguments[2].parse().expect("a number of seeds"));
+    match arguments[1].as_str() {
+        "seeds" => _ = with_seeds().run(),
+        "exam" => harness().exam(),
+        "scenario" => _ = harness().play(Path::new(&arguments[2])),
+        "diff" => with_seeds().diff(&with_seeds()),
+        "costs" => _ = harness().costs(),
+        other => panic!("there is no feature {other}"),
+    }
+}
