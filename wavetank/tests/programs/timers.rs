@@ -65,10 +65,8 @@ fn etcds_raft_gets_the_same_results_with_other_timers() {
     assert_same_results(&etcd_raft(), |line| {
         let needs_asynchronous_writes = line["question"] == "successor-counts-old-members";
         let needs_forwarding = line["question"].as_str().is_some_and(|name| name.contains("forwarded"));
-        let is_clean = line["result"] == "passed" && line["warnings"].is_null();
         line.to_string().contains("does not have a longer log")
-            || (needs_forwarding && is_clean)
-            || (needs_asynchronous_writes && line["result"] == "not reached")
+            || ((needs_forwarding || needs_asynchronous_writes) && line["result"] == "not reached")
     });
 }
 
