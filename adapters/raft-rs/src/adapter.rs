@@ -1,20 +1,20 @@
 //! The adapter that lets the simulator drive one raft-rs replica.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use raft::{INVALID_ID, RawNode, StateRole, eraftpb::MessageType};
+use raft::{Error, INVALID_ID, RawNode, StateRole, eraftpb::MessageType};
 use raft_types::{
     ConfChange, Configuration, EntryId, LogIndex, LogSlice, NodeId, SnapshotMeta, SnapshotOutcome,
 };
 use wavetank_process::{
-    Adapter, Boot, Declaration, Description, FollowerProgress, Internals, LastingFault, Observation, Outputs,
-    RaftOption, ReadOutcome, Recovered, Refusal, RequestId, Semantics,
+    Adapter, Boot, Committed, Declaration, Description, FollowerProgress, Internals, LastingFault,
+    Observation, Outputs, RaftOption, Recovered, Refusal, RequestId, Semantics,
 };
 
 use crate::{
-    changes, log, members, message, observation, snapshot, start, storage::MemoryStorage, timers,
-    writes::Writes,
+    changes, contract::Contract, log, members, message, observation, reads::Reads, snapshot, start,
+    storage::MemoryStorage, timers, writes::Writes,
 };
 
 /// A replica of TiKV's `raft` crate. See the [crate documentation](crate) for details.
@@ -26,8 +26,12 @@ pub struct RaftRs {
     /// The term and role for which the timeout was supplied.
     timed: Option<(u64, StateRole)>,
     writes: Writes,
-    /// Reads that wait for a round of heartbeats, by the context with which the crate knows them.
-    reads: BTreeMap<Vec<u8>, RequestId>,
+    reads: Reads,
+    contract: Contract,
+    /// The entries that the crate takes for applied at its start. The replica's state machine still needs them.
+    replayed: Vec<Committed>,
+    /// Whether a follower passes its clients' requests to the crate, which forwards them.
+    forwards: bool,
     /// Whether a leader that loses its vote is made to step down.
     steps_down: bool,
     /// Whether a membership change is validated before the crate sees it.
@@ -53,12 +57,12 @@ impl RaftRs {
         let leads = self.node.raft.state == StateRole::Leader;
         if leads { Ok(()) } else { Err(Refusal::NotLeader { leader }) }
     }
-}
 
-/// The context of a read. A client that repeats a read uses the same one.
-fn read_context(id: RequestId) -> Vec<u8> {
-    const SEQUENCE_BITS: u32 = 40;
-    (id.client.0 << SEQUENCE_BITS | id.sequence).to_be_bytes().to_vec()
+    /// Refuses a client's request, unless this server leads or can forward it.
+    fn admit_request(&self) -> Result<(), Refusal> {
+        let knows_leader = self.node.raft.leader_id != INVALID_ID;
+        if self.forwards && knows_leader { Ok(()) } else { self.require_leadership() }
+    }
 }
 
 impl Adapter for RaftRs {
@@ -69,6 +73,10 @@ impl Adapter for RaftRs {
     fn declare(_program: &str, declaration: &mut Declaration) {
         declaration.options =
             [RaftOption::PreVote, RaftOption::CheckQuorum, RaftOption::MaxMessageBytes].into();
+        declaration.setting(start::LEASES, [false]);
+        declaration.setting(start::PRIORITIES, [false]);
+        // The crate may drop a forwarded request silently, so only a leader has to answer every one.
+        declaration.enforces.insert("request-answered".to_owned());
         declaration.vocabulary.known_failures = Some("known.ron in the package wavetank-raft-rs".to_owned());
     }
 
@@ -78,7 +86,6 @@ impl Adapter for RaftRs {
             removed_leader_stays: true,
             steps_down_as_etcd: true,
             confirms_answers: true,
-            answers_every_request: true,
             ..Semantics::default()
         }
     }
@@ -90,13 +97,18 @@ impl Adapter for RaftRs {
     }
 
     fn start(boot: &Boot, recovered: Recovered) -> Result<Self, String> {
-        let node = start::node(boot, &recovered)?;
+        let replayed = start::already_applied(boot, &recovered);
+        let config = start::config(boot, &recovered, &replayed)?;
+        let node = start::node(&config, boot, &recovered)?;
         Ok(Self {
             election_timeout: node.raft.election_timeout(),
             node,
             timed: None,
             writes: Writes::default(),
-            reads: BTreeMap::new(),
+            reads: Reads::default(),
+            contract: Contract::of(config),
+            replayed,
+            forwards: boot.options.tuning.forward_requests,
             steps_down: !boot.options.tuning.removed_leader_stays,
             validates_changes: !boot.options.tuning.replace_unfit_changes,
         })
@@ -105,7 +117,7 @@ impl Adapter for RaftRs {
     fn advance(&mut self, ticks: u64) {
         // After a pause, the crate would send every missed heartbeat and hold every missed
         // election. So it gets the ticks up to the next timeout, and the others are dropped. That
-        // is safe because the crate uses no leases here: it confirms reads by a quorum.
+        // is safe for reads that a quorum confirms. The crate's leases do not tolerate pauses anyway.
         let due = self.ticks_until_timeout().unwrap_or(self.election_timeout as u64);
         for _ in 0..ticks.min(due) {
             // Only a tick reads the timeout. So a timeout that the crate has drawn since the last
@@ -143,7 +155,12 @@ impl Adapter for RaftRs {
         if message.msg_type == MessageType::MsgSnapshot {
             return Err("received a snapshot message without the snapshot data".to_owned());
         }
-        self.node.step(message).map_err(|error| error.to_string())
+        self.contract.note_received(&message);
+        let is_proposal = message.msg_type == MessageType::MsgPropose;
+        match self.node.step(message) {
+            Err(Error::ProposalDropped) if is_proposal => Ok(()),
+            result => result.map_err(|error| error.to_string()),
+        }
     }
 
     fn install_snapshot(&mut self, from: NodeId, last: EntryId, bytes: &[u8]) -> Result<(), String> {
@@ -155,7 +172,7 @@ impl Adapter for RaftRs {
     }
 
     fn propose(&mut self, command: Bytes) -> Result<(), Refusal> {
-        self.require_leadership()?;
+        self.admit_request()?;
         if command.is_empty() {
             return Err(Refusal::Other("an empty command is indistinguishable from a no-op".to_owned()));
         }
@@ -163,16 +180,8 @@ impl Adapter for RaftRs {
     }
 
     fn read(&mut self, id: RequestId) -> Result<(), Refusal> {
-        self.require_leadership()?;
-        let context = read_context(id);
-        self.node.read_index(context.clone());
-        let raft = &self.node.raft;
-        let is_answered = raft.read_states.iter().any(|state| state.request_ctx == context);
-        if !is_answered && !raft.read_only.pending_read_index.contains_key(&context) {
-            return Err(Refusal::Other("nothing of this term is committed yet".to_owned()));
-        }
-        self.reads.insert(context, id);
-        Ok(())
+        self.admit_request()?;
+        self.reads.begin(id, &mut self.node)
     }
 
     fn campaign(&mut self) -> Result<(), Refusal> {
@@ -200,6 +209,7 @@ impl Adapter for RaftRs {
     }
 
     fn apply_change(&mut self, id: EntryId) -> Result<bool, String> {
+        self.contract.note_change();
         let is_applied = changes::apply(&mut self.node, id)?;
         let raft = &mut self.node.raft;
         if self.steps_down && raft.state == StateRole::Leader && !raft.promotable() {
@@ -209,28 +219,20 @@ impl Adapter for RaftRs {
     }
 
     fn drain(&mut self, outputs: &mut Outputs) {
+        outputs.committed.append(&mut self.replayed);
         self.writes.release(outputs);
         while self.node.has_ready() {
             let mut ready = self.node.ready();
+            self.contract.check_ready(&ready, &self.node.raft);
             let mut messages = ready.take_messages();
             message::take_snapshots(&mut messages, &mut outputs.snapshots);
             outputs.sends.extend(message::encode(messages));
             outputs.committed.extend(ready.take_committed_entries().iter().map(log::committed));
-            for state in ready.take_read_states() {
-                // Each attempt of a repeated read may get its own answer.
-                let id = self.reads.remove(&state.request_ctx);
-                outputs.reads.extend(id.map(|id| (id, ReadOutcome::At(LogIndex(state.index)))));
-            }
+            self.reads.answer(ready.take_read_states(), outputs);
             self.writes.submit(&mut self.node, ready, outputs);
         }
-        if self.reads.is_empty() {
-            return;
-        }
-        // A read that the crate no longer waits for was lost with the leadership.
-        let waiting = &self.node.raft.read_only.pending_read_index;
-        let lost = self.reads.iter().filter(|(context, _)| !waiting.contains_key(*context));
-        outputs.reads.extend(lost.map(|(_, id)| (*id, ReadOutcome::Lost)));
-        self.reads.retain(|context, _| waiting.contains_key(context));
+        self.contract.check_idle(&self.node.raft);
+        self.reads.report_lost(&self.node.raft, outputs);
     }
 
     fn persisted(&mut self) {
@@ -238,7 +240,10 @@ impl Adapter for RaftRs {
     }
 
     fn applied(&mut self, index: LogIndex) {
-        self.node.advance_apply_to(index.0);
+        // The crate is ahead while the replica catches up with `Config::applied`.
+        if self.node.raft.raft_log.applied <= index.0 {
+            self.node.advance_apply_to(index.0);
+        }
     }
 
     fn configuration(&self) -> Option<Configuration> {

@@ -7,8 +7,11 @@
 //! sent immediately, as raft-rs allows (§10.2.1).
 //!
 //! The adapter does not work around the bugs of raft-rs, so some runs fail. `known.ron` in this
-//! package lists these failures. Each start of a server takes `batch_append` and `skip_bcast_commit`
-//! from its seed.
+//! package lists these failures. Each start of a server takes `batch_append`, `skip_bcast_commit`,
+//! and whether `applied` lies beyond the snapshot, from its seed.
+//!
+//! The adapter writes only what a `Ready` contains. It panics if the crate contradicts its documentation of
+//! `must_sync`, `has_ready`, the committed entries, the size limits or `max_inflight_msgs`.
 //!
 //! Several behaviours of raft-rs complicate simulation. The adapter handles them as follows:
 //!
@@ -22,11 +25,13 @@
 //!   is unspecified, so the adapter sorts messages by receiver.
 //! - **Requests are rejected silently.** raft-rs drops a read if no entry from the current term is
 //!   committed, and ignores an impossible leadership transfer. The adapter reports these as refusals.
-//!   It refuses requests on followers, so forwarding is not tested.
+//!   A follower forwards commands and reads in runs with `forward_requests`, but no operator's request.
 //! - **Pending reads are silently dropped** when leadership is lost. The adapter reports them as
 //!   lost.
-//! - **Leases are not used.** With leases, a partitioned leader serves reads for up to two election
+//! - **Leases are off**, unless the setting `leases` is `true`. With leases, a partitioned leader serves reads for up to two election
 //!   timeouts, while the other servers may elect a new leader after just one.
+//! - **Priorities are off**, unless the setting `priorities` is `true`. A server with a higher priority
+//!   defeats leadership transfers, and panics if it refuses a pre-vote in term 0.
 //! - **An entry without data is a no-op**, so an empty command would be indistinguishable from one.
 //!   The adapter rejects empty commands.
 //! - **Node id zero means "none".** raft-rs also treats a message with term zero as a local
@@ -61,6 +66,8 @@ mod observation;
 mod timers;
 mod start;
 mod writes;
+mod reads;
+mod contract;
 mod adapter;
 
 pub use adapter::RaftRs;

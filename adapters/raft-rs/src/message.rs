@@ -6,7 +6,7 @@ use bytes::Bytes;
 use protobuf::Message as _;
 use raft::{
     CAMPAIGN_TRANSFER, Raft,
-    eraftpb::{self, Message, MessageType},
+    eraftpb::{self, EntryType, Message, MessageType},
 };
 use raft_types::{EntryId, LogIndex, NodeId, Term};
 use wavetank_process::{Description, MessageKind, Promise, SnapshotSend, message::Recent};
@@ -29,10 +29,17 @@ fn decode(bytes: &[u8]) -> Result<(Message, Description), String> {
     let term = Term(message.term);
     let (kind, promise) =
         meaning(&message).ok_or_else(|| format!("unexpected message type {:?}", message.msg_type))?;
-    if term == Term(0) || Term::MAX < term {
+    if (term == Term(0)) != is_forwarded(&message) || Term::MAX < term {
         return Err(format!("{kind} has the invalid term {term}"));
     }
-    log_slice(EntryId::new(message.log_term, message.index), &message.entries)?;
+    if is_forwarded(&message) || message.msg_type == MessageType::MsgReadIndexResp {
+        // Its one entry only carries a command, or the context of a read.
+        if !matches!(message.entries.as_slice(), [entry] if entry.entry_type == EntryType::EntryNormal) {
+            return Err(format!("{kind} does not carry one request"));
+        }
+    } else {
+        log_slice(EntryId::new(message.log_term, message.index), &message.entries)?;
+    }
     if message.msg_type == MessageType::MsgSnapshot {
         let last = snapshot::description(message.get_snapshot())?.last;
         if last.index == LogIndex(0) || last.term == Term(0) || term < last.term {
@@ -42,24 +49,30 @@ fn decode(bytes: &[u8]) -> Result<(Message, Description), String> {
     Ok((message, Description { kind, term, promise }))
 }
 
+/// Whether this is a client's request on its way to the leader. It has no term, and names its first server as the sender.
+fn is_forwarded(message: &Message) -> bool {
+    matches!(message.msg_type, MessageType::MsgPropose | MessageType::MsgReadIndex)
+}
+
 /// Decodes a message from a peer to this server.
 pub(crate) fn decode_for(raft: &Raft<MemoryStorage>, from: NodeId, bytes: &[u8]) -> Result<Message, String> {
     let known = read(bytes)?;
     let (message, Description { kind, .. }) = &*known;
-    if (message.from, message.to) != (from.number(), raft.id) {
+    let has_right_sender = message.from == from.number() || is_forwarded(message);
+    if !has_right_sender || message.to != raft.id {
         return Err(format!(
             "{kind} has the wrong sender or receiver (from n{} to n{})",
             message.from, message.to
         ));
     }
-    if message.from == raft.id {
+    if from.number() == raft.id {
         return Err(format!("the message claims to come from {from}, which is this server"));
     }
     Ok(message.clone())
 }
 
 /// The kind and the promise of a message. `None` for the crate's messages to itself, for forwarded
-/// requests and for requests of snapshots: this adapter sends none of them.
+/// transfers and for requests of snapshots: this adapter sends none of them.
 fn meaning(message: &Message) -> Option<(&'static str, Promise)> {
     let agreed = !message.reject;
     Some(match message.msg_type {
@@ -83,6 +96,9 @@ fn meaning(message: &Message) -> Option<(&'static str, Promise)> {
         MessageType::MsgHeartbeatResponse => (MessageKind::HeartbeatReply.name(), Promise::None),
         MessageType::MsgTimeoutNow => (MessageKind::TimeoutNow.name(), Promise::None),
         MessageType::MsgSnapshot => (MessageKind::InstallSnapshot.name(), Promise::None),
+        MessageType::MsgPropose => (MessageKind::Propose.name(), Promise::None),
+        MessageType::MsgReadIndex => (MessageKind::ReadIndex.name(), Promise::None),
+        MessageType::MsgReadIndexResp => (MessageKind::ReadIndexReply.name(), Promise::None),
         _ => return None,
     })
 }
@@ -140,6 +156,8 @@ pub(crate) fn render(bytes: &[u8], command: &dyn Fn(&[u8]) -> String) -> String 
             format!(" up to {}", snapshot::last(message.snapshot.get_ref()))
         }
         MessageType::MsgHeartbeatResponse => read.map_or(String::new(), |read| format!(" read {read}")),
+        MessageType::MsgPropose => format!(" {}", command(&message.entries[0].data)),
+        MessageType::MsgReadIndexResp => format!(" at {index}"),
         _ => String::new(),
     };
     format!("{kind} {term}{details}")

@@ -89,9 +89,10 @@ fn persist(node: &mut RawNode<MemoryStorage>, ready: &Ready) -> Persist {
         let term = node.raft.raft_log.term(first.index - 1).expect("the log goes back that far");
         log::log_slice(EntryId::new(term, first.index - 1), ready.entries()).expect("a log of the crate")
     });
-    let hard_state = node.raft.hard_state();
-    let commit = LogIndex(node.raft.raft_log.committed);
     let storage = node.mut_store();
+    // The crate's own fields would hide a `Ready` that omits a change.
+    let hard_state = ready.hs().unwrap_or(&storage.hard_state).clone();
+    let commit = LogIndex(hard_state.commit);
     let snapshot = installed
         .as_ref()
         .map(|installed| snapshot::description(installed).expect("its message was looked at when it came"));

@@ -133,9 +133,23 @@ fn the_adapter_uses_every_function_of_the_core() {
 #[test]
 fn histories_of_raft_rs_have_only_known_failures_and_are_rich() {
     let summary = harness("raft-rs").known_failures("../adapters/raft-rs/known.ron").seeds(0..SEEDS).run();
-    // The adapter refuses requests on followers.
-    let lacks = [wavetank_process::branches::MEMBER_UPDATED, "forwarded_request"];
-    crate::richness::assert_ensemble(&summary, &lacks);
+    crate::richness::assert_ensemble(&summary, &[wavetank_process::branches::MEMBER_UPDATED]);
+}
+
+#[cfg(feature = "raft-rs")]
+#[test]
+fn a_priority_makes_raft_rs_panic_in_its_first_election() {
+    let harness = harness("raft-rs").setting("priorities", [true]).seeds(0..SEEDS);
+    let failure = harness.known_failures("../adapters/raft-rs/known.ron").try_run().expect_err("it panics");
+    assert!(failure.to_string().contains("term should be set"), "{failure}");
+}
+
+/// The crate's leases outlast a partition, so these runs have no faults.
+#[cfg(feature = "raft-rs")]
+#[test]
+fn the_leases_of_raft_rs_serve_reads_without_faults() {
+    let harness = harness("raft-rs").setting("leases", [true]).faults(wavetank::FaultModel::without_faults());
+    harness.known_failures("../adapters/raft-rs/known.ron").seeds(0..SEEDS).run();
 }
 
 /// Whoever adds an implementation adds its test above.

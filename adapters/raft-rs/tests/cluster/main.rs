@@ -202,6 +202,51 @@ fn a_restart_applies_the_log_again() {
 }
 
 #[test]
+fn entries_that_the_crate_takes_for_applied_are_applied_once() {
+    let mut cluster = Cluster::new(3);
+    cluster.elect(1);
+    cluster.propose(1, "a");
+    cluster.settle();
+    cluster.seed = u64::MAX;
+    cluster.restart(2);
+    cluster.propose(1, "b");
+    cluster.settle();
+    assert_eq!(cluster.commands(2), ["a", "b"]);
+}
+
+#[test]
+fn a_follower_forwards_requests_if_the_run_says_so() {
+    let mut options = options();
+    options.tuning.forward_requests = true;
+    let mut cluster = Cluster::with_options(3, options);
+    assert_eq!(cluster.raft(2).read(request(1)), Err(Refusal::NotLeader { leader: None }));
+    cluster.elect(1);
+    cluster.propose(2, "a");
+    cluster.settle();
+    assert_eq!(cluster.commands(3), ["a"]);
+
+    cluster.raft(2).read(request(1)).unwrap();
+    cluster.drain(2);
+    assert_eq!(kinds(&cluster.in_flight), ["ReadIndex"]);
+    cluster.settle();
+    cluster.raft(2).read(request(2)).unwrap();
+    cluster.raft(2).campaign().unwrap();
+    cluster.drain(2);
+    let results = [(request(1), ReadOutcome::At(LogIndex(2))), (request(2), ReadOutcome::Lost)];
+    assert_eq!(cluster.machine(2).reads, results);
+}
+
+#[test]
+fn a_lease_serves_a_read_without_heartbeats() {
+    let settings = [("leases".to_owned(), "true".to_owned())].into();
+    let mut cluster = Cluster::with_options(3, RaftOptions { settings, ..options() });
+    cluster.elect(1);
+    cluster.raft(1).read(request(1)).unwrap();
+    cluster.drain(1);
+    assert_eq!(cluster.machine(1).reads, [(request(1), ReadOutcome::At(LogIndex(1)))]);
+}
+
+#[test]
 fn a_vote_survives_a_restart() {
     let mut cluster =
         Cluster::with_options(3, RaftOptions { pre_vote: false, check_quorum: false, ..options() });

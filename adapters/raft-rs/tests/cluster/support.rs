@@ -88,6 +88,8 @@ pub(crate) struct Cluster {
     /// Everything that was said and the state after every delivery.
     pub(crate) trace: Vec<String>,
     pub(crate) options: RaftOptions,
+    /// The seed of later starts.
+    pub(crate) seed: u64,
 }
 
 impl Cluster {
@@ -96,8 +98,13 @@ impl Cluster {
     }
 
     pub(crate) fn with_options(size: u64, options: RaftOptions) -> Self {
-        let mut cluster =
-            Self { machines: BTreeMap::new(), in_flight: VecDeque::new(), trace: Vec::new(), options };
+        let mut cluster = Self {
+            machines: BTreeMap::new(),
+            in_flight: VecDeque::new(),
+            trace: Vec::new(),
+            options,
+            seed: 0,
+        };
         for number in 1..=size {
             cluster.start(number, size, blank());
         }
@@ -105,7 +112,8 @@ impl Cluster {
     }
 
     pub(crate) fn start(&mut self, number: u64, size: u64, disk: Recovered) {
-        let raft = RaftRs::start(&boot(number, size, self.options.clone()), disk.clone()).unwrap();
+        let boot = Boot { seed: self.seed, ..boot(number, size, self.options.clone()) };
+        let raft = RaftRs::start(&boot, disk.clone()).unwrap();
         let machine = Machine {
             raft,
             disk,
