@@ -1,7 +1,6 @@
 //! Runs one feature through `Harness`, for `benches/interfaces`: `features RAFT FEATURE [ARGUMENT]`.
 
-// The crate uses one of the designs.
-#![allow(dead_code)]
+#![expect(dead_code, reason = "the copied Raft has several designs, and this crate uses one")]
 
 mod adapter;
 mod raft;

@@ -1,7 +1,6 @@
 //! The searches that `benches/user_test` times. It copies this file and the two Rafts into a user's crate.
 
-// The crate uses one of the designs.
-#![allow(dead_code)]
+#![expect(dead_code, reason = "the copied Raft has several designs, and this crate uses one")]
 
 mod adapter;
 mod follower;

@@ -322,7 +322,7 @@ fn a_journal_without_line_ends_is_refused() {
 }
 
 #[test]
-#[ignore = "parses a million steps"]
+#[ignore = "needs seconds to parse"]
 fn a_script_with_too_many_steps_is_refused() {
     let sandbox = Sandbox::new("many-steps");
     sandbox.write(
