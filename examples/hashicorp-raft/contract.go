@@ -65,12 +65,12 @@ func (n *node) checkIdle() {
 }
 
 func (n *node) checkMembersInUse() {
-	// The library has a known bug here. Its own name keeps it from excusing others.
+	// The library has a known bug if a change follows the snapshot. Its own name keeps it from excusing others.
 	source := "GetConfiguration"
-	if n.hasJustInstalled {
+	if n.justInstalled != 0 && n.justInstalled < lastChange(n.Log()) {
 		source = "GetConfiguration after InstallSnapshot"
 	}
-	n.hasJustInstalled = false
+	n.justInstalled = 0
 	n.checkMembers(source, n.raft.GetConfiguration().Configuration(), uint64(len(n.Log())))
 }
 

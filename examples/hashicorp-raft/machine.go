@@ -121,7 +121,9 @@ func (m *machine) Restore(from io.ReadCloser) error {
 			"Restore replaces the state after entry %d with that after entry %d", m.applied, restored)
 	}
 	m.applied = restored
-	m.node.hasJustInstalled = !isStarting
+	if !isStarting {
+		m.node.justInstalled = restored
+	}
 	return nil
 }
 

@@ -74,8 +74,8 @@ type node struct {
 	campaigning bool
 	// waiting counts the goroutines that wait for the disk or for the state machine.
 	waiting int
-	// hasJustInstalled is set by a snapshot from a leader, until the members are checked.
-	hasJustInstalled bool
+	// justInstalled is the last index of a snapshot from a leader, until the members are checked.
+	justInstalled uint64
 }
 
 // maxCachedEntries is small, so that entries are often evicted from the library's LogCache.

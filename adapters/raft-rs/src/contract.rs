@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use protobuf::Message as _;
 use raft::{
     Config, Raft, Ready, StateRole,
     eraftpb::{Entry, Message, MessageType},
@@ -112,6 +113,6 @@ impl Contract {
 
 /// Whether entries break a size limit. A single entry never does.
 fn exceeds(entries: &[Entry], limit: u64) -> bool {
-    let bytes: usize = entries.iter().map(|entry| entry.data.len()).sum();
-    1 < entries.len() && limit < bytes as u64
+    let bytes: u64 = entries.iter().map(|entry| u64::from(entry.compute_size())).sum();
+    1 < entries.len() && limit < bytes
 }

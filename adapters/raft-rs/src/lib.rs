@@ -28,10 +28,12 @@
 //!   A follower forwards commands and reads in runs with `forward_requests`, but no operator's request.
 //! - **Pending reads are silently dropped** when leadership is lost. The adapter reports them as
 //!   lost.
-//! - **Leases are off**, unless the setting `leases` is `true`. With leases, a partitioned leader serves reads for up to two election
+//! - **Leases are off**, unless a test calls `setting("leases", [true])` on its harness, and allows the
+//!   deviation `answer-confirmed`. With leases, a partitioned leader serves reads for up to two election
 //!   timeouts, while the other servers may elect a new leader after just one.
-//! - **Priorities are off**, unless the setting `priorities` is `true`. A server with a higher priority
-//!   defeats leadership transfers, and panics if it refuses a pre-vote in term 0.
+//! - **Priorities are off**, unless a test calls `setting("priorities", [true])`. A server with a higher
+//!   priority defeats leadership transfers, and [panics](https://github.com/tikv/raft-rs/issues/511) if it
+//!   refuses a pre-vote in term 0.
 //! - **An entry without data is a no-op**, so an empty command would be indistinguishable from one.
 //!   The adapter rejects empty commands.
 //! - **Node id zero means "none".** raft-rs also treats a message with term zero as a local

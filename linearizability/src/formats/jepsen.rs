@@ -282,7 +282,7 @@ mod tests {
             "{:other {:map 1}}",
             "{1 2} {:process 0, :type :ok, :f :write, :value 1}",
             "text {:process 1,\n :type :invoke, :f :read, :value nil}",
-            "{:process 1, :type :ok, :f :read, :value 1}",
+            "{:type :ok :process 1 :f :read :value 1}",
         ];
         let log = |events: &[&str], separator| format!("user=> (pr history)\n{}\n", events.join(separator));
         assert_eq!(shown(&log(&events, " ")).len(), 2);

@@ -46,6 +46,8 @@ type observation struct {
 	Hash    string
 	Seconds float64
 
+	// hasViolation is set by a failure that stands even if the time limit was exceeded.
+	hasViolation    bool
 	passedQuestions []question
 	messages        string
 }
@@ -124,6 +126,7 @@ func (o *observation) add(line outputLine) {
 		if line.Verdict == fail {
 			o.Verdict = fail
 			o.Cause = line.Violation.in("seed " + line.SeedText)
+			o.hasViolation = line.Violation.isOfRunningAdapter()
 		}
 	case line.Workloads != nil:
 		o.addWorkloads(line.Workloads)
@@ -137,6 +140,7 @@ func (o *observation) addQuestion(line outputLine) {
 	isKnown := line.Result == "known"
 	if line.Verdict == fail && !isKnown {
 		o.Cause = cmp.Or(o.Cause, line.Violation.in(line.Question))
+		o.hasViolation = o.hasViolation || line.Violation.isOfRunningAdapter()
 	}
 	if line.Verdict == pass {
 		o.passedQuestions = append(o.passedQuestions, question{line.Question, line.Chapter})
@@ -152,6 +156,11 @@ func (o *observation) addWorkloads(workloads []workload) {
 	}
 }
 
+// isOfRunningAdapter reports whether a limit that kills the adapter cannot have caused the violation.
+func (v *violation) isOfRunningAdapter() bool {
+	return v != nil && v.Check != "Panic"
+}
+
 func (v *violation) in(place string) string {
 	if v == nil {
 		return place
@@ -163,7 +172,7 @@ func (o *observation) conclude(e exit) {
 	o.Seconds = e.seconds
 	o.messages = strings.TrimSpace(e.messages)
 	switch {
-	case e.hasTimeout:
+	case e.hasTimeout && !o.hasViolation:
 		// If our limit has killed the adapter, wavetank reports a crash that is not the mutant's.
 		o.Verdict, o.Cause = inconclusive, "the processor time limit"
 	case o.Verdict == fail:

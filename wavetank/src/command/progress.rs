@@ -29,7 +29,8 @@ pub(super) struct Progress {
 }
 
 /// Prints the message of a hidden bar from time to time. A thread does this, since one run may take minutes.
-fn print_lines(bar: &ProgressBar) -> Sender<()> {
+fn print_lines(bar: &ProgressBar, unit: &str) -> Sender<()> {
+    bar.set_message(format!("0 {unit} so far"));
     let (sender, end) = mpsc::channel();
     let bar = bar.clone();
     let print = move || {
@@ -39,7 +40,6 @@ fn print_lines(bar: &ProgressBar) -> Sender<()> {
             let words = bar.message();
             unchanged = if words == previous { unchanged + LINE_INTERVAL } else { Duration::ZERO };
             let line = match unchanged {
-                _ if words.is_empty() => String::new(),
                 Duration::ZERO => format!("{words}\n"),
                 _ => format!("{words} (unchanged for {})\n", render::duration(unchanged)),
             };
@@ -61,7 +61,7 @@ impl Progress {
         let template = if all == 0 { "{wide_msg}" } else { "{bar:16} {wide_msg}" };
         let style = ProgressStyle::with_template(template).expect("the template is well formed");
         let bar = ProgressBar::new(all).with_style(style.progress_chars("█░"));
-        let printer = bar.is_hidden().then(|| print_lines(&bar));
+        let printer = bar.is_hidden().then(|| print_lines(&bar, unit));
         Self { all, unit, is_limit: false, bar, _printer: printer }
     }
 

@@ -164,10 +164,7 @@ impl Watch<'_> {
         let seeds = search.seeds.iter().filter(|_| Diagnosis::is_possible(search.tested));
         let early = seeds.flat_map(|seeds| seeds.range.clone().take(EARLY_SEEDS));
         let questions = search.questions.len() as u64;
-        let mut bar = (0 < questions).then(|| Bar::of(Progress::new(questions, "questions")));
-        if let Some(bar) = &mut bar {
-            bar.progress.update(0, "starting", Duration::ZERO);
-        }
+        let bar = (0 < questions).then(|| Bar::of(Progress::new(questions, "questions")));
         let mut terminal = Terminal {
             diagnosed_seeds: early
                 .filter(|seed| sizes.insert(search.tested.options(*seed).cluster.voters))
@@ -400,6 +397,7 @@ impl Observer for Terminal<'_> {
     /// Saves the scenario, in case the command is killed while it shrinks the others. The report saves it again, and
     /// shows any error.
     fn shrunk(&mut self, group: &Group) {
+        self.bar = Mutex::default();
         Reported::save(group, self.search.tested, self.watch.folder, self.search.shrinking.effort);
     }
 

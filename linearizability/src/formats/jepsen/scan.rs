@@ -191,10 +191,13 @@ impl<'a> Scanner<'a, '_> {
     /// Where the next map ends, if all of it is in this line, and no event in words comes first.
     fn end_of_next_map(&self) -> Option<usize> {
         let stop = self.rest.find(['{', '\n'])?;
-        let mut behind = &self.rest[map_in(self.rest, stop + 1)?..];
+        let begin = map_in(self.rest, stop + 1)?;
+        let mut behind = &self.rest[begin..];
         take_value(&mut behind).ok()??;
         let piece = &self.rest[..self.rest.len() - behind.len()];
-        (!piece.contains('\n') && event_in(piece).is_none()).then_some(piece.len())
+        // Without commas, the entries of a map may look like an event in words.
+        let event_begin = event_in(piece).map_or(piece.len(), |event| piece.len() - event.len());
+        (!piece.contains('\n') && begin < event_begin).then_some(piece.len())
     }
 
     fn pass(&mut self, bytes: usize) {

@@ -414,8 +414,8 @@ pub trait Check: Send {
         true
     }
 
-    /// Returns `true` if the check should receive all [sent](FactKind::Sent) messages. Otherwise it only receives
-    /// votes, and the requests and replies of a pre-vote, which are a small share.
+    /// Returns `true` if the check should receive [sent](FactKind::Sent) acknowledgements, and by default all
+    /// other messages too. Otherwise it only receives votes and the messages of a pre-vote, which are a small share.
     fn wants_all_sent(&self) -> bool {
         true
     }
