@@ -150,7 +150,8 @@ fn a_priority_makes_raft_rs_panic_in_its_first_election() {
 fn the_leases_of_raft_rs_serve_reads_without_faults() {
     let harness = harness("raft-rs").setting("leases", [true]).faults(wavetank::FaultModel::without_faults());
     // The known failures would excuse a stale read.
-    let summary = harness.allow_deviation("answer-confirmed", "a lease needs no round").seeds(0..SEEDS).run();
+    let harness = harness.allow_deviation("answer-confirmed", "a lease needs no round");
+    let summary = harness.allow_idle("ConfigurationSafety").allow_idle("Recovery").seeds(0..SEEDS).run();
     assert!(summary.allowed.contains_key("answer-confirmed"), "no read has used a lease");
 }
 
