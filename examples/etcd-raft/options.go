@@ -77,7 +77,7 @@ func pick[T any](digits *uint64, values ...T) T {
 func (s *server) config() *config {
 	c := &config{
 		ID:                        s.start.ID,
-		Storage:                   s.storage,
+		Storage:                   checkedStorage{storage: s.storage, server: s},
 		Applied:                   s.handedOut,
 		ElectionTick:              s.start.ElectionTicks,
 		HeartbeatTick:             s.start.HeartbeatTicks,

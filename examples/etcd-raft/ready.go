@@ -7,6 +7,7 @@ type disk struct {
 	afterWrite  []func()   // for the write of the present answer
 	pending     [][]func() // for each earlier write that is not durable, oldest first
 	lastWritten entryID    // the last entry that the library has asked to write
+	written     writtenLog
 }
 
 // settle does all work that waits neither for the disk nor for the state machine.
@@ -49,6 +50,7 @@ func (s *server) handleReady(rd ready) {
 	s.checkMustSync(rd.MustSync, w, hasNewVote)
 	s.checkNewEntries(w.entries)
 	s.checkApplyOrder(w)
+	s.checkCommitted(w)
 	if s.state.role == "leader" && before.commit < s.state.commit && s.hasCommittedChange() {
 		// Only a commit index that is written tells wavetank that it was reached before the change
 		// was applied, and so by the old members.

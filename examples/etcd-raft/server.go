@@ -59,6 +59,7 @@ func newServer(from start) *server {
 	}
 	s.noteChanges(newEntries{After: s.storage.latest.Index, Entries: from.Log})
 	s.handedOut = s.appliedAtStart()
+	s.written = recoveredLog(s.storage, s.handedOut)
 	logger{}.Debugf("options: %+v", s.options)
 
 	drawTimeoutsFrom(s.random)

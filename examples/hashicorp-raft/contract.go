@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"cmp"
 	"slices"
 
@@ -72,6 +73,34 @@ func (n *node) checkMembersInUse() {
 	}
 	n.justInstalled = 0
 	n.checkMembers(source, n.raft.GetConfiguration().Configuration(), uint64(len(n.Log())))
+}
+
+// checkStoredMembers reads the members from the stores before the library starts. It takes a copy of
+// the Config, because GetConfiguration changes it so that NewRaft would start no goroutines.
+func (n *node) checkStoredMembers(c raft.Config, fsm raft.FSM, network raft.Transport) {
+	// The real start must find the state machine untouched.
+	c.NoSnapshotRestoreOnStart = true
+	stored, err := raft.GetConfiguration(&c, fsm, n.stores, n.stores, n.stores, network)
+	if err != nil {
+		n.Failf(contract("GetConfiguration reads the stores"), "GetConfiguration returns the error %q", err)
+	}
+	n.checkMembers("GetConfiguration before the start", stored, uint64(len(n.Log())))
+}
+
+// tryShortRestore passes Restore a snapshot that is shorter than its declared size.
+func (n *node) tryShortRestore() {
+	// Even a Restore that fails aborts the requests in flight, so this waits until there are none.
+	isQuiet := n.isIdle() && n.raft.CommitIndex() == n.raft.LastIndex()
+	if !n.options.triesShortRestore || n.hasTriedRestore || !isQuiet {
+		return
+	}
+	n.hasTriedRestore = true
+	data := wavetank.Encode(n.machine.applied)
+	meta := &raft.SnapshotMeta{Version: raft.SnapshotVersionMax, Size: int64(len(data)) + 1}
+	if n.raft.Restore(meta, bytes.NewReader(data), n.ElectionTimeout) == nil {
+		n.Failf(contract("Restore refuses an incomplete snapshot"),
+			"Restore accepts %d of %d bytes", len(data), meta.Size)
+	}
 }
 
 // firstCommand returns the index of the first command after one index and up to another, or zero.

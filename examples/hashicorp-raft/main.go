@@ -3,9 +3,9 @@
 //	examples/hashicorp-raft/build
 //	wavetank exam ./examples/hashicorp-raft/hashicorp-raft
 //
-// This file starts the library and forwards requests to it. options.go configures it, and contract.go
-// checks its results. The other files implement its interfaces: stores.go and snapshots.go provide
-// storage, machine.go provides the state machine, and transport.go provides the network.
+// This file starts the library and forwards requests to it. options.go configures it, and the files
+// contract*.go check its results. The other files implement its interfaces: stores.go and snapshots.go
+// provide storage, machine.go provides the state machine, and transport.go provides the network.
 package main
 
 import (
@@ -76,6 +76,9 @@ type node struct {
 	waiting int
 	// justInstalled is the last index of a snapshot from a leader, until the members are checked.
 	justInstalled uint64
+	// hasSeenTransfer is set by the first TimeoutNow or RequestVote of a leadership transfer.
+	hasSeenTransfer bool
+	hasTriedRestore bool
 }
 
 // maxCachedEntries is small, so that entries are often evicted from the library's LogCache.
@@ -124,9 +127,9 @@ func (n *node) Status() wavetank.Status {
 // idleChecksOfHang is how often a server must be found idle before an open request counts as a hang.
 const idleChecksOfHang = 2
 
-// await returns the outcome of a request. A leader may wait for its followers for any time, but an idle
-// server in another role has no reason to wait.
-func (n *node) await(method string, future raft.Future) error {
+// await returns the outcome of a request, which is nil or one of the refusals. A leader may wait for its
+// followers for any time, but an idle server in another role has no reason to wait.
+func (n *node) await(method string, future raft.Future, refusals []error) error {
 	outcome := make(chan error, 1)
 	go func() { outcome <- future.Error() }()
 	checks := time.NewTicker(n.ElectionTimeout)
@@ -134,6 +137,7 @@ func (n *node) await(method string, future raft.Future) error {
 	for idleChecks := 0; idleChecks < idleChecksOfHang; {
 		select {
 		case err := <-outcome:
+			n.checkError(method, err, refusals)
 			return err
 		case <-checks.C:
 			if n.raft.State() != raft.Leader && n.isIdle() {
@@ -156,9 +160,10 @@ func (n *node) wait(block func()) {
 // Propose implements [wavetank.Raft].
 func (n *node) Propose(command string) error {
 	future := n.raft.Apply([]byte(command), 0)
-	err := n.await("Apply", future)
+	err := n.await("Apply", future, entryErrors)
 	if err == nil {
 		n.checkApplied(command, future)
+		n.tryShortRestore()
 	}
 	if errors.Is(err, raft.ErrNotLeader) || errors.Is(err, raft.ErrLeadershipTransferInProgress) {
 		return err
@@ -175,7 +180,7 @@ func (n *node) Read() (uint64, error) {
 	term := n.Term()
 	commit := n.raft.CommitIndex()
 	isCurrent := n.raft.State() == raft.Leader && commit != 0 && n.Log()[commit-1].Term == term
-	if err := n.await("VerifyLeader", n.raft.VerifyLeader()); err != nil {
+	if err := n.await("VerifyLeader", n.raft.VerifyLeader(), verifyErrors); err != nil {
 		return 0, err
 	}
 	if !isCurrent || n.Term() != term {
@@ -187,7 +192,7 @@ func (n *node) Read() (uint64, error) {
 // readByBarrier commits an empty entry, which follows every write that has completed.
 func (n *node) readByBarrier() (uint64, error) {
 	future := n.raft.Barrier(0)
-	if err := n.await("Barrier", future); err != nil {
+	if err := n.await("Barrier", future, entryErrors); err != nil {
 		return 0, err
 	}
 	// The future has an index, although its declared type does not say so.
@@ -201,7 +206,12 @@ func (n *node) Transfer(to wavetank.ID) error {
 	if !*transfers {
 		return errors.New("leadership transfers are disabled")
 	}
-	return n.await("LeadershipTransfer", n.raft.LeadershipTransferToServer(serverID(to), serverAddress(to)))
+	refusals := transferErrors
+	if to == n.ID {
+		refusals = selfTransferErrors
+	}
+	future := n.raft.LeadershipTransferToServer(serverID(to), serverAddress(to))
+	return n.await("LeadershipTransfer", future, refusals)
 }
 
 // TakeSnapshot implements [wavetank.SnapshotTaker].
@@ -209,5 +219,5 @@ func (n *node) TakeSnapshot() error {
 	if !*snapshots {
 		return errors.New("snapshots are disabled")
 	}
-	return n.await("Snapshot", n.raft.Snapshot())
+	return n.await("Snapshot", n.raft.Snapshot(), snapshotErrors)
 }

@@ -49,7 +49,7 @@ func (n *node) Change(change wavetank.Change) error {
 		prevIndex = lastChange(n.Log())
 	}
 	request := func(method string, future raft.IndexFuture) error {
-		err := n.await(method, future)
+		err := n.await(method, future, changeErrors)
 		if err == nil {
 			n.checkChanged(prevIndex, future)
 		}

@@ -12,18 +12,24 @@ import (
 // options are choices that the library leaves to an application. They need not be the same on all
 // servers, so each start picks its own.
 type options struct {
-	isMonotonic      bool // the log store tolerates no gaps
-	keepsState       bool // the state machine loads its snapshot by itself
-	hidesPreVote     bool // in a run without pre-votes, the transport lacks them, and not the Config
-	reloadsConfig    bool // the thresholds for snapshots are set after the start
-	hasShortLease    bool // LeaderLeaseTimeout is half of the election timeout, as by default
-	queuesHeartbeats bool // the transport ignores the heartbeat handler
-	readsByBarrier   bool
-	passesPrevIndex  bool // a membership change names the configuration that it is meant for
+	isMonotonic       bool // the log store tolerates no gaps
+	keepsState        bool // the state machine loads its snapshot by itself
+	hidesPreVote      bool // in a run without pre-votes, the transport lacks them, and not the Config
+	reloadsConfig     bool // the thresholds for snapshots are set after the start
+	hasShortLease     bool // LeaderLeaseTimeout is half of the election timeout, as by default
+	queuesHeartbeats  bool // the transport ignores the heartbeat handler
+	readsByBarrier    bool
+	passesPrevIndex   bool // a membership change names the configuration that it is meant for
+	omitsSender       bool // a RequestVote has no ID and address in its header, as from an older version
+	triesShortRestore bool // a leader calls Restore once, with an incomplete snapshot
+	failingVoteWrite  int  // which write of a vote fails, counted from 1, or 0 for none
 }
 
 // rareOdds is the share of starts that use an option which displaces much other code: one in this many.
 const rareOdds = 4
+
+// maxFailingVoteWrite is low, since a process takes part in few elections. Each vote is two writes.
+const maxFailingVoteWrite = 6
 
 func (n *node) chooseOptions() options {
 	// Questions expect the usual timing and messages, and costs must be comparable.
@@ -32,14 +38,18 @@ func (n *node) chooseOptions() options {
 		return options{keepsState: isEven, hidesPreVote: isEven, reloadsConfig: isEven}
 	}
 	return options{
-		isMonotonic:      rand.N(rareOdds) == 0,
-		keepsState:       rand.N(2) == 0,
-		hidesPreVote:     rand.N(2) == 0,
-		reloadsConfig:    rand.N(2) == 0,
-		hasShortLease:    rand.N(2) == 0,
-		queuesHeartbeats: rand.N(rareOdds) == 0,
-		readsByBarrier:   rand.N(rareOdds) == 0,
-		passesPrevIndex:  rand.N(2) == 0,
+		isMonotonic:       rand.N(rareOdds) == 0,
+		keepsState:        rand.N(2) == 0,
+		hidesPreVote:      rand.N(2) == 0,
+		reloadsConfig:     rand.N(2) == 0,
+		hasShortLease:     rand.N(2) == 0,
+		queuesHeartbeats:  rand.N(rareOdds) == 0,
+		readsByBarrier:    rand.N(rareOdds) == 0,
+		passesPrevIndex:   rand.N(2) == 0,
+		omitsSender:       rand.N(rareOdds) == 0,
+		triesShortRestore: rand.N(rareOdds) == 0,
+		// At most one write fails, so that an election still succeeds soon after the faults end.
+		failingVoteWrite: rand.N(2) * (1 + rand.N(maxFailingVoteWrite)),
 	}
 }
 
@@ -92,6 +102,10 @@ func (n *node) startLibrary(c *raft.Config, fsm raft.FSM, logs raft.LogStore) (e
 	if n.options.hidesPreVote && c.PreVoteDisabled {
 		c.PreVoteDisabled = false
 		network = struct{ raft.Transport }{network}
+	}
+	// This takes time in proportion to the log, which is long in measured runs.
+	if !*measured {
+		n.checkStoredMembers(*c, fsm, network)
 	}
 	first := *c
 	if n.options.reloadsConfig {

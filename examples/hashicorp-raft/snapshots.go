@@ -83,9 +83,17 @@ func (k *sink) endsIn(log []wavetank.Entry) bool {
 	return k.Meta.Index <= uint64(len(log)) && log[k.Meta.Index-1].Term == k.Meta.Term
 }
 
+func (k *sink) checkEndsIn(log []wavetank.Entry) {
+	if !k.endsIn(log) {
+		k.stores.node.Failf(contract("a snapshot names an entry of its own log, or of the leader's"),
+			"no log has an entry %d of term %d", k.Meta.Index, k.Meta.Term)
+	}
+}
+
 // checkContents compares a snapshot with the log, which wavetank does not do.
 func (k *sink) checkContents() {
 	n := k.stores.node
+	k.checkEndsIn(n.Log())
 	n.checkMembers("a snapshot", k.Meta.Configuration, k.Meta.Index)
 	if applied := number(k.Data); k.Meta.Index < applied || n.firstCommand(applied, k.Meta.Index) != 0 {
 		n.Failf(contract("a snapshot has the state as of its last entry"),
@@ -104,15 +112,13 @@ func (k *sink) Close() error {
 		s.covered = index
 		s.node.Put(keySnapshot, wavetank.Encode(k.snapshot))
 		if !k.endsIn(s.node.Log()) {
-			if !k.endsIn(s.received) {
-				s.node.Failf(contract("a snapshot names an entry of its own log, or of the leader's"),
-					"no log has an entry %d of term %d", index, k.Meta.Term)
-			}
+			k.checkEndsIn(s.received)
 			s.node.ReplaceLog(0, s.received[:index]...)
 			s.node.Reached(momentSnapshotReceived)
 		}
-		k.checkContents()
 	}
+	// The library may send or restore any snapshot, even one that does not go to the disk.
+	k.checkContents()
 	s.node.wait(s.node.Sync)
 	s.snapshots = append(s.snapshots, &k.snapshot)
 	slices.SortStableFunc(s.snapshots, func(a, b *snapshot) int {

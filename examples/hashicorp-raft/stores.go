@@ -37,6 +37,8 @@ type stores struct {
 	highest uint64
 	// received are the entries that the longest snapshot from a leader covers.
 	received []wavetank.Entry
+	// voteWrites counts the attempts to write a part of a vote since the start.
+	voteWrites int
 }
 
 func openStores(n *node) *stores {
@@ -236,8 +238,27 @@ func number(encoded []byte) (value uint64) {
 	return value
 }
 
+var errWriteFailed = errors.New("the write failed")
+
+// failsWrite reports whether a write returns an error and changes nothing. Only a vote's writes do,
+// because the library panics by design if it cannot store the term.
+func (s *stores) failsWrite(key string) bool {
+	if key != keyVoteTerm && key != keyCandidate {
+		return false
+	}
+	// wavetank does not know of this fault, and expects the last transfer of a run to succeed.
+	if s.node.hasSeenTransfer {
+		return false
+	}
+	s.voteWrites++
+	return s.voteWrites == s.node.options.failingVoteWrite
+}
+
 // Set implements [raft.StableStore].
 func (s *stores) Set(key, value []byte) error {
+	if s.failsWrite(string(key)) {
+		return errWriteFailed
+	}
 	// The library writes the term of a vote, and then the candidate. wavetank sees the second write.
 	if string(key) == keyCandidate && number(s.node.Get(keyVoteTerm)) == s.node.Term() {
 		s.node.SetTerm(s.node.Term(), parseID(string(value)))
@@ -248,6 +269,9 @@ func (s *stores) Set(key, value []byte) error {
 
 // SetUint64 implements [raft.StableStore].
 func (s *stores) SetUint64(key []byte, value uint64) error {
+	if s.failsWrite(string(key)) {
+		return errWriteFailed
+	}
 	n := s.node
 	isStarting := n.raft == nil
 	if string(key) == keyTerm && isStarting && value == n.Term() {
@@ -268,9 +292,9 @@ func (s *stores) write(key string, value []byte) {
 	s.values[key] = value
 }
 
-// showTornVote is called when the library grants a vote. After a crash between the two writes of
-// a vote, the disk names the previous candidate for the new term. The library then repeats this
-// vote without writing it, and wavetank has not seen it yet.
+// showTornVote is called when the library grants a vote. After a crash or an error between the two
+// writes of a vote, the disk names the previous candidate for the new term. The library then repeats
+// this vote without writing it, and wavetank has not seen it yet.
 func (s *stores) showTornVote(term uint64, candidate wavetank.ID) {
 	n := s.node
 	isWritten := number(n.Get(keyVoteTerm)) == term && parseID(string(n.Get(keyCandidate))) == candidate

@@ -78,6 +78,13 @@ func (t *transport) appendMessage(r *raft.AppendEntriesRequest) *wavetank.Messag
 // RequestVote promises no vote: the request may leave before the candidate has written its own.
 func (t *transport) RequestVote(to raft.ServerID, _ raft.ServerAddress,
 	request *raft.RequestVoteRequest, response *raft.RequestVoteResponse) error {
+	if t.node.options.omitsSender {
+		// The receiver then reads the field Candidate. The library still uses its own request.
+		older := *request
+		older.ID = nil
+		older.Addr = nil
+		request = &older
+	}
 	return t.call(to, &wavetank.Message{
 		Type: "RequestVote",
 		Term: request.Term,
@@ -161,6 +168,9 @@ func (n *node) Serve(from wavetank.ID, m *wavetank.Message) *wavetank.Message {
 	responses := make(chan raft.RPCResponse, 1)
 	rpc := n.decodeRequest(m)
 	rpc.RespChan = responses
+	if isOfTransfer(rpc) {
+		n.hasSeenTransfer = true
+	}
 	if m.Type == "Heartbeat" && *fastPath && !n.options.queuesHeartbeats {
 		n.transport.heartbeat(rpc)
 	} else {
@@ -199,6 +209,16 @@ func (n *node) Serve(from wavetank.ID, m *wavetank.Message) *wavetank.Message {
 		}
 	}
 	return reply
+}
+
+func isOfTransfer(rpc raft.RPC) bool {
+	switch request := rpc.Command.(type) {
+	case *raft.TimeoutNowRequest:
+		return true
+	case *raft.RequestVoteRequest:
+		return request.LeadershipTransfer
+	}
+	return false
 }
 
 func (n *node) decodeRequest(m *wavetank.Message) raft.RPC {

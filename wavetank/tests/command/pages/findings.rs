@@ -195,6 +195,6 @@ fn a_fault_that_was_injected_without_effect_is_not_reported_as_left_out() {
     let expected = ["without effect", "injected: true", "effective: 0"];
     assert_eq!(finds("report-idle", &sandbox.read("night/index.html"), READ_FORWARDING, LAPTOP), expected);
     let summary = sandbox.read("night/summary.md");
-    let (_, names) = summary.split_once("that had no effect: ").expect("the summary counts such faults");
+    let (_, names) = summary.split_once(r"that had no effect\: ").expect("the summary counts such faults");
     assert!(names.lines().next().is_some_and(|names| names.contains("forwarded")), "{summary}");
 }
