@@ -38,7 +38,7 @@ func (n *node) chooseOptions() options {
 		return options{keepsState: isEven, hidesPreVote: isEven, reloadsConfig: isEven}
 	}
 	return options{
-		isMonotonic:       rand.N(rareOdds) == 0,
+		isMonotonic:       n.hasMonotonicStore(),
 		keepsState:        rand.N(2) == 0,
 		hidesPreVote:      rand.N(2) == 0,
 		reloadsConfig:     rand.N(2) == 0,
@@ -52,6 +52,9 @@ func (n *node) chooseOptions() options {
 		failingVoteWrite: rand.N(2) * (1 + rand.N(maxFailingVoteWrite)),
 	}
 }
+
+// hasMonotonicStore gives the same answer at each start of a run, because another store may leave a gap.
+func (n *node) hasMonotonicStore() bool { return (int(n.ID)+n.Limits.SnapshotEntries)%rareOdds == 0 }
 
 // mostAppendEntries is the highest MaxAppendEntries that the library accepts.
 const mostAppendEntries = 1024

@@ -35,10 +35,14 @@ type stores struct {
 	covered uint64
 	// highest is the highest index that an entry has had since the start.
 	highest uint64
+	// staleEnd is the last index that the log had at the start, if the snapshot was ahead of it.
+	staleEnd uint64
 	// received are the entries that the longest snapshot from a leader covers.
 	received []wavetank.Entry
 	// voteWrites counts the attempts to write a part of a vote since the start.
 	voteWrites int
+	// tornTerm is the term of the last vote that showTornVote has reported.
+	tornTerm uint64
 }
 
 func openStores(n *node) *stores {
@@ -60,6 +64,9 @@ func openStores(n *node) *stores {
 		default:
 			s.values[key] = value
 		}
+	}
+	if s.highest < s.covered {
+		s.staleEnd = s.highest
 	}
 	return s
 }
@@ -151,10 +158,16 @@ func (s *stores) StoreLogs(entries []*raft.Log) error {
 }
 
 func (s *stores) checkNoGap(next uint64) {
-	if end, _ := s.LastIndex(); end != 0 && end+1 < next {
-		s.node.Failf(contract("a monotonic store gets no gap"),
-			"StoreLogs got entry %d, but the store ends at %d", next, end)
+	end, _ := s.LastIndex()
+	if end == 0 || next <= end+1 {
+		return
 	}
+	promise := "a monotonic store gets no gap"
+	// The library has a known bug in this case. Its own name keeps it from excusing others.
+	if end == s.staleEnd {
+		promise = "a restart clears a monotonic store that ends before the snapshot"
+	}
+	s.node.Failf(contract(promise), "StoreLogs got entry %d, but the store ends at %d", next, end)
 }
 
 // shown returns an entry as wavetank sees it.
@@ -298,8 +311,16 @@ func (s *stores) write(key string, value []byte) {
 func (s *stores) showTornVote(term uint64, candidate wavetank.ID) {
 	n := s.node
 	isWritten := number(n.Get(keyVoteTerm)) == term && parseID(string(n.Get(keyCandidate))) == candidate
-	if isWritten && n.Term() == term && n.Vote() == 0 {
+	if !isWritten {
+		return
+	}
+	if n.Term() == term && n.Vote() == 0 {
 		n.SetTerm(term, candidate)
+		s.tornTerm = term
+	}
+	// The library does not wait for that write, so it may grant the vote again in the meantime. It may
+	// also have begun a later term. Then the vote cannot be reported, and the reply waits for that term.
+	if s.tornTerm == term || term < n.Term() {
 		n.wait(n.Sync)
 	}
 }
