@@ -122,7 +122,8 @@ func (m *machine) Restore(from io.ReadCloser) error {
 	}
 	m.applied = restored
 	if !isStarting {
-		m.node.justInstalled = restored
+		// The state only has the index of the last command, which is 0 if there is none.
+		m.node.justInstalled = m.node.stores.lastOpened
 	}
 	return nil
 }

@@ -48,6 +48,7 @@ func (s *stores) List() ([]*raft.SnapshotMeta, error) {
 func (s *stores) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	for _, kept := range s.snapshots {
 		if kept.Meta.ID == id {
+			s.lastOpened = kept.Meta.Index
 			return &kept.Meta, io.NopCloser(bytes.NewReader(kept.Data)), nil
 		}
 	}

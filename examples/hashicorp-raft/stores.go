@@ -33,6 +33,8 @@ type stores struct {
 	snapshots []*snapshot // newest first
 	// covered is the last index of the newest snapshot that has been written.
 	covered uint64
+	// lastOpened is the last index of the snapshot that the library has opened most recently.
+	lastOpened uint64
 	// highest is the highest index that an entry has had since the start.
 	highest uint64
 	// staleEnd is the last index that the log had at the start, if the snapshot was ahead of it.
