@@ -7,7 +7,7 @@ mod raft;
 
 use std::{env, path::Path};
 
-use wavetank::Harness;
+use wavetank::{Failure, Harness};
 use wavetank_tokio::Tokio;
 
 struct Plain;
@@ -22,7 +22,11 @@ fn main() {
     };
     let with_seeds = || harness().seeds(0..arguments[2].parse().expect("a number of seeds"));
     match arguments[1].as_str() {
-        "seeds" => _ = with_seeds().run(),
+        "seeds" => match with_seeds().try_run() {
+            // A few seeds do not exercise every check.
+            Ok(_) | Err(Failure::Idle { .. }) => (),
+            Err(failure) => panic!("{failure}"),
+        },
         "exam" => harness().exam(),
         "scenario" => _ = harness().play(Path::new(&arguments[2])),
         "diff" => with_seeds().diff(&with_seeds()),
