@@ -102,6 +102,8 @@ part_gates() {
         prepare "$raft"
         step "the questions on $raft" ask_questions "$raft"
         [[ $raft != hashicorp-raft ]] || shows_known_bugs "$raft" quality/found/hashicorp-raft/*.ron
+        [[ $raft != etcd-raft ]] || step "the scenarios of $raft, with leases" \
+            "$CARGO_TARGET_DIR/debug/wavetank" run examples/etcd-raft/scenarios --implementation "$implementation -leases"
         [[ -n ${SMALL:-} ]] || report_random_search "$raft"
     done
 }
