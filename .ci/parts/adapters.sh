@@ -102,8 +102,7 @@ part_gates() {
         prepare "$raft"
         step "the questions on $raft" ask_questions "$raft"
         [[ $raft != hashicorp-raft ]] || shows_known_bugs "$raft" quality/found/hashicorp-raft/*.ron
-        [[ $raft != etcd-raft ]] || step "the scenarios of $raft, with leases" \
-            "$CARGO_TARGET_DIR/debug/wavetank" run examples/etcd-raft/scenarios --implementation "$implementation -leases"
+        [[ $raft != etcd-raft ]] || test_leases_of_etcd
         [[ -n ${SMALL:-} ]] || report_random_search "$raft"
     done
 }
@@ -122,4 +121,11 @@ part_openraft() {
 part_tokio_without_flags() {
     step "it compiles, and refuses to run" tests_named without_the_flags \
         env RUSTFLAGS= cargo test --locked --package wavetank-tokio --test system --
+}
+
+# Needs `prepare etcd-raft`. The library's leases outlast a partition, so the random runs have no faults.
+test_leases_of_etcd() {
+    local with_leases=(--implementation "$implementation -leases") wavetank=$CARGO_TARGET_DIR/debug/wavetank
+    step "the scenarios of etcd-raft, with leases" "$wavetank" run examples/etcd-raft/scenarios "${with_leases[@]}"
+    step "random runs with leases" "$wavetank" explore --without all --seeds 30 "${with_leases[@]}"
 }
