@@ -50,7 +50,7 @@ part_script_lints() {
 
     need_from_pip mypy==2.5.0 PySyncObj==0.3.17 ruff==0.17.8
     local python=(quality/found/pysyncobj quality/found/raftexample/bugs.py quality/rafts quality/mutants/{automatic,near_misses}.py)
-    python+=(examples/hashicorp-raft/benchmark benches/services/{run,*.py} benches/{costs,interfaces,languages,seed_cost.py,user_test})
+    python+=(examples/hashicorp-raft/benchmark benches/services/{run,*.py} benches/{costs,interfaces,languages,processor_time.py,seed_cost.py,user_test})
     python+=(wavetank/embedded/service/wavetank_client.py quality/binaries/{test_client,runtimes/server}.py)
     python+=(.ci/list_packages .ci/test_guide wavetank/embedded/imports/sitecustomize.py)
     local client clients=({examples/*,quality/binaries/*,quality/mutants/services/*/plain}/client.py)

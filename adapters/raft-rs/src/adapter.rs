@@ -28,7 +28,7 @@ pub struct RaftRs {
     writes: Writes,
     reads: Reads,
     contract: Contract,
-    /// The entries that the crate takes for applied at its start. The replica's state machine still needs them.
+    /// The entries up to `Config::applied`. The crate skips them, but the replica's state machine needs them.
     replayed: Vec<Committed>,
     /// Whether a follower passes its clients' requests to the crate, which forwards them.
     forwards: bool,

@@ -69,7 +69,7 @@ impl Contract {
         let Some(last) = message.entries.last().filter(|_| message.msg_type == MessageType::MsgAppend) else {
             return;
         };
-        // A leader that sends entries again takes the earlier messages for lost.
+        // A retransmission resets the window.
         if window.back() != Some(&message.index) {
             window.clear();
         }

@@ -1,7 +1,8 @@
 // Mutants measures how many mechanical mutants of a Go library wavetank kills. See ../README.md.
 //
-// plan.go says what to mutate, and build.go builds all mutants at once. control.go runs the original
-// code, and measure.go compares each mutant with that. report.go prints the results.
+// plan.go says what to mutate, and build.go compiles all mutants into one executable.
+// control.go runs the original code, and measure.go compares each mutant with that. report.go prints
+// the results.
 package main
 
 import (

@@ -48,7 +48,7 @@ fn print_lines(bar: &ProgressBar, unit: &str) -> Sender<()> {
             previous = words;
         }
     };
-    // Without a thread, the work goes on silently.
+    // If the thread cannot be spawned, no progress is printed.
     _ = thread::Builder::new().spawn(print);
     sender
 }

@@ -405,7 +405,7 @@ impl Listener {
 
     /// The command that has reached a server in this event, if another one has forwarded it.
     fn forwarded_command(&self, event: u64, server: NodeId) -> Option<String> {
-        // These acts are among the latest.
+        // The acts are recent, so the search starts at the end.
         let acts = || self.heard.acts.iter().rev();
         let of_event = acts().skip_while(|done| done.event != event).take_while(|done| done.event == event);
         let mut arrived = of_event.filter_map(|done| match done.act {

@@ -8,9 +8,9 @@ use super::act::SentMessage;
 #[derive(Debug)]
 pub(super) struct Traffic {
     messages: Vec<SentMessage>,
-    /// For each position, the last event in which a message up to it has ended.
+    /// The prefix maxima of the messages' `ended`.
     ended_by: Vec<u64>,
-    /// For each position, the first event in which a message from it on was sent.
+    /// The suffix minima of the messages' `sent`.
     sent_from: Vec<u64>,
     /// The numbers of the messages that neither arrive nor are lost.
     endless: Vec<usize>,

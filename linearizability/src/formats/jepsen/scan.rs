@@ -154,7 +154,7 @@ impl<'a> Scanner<'a, '_> {
         let mut loggers = Loggers::of(self.text);
         let mut follows_map = false;
         while !self.rest.is_empty() {
-            // One line may have all events. To examine its whole rest after each would take quadratic time.
+            // All events may be on one line. Rescanning its remainder after each event would be quadratic.
             let next_map = if follows_map { self.end_of_next_map() } else { None };
             let end = next_map.unwrap_or_else(|| self.end_of_line());
             let line = &self.rest[..end];
