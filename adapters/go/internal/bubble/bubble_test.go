@@ -7,6 +7,8 @@ import (
 	cryptorand "crypto/rand"
 	"fmt"
 	"math/rand"
+	"runtime"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -57,6 +59,49 @@ func keepsKeys[Key comparable](t *testing.T, count int, newKey func(int) Key) {
 	}
 	if len(m) != 0 {
 		t.Errorf("a %T of %d keys keeps %d that were deleted", m, count, len(m))
+	}
+}
+
+// The runtime's own goroutines become ready by the real clock, and share the run queues with a bubble.
+func TestGoroutinesOutsideTheBubbleDoNotChangeItsOrder(t *testing.T) {
+	if err := Prepare(); err != nil {
+		t.Fatal(err)
+	}
+	order := func(count int, yields bool, outsiders []int) string {
+		wake := make(chan struct{})
+		for range outsiders {
+			go func() {
+				<-wake
+				runtime.Gosched()
+			}()
+		}
+		runtime.Gosched()
+		return inBubble(1, func(note func(any)) {
+			for i := range count {
+				if slices.Contains(outsiders, i) {
+					wake <- struct{}{}
+				}
+				go func() {
+					if yields {
+						runtime.Gosched()
+					}
+					note(i)
+					go note(-i)
+				}()
+			}
+		})
+	}
+	// The local queue holds 256 goroutines, and takes 128 at a time from the global one.
+	for _, count := range []int{20, 200, 259, 1000} {
+		for _, yields := range []bool{false, true} {
+			alone := order(count, yields, nil)
+			for _, outsiders := range [][]int{{0}, {1, 2, 3, count / 2}, {count - 3, count - 2, count - 1}} {
+				if order(count, yields, outsiders) != alone {
+					t.Errorf("%d goroutines (yielding: %t) run in another order with outsiders at %v",
+						count, yields, outsiders)
+				}
+			}
+		}
 	}
 }
 
