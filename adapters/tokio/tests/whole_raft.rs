@@ -99,6 +99,21 @@ fn a_lone_voter_appends_applies_and_compacts_for_one_input() {
 }
 
 #[test]
+fn a_commit_index_may_be_stored_in_a_step_that_a_crash_cuts_short() {
+    // The crash comes after each disk request of the step in turn. The third one stores the commit index.
+    for operations in 0..=3 {
+        let completions = "complete(n1, 1), ".repeat(operations);
+        let steps = format!(
+            "campaign(n1), stall(n1, 0), change(to: n1, remove: [n2]), {completions} crash(n1), restart(n1), settle"
+        );
+        let scenario = format!(
+            r#"Scenario(story: "A lone voter commits.", cluster: (voters: 1, learners: 1), script: [{steps}])"#
+        );
+        correct::<Plain>().play(&scenario);
+    }
+}
+
+#[test]
 fn operator_requests_work_and_a_new_member_gets_a_snapshot() {
     let steps = r#"Scenario(
         story: "The log is compacted before the learner is added.",

@@ -147,6 +147,8 @@ struct Watched {
     held: Option<HeldRequest>,
     /// Where its log ended when it last got a message as a leader.
     last_when_heard: LogIndex,
+    /// Whether the process before it has crashed in the middle of a step.
+    follows_unfinished_step: bool,
     office: Option<Office>,
 }
 
@@ -269,9 +271,11 @@ impl Progress {
     }
 
     #[cold]
-    pub(super) fn note_crash(&mut self, position: usize, server: NodeId) {
-        self.servers[position] = Watched::default();
-        self.obligations.excuse_all_of(position, server);
+    pub(super) fn note_crash(&mut self, position: usize, server: &ObservedServer) {
+        let watched = &mut self.servers[position];
+        let follows_unfinished_step = watched.moment.inputs < server.inputs;
+        *watched = Watched { follows_unfinished_step, ..Watched::default() };
+        self.obligations.excuse_all_of(position, server.id);
     }
 
     /// A server has sent a message to another. It has no id if the network has dropped it.
@@ -339,6 +343,9 @@ impl Progress {
     /// A server has a new role, term or leader, which excuses all that it has owed.
     fn change_standing(&mut self, step: &Step<'_>, before: Option<&Observation>) {
         self.obligations.excuse_all_of(step.position, step.server.id);
+        if before.is_none() {
+            self.note_recovered_log(step);
+        }
         let watched = &mut self.servers[step.position];
         if step.now.role == Role::Leader {
             watched.office = Some(Office::new(step, watched.moment));

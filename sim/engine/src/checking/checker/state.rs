@@ -75,7 +75,7 @@ impl Checker {
         let server = servers.get_mut(id);
         server.deadline = None;
         server.contacts.forget_direct();
-        self.progress.note_crash(position(id), id);
+        self.progress.note_crash(position(id), server);
         self.check(&Fact::Crashed, id, servers, process);
     }
 

@@ -33,6 +33,14 @@ impl Progress {
         self.possible_commit = self.possible_commit.max(unshown);
     }
 
+    /// A process takes its first step. If the one before it has crashed while it was blocked, it may have committed
+    /// any of these entries, and stored that index. The index may only show once the state machine is restored.
+    pub(super) fn note_recovered_log(&mut self, step: &Step<'_>) {
+        if self.servers[step.position].follows_unfinished_step {
+            self.possible_commit = self.possible_commit.max(step.now.last.index);
+        }
+    }
+
     /// A server that is not the leader shows a higher commit index than any other so far.
     #[cold]
     pub(super) fn check_first_commit(&mut self, step: &Step<'_>, before: Option<&Observation>) {
