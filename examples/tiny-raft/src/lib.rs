@@ -5,7 +5,7 @@
 //! afterwards, so a crash cannot lose state that a sent message depends on.
 //!
 //! It contains one deliberate bug, of a kind that has occurred in real implementations. The tests
-//! detect it. Enable the `fixed` feature to fix it.
+//! detect it. The feature `fixed` removes it.
 
 use std::collections::{BTreeMap, BTreeSet};
 

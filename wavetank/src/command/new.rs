@@ -136,12 +136,16 @@ fn dependency(source: Option<&str>, clone: Option<&str>, address: Option<&str>) 
 fn new_crate(folder: &Path, source: Option<&str>, output: &mut Output) -> Result<(), Mistake> {
     let dependency = dependency(source, lasting_sources(), manual::address())?;
     let manifest = include_str!("../../embedded/rust/manifest.toml").replace("SOURCE", &dependency);
-    let files = [
+    let mut files = vec![
         ("Cargo.toml", &*manifest),
         ("src/lib.rs", include_str!("../../embedded/rust/lib.rs")),
         ("tests/simulation/adapter.rs", include_str!("../../embedded/rust/adapter.rs")),
         ("tests/simulation/main.rs", include_str!("../../embedded/rust/main.rs")),
     ];
+    // A new repository often has this file already, which is no reason to refuse the folder.
+    if folder.join(".gitignore").symlink_metadata().is_err() {
+        files.push((".gitignore", "/target\n"));
+    }
     let path = write(folder, &files)?;
     output.line(format_args!("wrote {path}, a Raft in src, and its adapter and tests in tests/simulation"));
     output.line(format_args!("It takes wavetank from `{dependency}`. Run in its folder:"));

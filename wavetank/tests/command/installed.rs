@@ -39,6 +39,16 @@ fn new_writes_a_crate_with_the_profile_of_the_guide() {
 }
 
 #[test]
+fn a_new_crate_ignores_its_build_unless_the_folder_has_its_own_rules() {
+    let sandbox = Sandbox::new("new-rust-gitignore");
+    sandbox.wavetank(&["new", "rust", "a"]).exited(0);
+    assert_eq!(sandbox.read("a/.gitignore"), "/target\n");
+    fs::write(sandbox.0.join(".gitignore"), "mine\n").unwrap();
+    sandbox.wavetank(&["new", "rust", "."]).exited(0);
+    assert_eq!(sandbox.read(".gitignore"), "mine\n");
+}
+
+#[test]
 fn a_new_crate_gets_wavetank_from_the_given_source_or_is_refused() {
     let sandbox = Sandbox::new("new-rust-source");
     sandbox.wavetank(&["new", "rust", "a", "--source", "https://example.com/wavetank.git"]).exited(0);
