@@ -90,15 +90,19 @@ impl Step<'_> {
         self.server.semantics.removed_leader_stays || self.settings.removed_leader_stays
     }
 
-    /// Whether all designs agree on the server's members, because its log has no change that is not applied.
     fn has_settled_members(&self) -> bool {
-        let Observation { last, applied, .. } = *self.now;
-        let Some(log) = self.server.written() else {
-            return last.index <= applied || !self.server.declared.members_change;
-        };
-        let last_change = log.changes.last_key_value().map_or(LogIndex(0), |(index, _)| *index);
-        log.last() == last && last_change.max(log.base.index) <= applied
+        has_settled_members(self.server, self.now)
     }
+}
+
+/// Whether all designs agree on the server's members, because its log has no change that is not applied.
+fn has_settled_members(server: &ObservedServer, shown: &Observation) -> bool {
+    let Observation { last, applied, .. } = *shown;
+    let Some(log) = server.written() else {
+        return last.index <= applied || !server.declared.members_change;
+    };
+    let last_change = log.changes.last_key_value().map_or(LogIndex(0), |(index, _)| *index);
+    log.last() == last && last_change.max(log.base.index) <= applied
 }
 
 /// A rule that a server has broken.
@@ -147,8 +151,8 @@ struct Watched {
     held: Option<HeldRequest>,
     /// Where its log ended when it last got a message as a leader.
     last_when_heard: LogIndex,
-    /// Whether the process before it has crashed in the middle of a step.
-    follows_unfinished_step: bool,
+    /// Until its first step: whether the process before it has crashed in a step in which it may have committed.
+    follows_unseen_commit: bool,
     office: Option<Office>,
 }
 
@@ -273,8 +277,11 @@ impl Progress {
     #[cold]
     pub(super) fn note_crash(&mut self, position: usize, server: &ObservedServer) {
         let watched = &mut self.servers[position];
-        let follows_unfinished_step = watched.moment.inputs < server.inputs;
-        *watched = Watched { follows_unfinished_step, ..Watched::default() };
+        *watched = Watched {
+            moment: Moment { inputs: server.inputs, ..Moment::default() },
+            follows_unseen_commit: watched.may_have_unseen_commit(server),
+            ..Watched::default()
+        };
         self.obligations.excuse_all_of(position, server.id);
     }
 
