@@ -5,6 +5,7 @@ package bubble
 
 import (
 	"errors"
+	"math"
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
@@ -43,6 +44,8 @@ func Prepare() error {
 	runtime.GOMAXPROCS(1)
 	// A collection reorders the goroutines that are ready to run. See Collect.
 	debug.SetGCPercent(-1)
+	// An inherited GOMEMLIMIT would still start collections.
+	debug.SetMemoryLimit(math.MaxInt64)
 	return nil
 }
 

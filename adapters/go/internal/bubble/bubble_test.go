@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math/rand"
 	"runtime"
+	"runtime/debug"
 	"slices"
 	"sync"
 	"testing"
@@ -102,6 +103,24 @@ func TestGoroutinesOutsideTheBubbleDoNotChangeItsOrder(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+func TestAMemoryLimitStartsNoCollection(t *testing.T) {
+	debug.SetMemoryLimit(1 << 20)
+	if err := Prepare(); err != nil {
+		t.Fatal(err)
+	}
+	runtime.GC()
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	var kept [][]byte
+	for range 32 {
+		kept = append(kept, make([]byte, 1<<20))
+	}
+	runtime.ReadMemStats(&after)
+	if collections := after.NumGC - before.NumGC; collections != 0 {
+		t.Errorf("%d MiB have started %d collections", len(kept), collections)
 	}
 }
 
