@@ -37,7 +37,7 @@ pub(crate) fn cluster(cluster: &ClusterOptions, trace: &[Event]) -> String {
     if trace.iter().any(is_pre_vote) {
         parts.push("PreVote on".to_owned());
     }
-    if raft.check_quorum && trace.iter().any(steps_down_in_its_term) {
+    if raft.check_quorum && trace.chunk_by(|a, b| a.event == b.event).any(steps_down_by_its_timer) {
         parts.push("CheckQuorum on".to_owned());
     }
     let timeout = *tick * raft.election_timeout_ticks;
@@ -63,6 +63,13 @@ fn describe_clients(initial: u64, trace: &[Event]) -> String {
 fn is_pre_vote(event: &Event) -> bool {
     let (What::Message(message) | What::Lost { message, .. }) = &event.what else { return false };
     message.known_kind() == MessageKind::RequestPreVote
+}
+
+/// Takes the lines of one event. A leader without CheckQuorum also steps down if it is removed or is asked to.
+fn steps_down_by_its_timer(lines: &[Event]) -> bool {
+    let is_other_reason =
+        |line: &Event| matches!(line.what, What::Message(_) | What::Members { .. } | What::Done { .. });
+    lines.iter().any(steps_down_in_its_term) && !lines.iter().any(is_other_reason)
 }
 
 fn steps_down_in_its_term(event: &Event) -> bool {

@@ -23,6 +23,22 @@ fn the_header_counts_the_faults_of_a_scenario() {
     }
 }
 
+#[test]
+#[ignore = "needs chromium"]
+fn only_a_leader_that_lacks_a_quorum_shows_check_quorum() {
+    let script = r##"found.push(text("#settings").includes("CheckQuorum on"));"##;
+    for (step, expected) in
+        [("partition([[n1], [n2, n3]])", "true"), ("change(to: n1, remove: [n1])", "false")]
+    {
+        let scenario = format!(
+            r#"Scenario(story: "The leader steps down.", cluster: (check_quorum: true),
+                script: [elect(n1), settle, {step}, run_for("1s"), expect(not(leader(n1)))])"#
+        );
+        let page = drawn(&scenario, wavetank_built_in::reference());
+        assert_eq!(finds("header-check-quorum", &page, script, LAPTOP), [expected], "{step}");
+    }
+}
+
 const COUNT_CLIENTS: &str = r##"
 const [, clients] = text("#settings").match(/(\d+) clients?/);
 const lanesOfClients = all(".lane.of-client").length;
@@ -80,9 +96,12 @@ fn no_label_is_cut_or_covered_in_any_window() {
     sandbox.wavetank(&["replay", "11", "--html=seed.html"]);
     // In this window, eight clients have almost enough room for their names.
     let wide = Sight { width: 1400, ..SIGHTS[0] };
+    let narrower = Sight { width: 1366, ..wide };
     let expected =
         [r#""Seen" is whole: true"#, "names are apart: true", "terms in sight: true", "flaws: none"];
-    for (file, sight) in [("stale.html", LAPTOP), ("stale.html", SIGHTS[2]), ("seed.html", wide)] {
+    let windows =
+        [("stale.html", LAPTOP), ("stale.html", SIGHTS[2]), ("seed.html", narrower), ("seed.html", wide)];
+    for (file, sight) in windows {
         assert_eq!(finds("labels", &sandbox.read(file), READ_LABELS, sight), expected, "{file} {sight:?}");
     }
 }
