@@ -63,6 +63,22 @@ fn an_ignored_setting_excuses_only_the_step_that_needs_it() {
     run("expect(leader(n2))", &[]).exited(1).says("`forward_requests`, which is not passed");
 }
 
+#[test]
+#[ignore = "needs python3"]
+fn a_scenario_may_also_need_a_setting_that_is_on_by_default() {
+    let run = |steps: &str| {
+        let file = scenario("usual_switch.ron", "", &format!("elect(n1), settle, {steps}"));
+        wavetank(&["run", &file, "--implementation", "python3 ../examples/python-raft/raft.py"])
+    };
+    run(r#"partition([[n3]]), run_for("1s"), heal, run_for("1s"), expect(leader(n1))"#)
+        .exited(3)
+        .says("the scenario needs `pre_vote`");
+    run(r#"partition([[n1]]), run_for("1s"), expect(not(leader(n1)))"#)
+        .exited(3)
+        .says("the scenario needs `check_quorum`");
+    run("expect(leader(n2))").exited(1);
+}
+
 const WITH_VARIANTS: &str = r#"Scenario(
     story: "s",
     implementation: "raft-core",

@@ -4,7 +4,10 @@
 //! them. Only the scenario's own steps and expectations are ever excused, and never a violated check
 //! or an enforced rule.
 
+use std::{collections::BTreeSet, mem};
+
 use serde::Deserialize;
+use wavetank_process::RaftOption;
 use wavetank_sim::{
     checking::names,
     cluster::{
@@ -30,7 +33,7 @@ pub(super) fn account_for_settings(target: &Target, outcome: &mut Outcome) -> Ve
         return Vec::new();
     };
     let program = target.implementation();
-    let untold = target.programs[0].declaration().untold_settings.clone();
+    let declared = target.programs[0].declaration();
     let core = [wavetank_built_in::reference()];
     let on_core = |scenario: &Scenario| play(scenario, Subject { programs: &core, ..target.subject() });
     let stop = failed_step(outcome);
@@ -40,11 +43,13 @@ pub(super) fn account_for_settings(target: &Target, outcome: &mut Outcome) -> Ve
         Err(mistake) => mistake.without_level(),
     };
     let mut warnings = Vec::new();
-    for Setting { group, name, without } in settings(scenario) {
+    let settings = changed_settings(scenario).into_iter().chain(usual_switches(scenario, &declared.options));
+    for Setting { group, name, without } in settings {
         let is_needed = stop.is_some()
             && failed_step(&on_core(&without)) == stop
             && on_core(scenario).verdict == Ok(Verdict::Pass);
-        if !is_needed && !untold.contains(&group) {
+        let is_untold = group.is_some_and(|group| declared.untold_settings.contains(&group));
+        if !is_needed && !is_untold {
             continue;
         }
         let again = play(&without, target.subject());
@@ -79,16 +84,37 @@ fn failed_step(outcome: &Outcome) -> Option<usize> {
     has_stopped.then(|| outcome.trace.iter().filter(|event| matches!(event.what, What::Step { .. })).count())
 }
 
-/// A Raft setting that differs from its default.
+/// A Raft setting on which a scenario may rely.
 struct Setting {
-    /// The field of `cluster` that is this setting, or contains it.
-    group: &'static str,
+    /// The field of `cluster` that is this setting, or contains it, if the scenario has changed it.
+    group: Option<&'static str>,
     name: String,
-    /// The scenario with the default instead.
+    /// The scenario without it.
     without: Scenario,
 }
 
-fn settings(scenario: &Scenario) -> Vec<Setting> {
+/// The features that are on by default. To ignore one of the `declared` ones is a bug.
+fn usual_switches(scenario: &Scenario, declared: &BTreeSet<RaftOption>) -> Vec<Setting> {
+    type Switch = fn(&mut ScenarioCluster) -> &mut bool;
+    let switches: [(RaftOption, &str, Switch); 2] = [
+        (RaftOption::PreVote, "pre_vote", |cluster| &mut cluster.pre_vote),
+        (RaftOption::CheckQuorum, "check_quorum", |cluster| &mut cluster.check_quorum),
+    ];
+    let switch_off = |(option, name, switch): (RaftOption, &str, Switch)| {
+        let mut without = scenario.clone();
+        let was_on = mem::take(switch(without.cluster_mut()));
+        without.cluster().cluster_options().validate().ok()?;
+        (was_on && !declared.contains(&option)).then(|| Setting {
+            group: None,
+            name: name.to_owned(),
+            without,
+        })
+    };
+    switches.into_iter().filter_map(switch_off).collect()
+}
+
+/// The settings that differ from their defaults.
+fn changed_settings(scenario: &Scenario) -> Vec<Setting> {
     let own = scenario.cluster().as_value();
     let usual = ScenarioCluster::default().as_value();
     let setting = |group, name: &str, pointer: String| {
@@ -98,7 +124,7 @@ fn settings(scenario: &Scenario) -> Vec<Setting> {
         cluster.cluster_options().validate().ok()?;
         let mut without = scenario.clone();
         *without.cluster_mut() = cluster;
-        Some(Setting { group, name: name.to_owned(), without })
+        Some(Setting { group: Some(group), name: name.to_owned(), without })
     };
     let of_group = |(group, _): (&'static str, _)| match own[group].as_object() {
         Some(fields) => {
