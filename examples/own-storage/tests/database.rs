@@ -2,12 +2,11 @@
 
 use std::io;
 
-use bytes::Bytes;
 use own_storage::state::StateStore;
 use wavetank::{
     Database, Harness, KvWorkload, StateMachine as _,
     kv::Kv,
-    process::{RequestId, raft_core::LogIndex},
+    process::{Bytes, RequestId, raft_core::LogIndex},
 };
 
 /// A key-value store in memory, which is saved after each command.

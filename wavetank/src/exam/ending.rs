@@ -125,12 +125,14 @@ impl Ending<'_> {
 
     /// Describes each declared deviation that questions have met.
     pub(crate) fn deviations(&self) -> Vec<String> {
-        let mut questions = BTreeMap::<_, usize>::new();
+        let mut questions = BTreeMap::<_, u64>::new();
         for rule in self.table.answers.iter().flat_map(Answer::deviations) {
             *questions.entry(rule).or_default() += 1;
         }
-        let describe =
-            |(rule, count)| format!("the rule {rule}, which {count} of the questions saw broken as declared");
+        let describe = |(rule, count)| {
+            let questions = report::counted(count, "question");
+            format!("the rule {rule}, a declared deviation that {questions} saw")
+        };
         questions.into_iter().map(describe).collect()
     }
 
@@ -272,9 +274,7 @@ impl Ending<'_> {
     fn lists(&self) -> Vec<Line> {
         let mut lines = self.whole_warnings();
         if self.table.detail == Detail::Chapters {
-            lines.extend(
-                self.deviations().into_iter().map(|rule| Line::plain(format!("not checked: {rule}"))),
-            );
+            lines.extend(self.deviations().into_iter().map(|rule| Line::plain(format!("allowed: {rule}"))));
         }
         lines.extend(self.overall.untested().map(|feature| Line::plain(format!("not tested: {feature}"))));
         lines.extend(self.runs.iter().flat_map(|runs| runs.remarks.clone()));
