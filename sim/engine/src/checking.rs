@@ -4,9 +4,9 @@
 //! membership](members) and the [contents of each disk](audit). Both are determined without
 //! trusting the implementation under test.
 //!
-//! The checks have one entrance. The cluster passes each [`InternalFact`](facts::InternalFact) to the
-//! [`Checker`](checker::Checker), and takes what that has found. It may read the [observed
-//! servers](servers::ObservedServers), but no code outside this module can change them.
+//! The checks have one entrance. The cluster passes each `InternalFact` to the
+//! [`Checker`](checker::Checker), and takes what that has found. It may read the observed
+//! servers, but no code outside this module can change them.
 
 pub mod names;
 pub mod members;

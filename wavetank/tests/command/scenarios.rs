@@ -73,7 +73,7 @@ fn a_scenario_may_also_need_a_setting_that_is_on_by_default() {
     run(r#"partition([[n3]]), run_for("1s"), heal, run_for("1s"), expect(leader(n1))"#)
         .exited(3)
         .says("the scenario needs `pre_vote`");
-    run(r#"partition([[n1]]), run_for("1s"), expect(not(leader(n1)))"#)
+    run(r#"partition([[n1], [n2], [n3]]), run_for("1s"), expect(no_leader)"#)
         .exited(3)
         .says("the scenario needs `check_quorum`");
     run("expect(leader(n2))").exited(1);

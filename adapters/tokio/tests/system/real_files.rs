@@ -17,7 +17,7 @@ use std::{
     },
     path::{Path, PathBuf},
     process::Command,
-    sync::{Arc, Mutex, Once},
+    sync::{Arc, LazyLock, Mutex, Once},
     thread,
     time::UNIX_EPOCH,
 };
@@ -144,7 +144,7 @@ fn every_change_of_a_users_file_ends_the_run_before_it_happens() {
 
 #[test]
 fn code_on_the_thread_of_the_simulator_is_guarded_too() {
-    static FILE: Mutex<PathBuf> = Mutex::new(PathBuf::new());
+    static FILE: LazyLock<Mutex<PathBuf>> = LazyLock::new(Mutex::default);
     fn remove() -> io::Result<()> {
         let file = FILE.lock().unwrap().clone();
         fs::remove_file(file)
@@ -248,7 +248,7 @@ fn the_threads_that_open_starts_once_are_guarded_too() {
 
 #[test]
 fn a_path_cannot_climb_out_of_the_simulated_disk() {
-    static FILE: Mutex<PathBuf> = Mutex::new(PathBuf::new());
+    static FILE: LazyLock<Mutex<PathBuf>> = LazyLock::new(Mutex::default);
     struct Climbs;
     impl Deed for Climbs {
         async fn on_start() {
