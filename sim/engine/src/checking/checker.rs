@@ -1,6 +1,6 @@
 //! The one entrance to the checks: `Checker::note` takes each fact of a run, and passes it to those that need it.
 //!
-//! Most invariants are `Check`(super::checks::Check)s, which receive the public `Fact`s. Four trackers need more
+//! Most invariants are [`Check`](super::checks::Check)s, which receive the public [`Fact`]s. Four trackers need more
 //! than those, and are called from the modules below: `Progress`, `Refusals`, `Answers` and `Mistakes`.
 //!
 //! What any of them finds waits in a list, until the cluster takes it and records it.
