@@ -39,6 +39,7 @@ mod interrupt;
 mod memory;
 mod determinism;
 mod target;
+mod switches;
 mod dump;
 mod diagnosis;
 mod shrink;

@@ -5,22 +5,12 @@
 //! election, long before its bug appears. To avoid this, both are run with the value that matches
 //! the behavior of both.
 
-use wavetank_sim::script::ScenarioCluster;
-
 use super::{TracedRun, agreement, comparable};
-use crate::command::{mistake::Mistake, target::Target};
-
-/// A setting that is on or off.
-struct Switch {
-    name: &'static str,
-    of: fn(&mut ScenarioCluster) -> &mut bool,
-}
-
-/// The features that many Rafts always have, or never.
-const SWITCHES: [Switch; 2] = [
-    Switch { name: "pre_vote", of: |cluster| &mut cluster.pre_vote },
-    Switch { name: "check_quorum", of: |cluster| &mut cluster.check_quorum },
-];
+use crate::command::{
+    mistake::Mistake,
+    switches::{SWITCHES, Switch},
+    target::Target,
+};
 
 /// The runs of a scenario on two implementations. One of them may be unable to take a step.
 type PlayedOnBoth = [Result<TracedRun, Mistake>; 2];
@@ -37,7 +27,7 @@ pub(super) fn play_alike(
     let play = |targets: &[Target; 2]| targets.each_ref().map(|target| TracedRun::of(text, target));
     let mut played = play(&targets);
     let mut turned = Vec::new();
-    for Switch { name, of } in SWITCHES {
+    for Switch { name, of, .. } in SWITCHES {
         let mut others = targets.clone();
         let mut value = false;
         for scenario in others.iter_mut().filter_map(Target::scenario_mut) {

@@ -20,7 +20,10 @@ use wavetank_sim::{
 };
 
 use crate::{
-    command::target::Target,
+    command::{
+        switches::{SWITCHES, Switch},
+        target::Target,
+    },
     files::scenario::Scenario,
     play::{Outcome, RAFT_SETTINGS, play},
 };
@@ -95,14 +98,10 @@ struct Setting {
 
 /// The features that are on by default. To ignore one of the `declared` ones is a bug.
 fn usual_switches(scenario: &Scenario, declared: &BTreeSet<RaftOption>) -> Vec<Setting> {
-    type Switch = fn(&mut ScenarioCluster) -> &mut bool;
-    let switches: [(RaftOption, &str, Switch); 2] = [
-        (RaftOption::PreVote, "pre_vote", |cluster| &mut cluster.pre_vote),
-        (RaftOption::CheckQuorum, "check_quorum", |cluster| &mut cluster.check_quorum),
-    ];
-    let switch_off = |(option, name, switch): (RaftOption, &str, Switch)| {
+    let switch_off = |Switch { name, option, of }| {
         let mut without = scenario.clone();
-        let was_on = mem::take(switch(without.cluster_mut()));
+        let was_on = mem::take(of(without.cluster_mut()));
+        // Leases need CheckQuorum. Without a valid run to compare with, a failure stands.
         without.cluster().cluster_options().validate().ok()?;
         (was_on && !declared.contains(&option)).then(|| Setting {
             group: None,
@@ -110,7 +109,7 @@ fn usual_switches(scenario: &Scenario, declared: &BTreeSet<RaftOption>) -> Vec<S
             without,
         })
     };
-    switches.into_iter().filter_map(switch_off).collect()
+    SWITCHES.into_iter().filter_map(switch_off).collect()
 }
 
 /// The settings that differ from their defaults.
