@@ -1,5 +1,7 @@
 //! The conditions that a scenario can expect or wait for.
 
+use std::cell::RefCell;
+
 use serde::{Deserialize, Serialize};
 
 use super::{ClientName, EndpointName, Kind, Messages, RoleName, Server};
@@ -142,7 +144,21 @@ impl Condition {
     }
 
     /// Every server and client that the condition names.
-    pub(super) fn endpoints(&self) -> Vec<EndpointName> {
+    fn endpoints(&self) -> Vec<EndpointName> {
+        let endpoints = RefCell::new(Vec::new());
+        let add = |endpoint| endpoints.borrow_mut().push(endpoint);
+        // The visitors may change names, so they get a copy.
+        self.clone().for_each_name(&mut |server| add(EndpointName::Server(*server)), &mut |client| {
+            add(EndpointName::Client(*client))
+        });
+        endpoints.into_inner()
+    }
+
+    pub(super) fn for_each_name(
+        &mut self,
+        visit_server: &mut dyn FnMut(&mut Server),
+        visit_client: &mut dyn FnMut(&mut ClientName),
+    ) {
         match self {
             Self::Leader(server)
             | Self::Role(server, _)
@@ -161,12 +177,13 @@ impl Condition {
             | Self::Log(server, _)
             | Self::DurableLog(server, _)
             | Self::Down(server)
-            | Self::Halted(server) => vec![EndpointName::Server(*server)],
+            | Self::Halted(server) => visit_server(server),
             Self::Voters(server, others)
             | Self::Outgoing(server, others)
             | Self::Learners(server, others)
             | Self::ToLearn(server, others) => {
-                std::iter::once(server).chain(others).copied().map(EndpointName::Server).collect()
+                visit_server(server);
+                others.iter_mut().for_each(visit_server);
             }
             Self::Vote(server, other)
             | Self::LaterTerm(server, other)
@@ -174,21 +191,24 @@ impl Condition {
             | Self::HoldsLogOf(server, other)
             | Self::KeepsUpWith(server, other)
             | Self::CommitsLogOf(server, other) => {
-                vec![EndpointName::Server(*server), EndpointName::Server(*other)]
+                visit_server(server);
+                visit_server(other);
             }
             Self::Answer(client, _)
             | Self::Waiting(client)
             | Self::Unknown(client)
-            | Self::Refused(client) => vec![EndpointName::Client(*client)],
-            Self::Not(condition) => condition.endpoints(),
+            | Self::Refused(client) => visit_client(client),
+            Self::Not(condition) => condition.for_each_name(visit_server, visit_client),
             Self::Queued(Messages { from, to, .. }) | Self::Sent { from, to, .. } => {
-                from.iter().chain(to).copied().collect()
+                for end in [from, to].into_iter().flatten() {
+                    end.visit(visit_server, visit_client);
+                }
             }
             Self::NoLeader
             | Self::Converged
             | Self::UsualTraffic
             | Self::OutageAtMost(_)
-            | Self::LoadEnded => Vec::new(),
+            | Self::LoadEnded => (),
         }
     }
 }

@@ -126,6 +126,18 @@ impl EndpointName {
             Endpoint::Client(client) => Self::Client(ClientName(client.0)),
         }
     }
+
+    /// Passes the name to the visitor for its kind.
+    pub(super) fn visit(
+        &mut self,
+        server: &mut dyn FnMut(&mut Server),
+        client: &mut dyn FnMut(&mut ClientName),
+    ) {
+        match self {
+            Self::Server(name) => server(name),
+            Self::Client(name) => client(name),
+        }
+    }
 }
 
 impl Named for EndpointName {

@@ -508,7 +508,6 @@ impl Step {
         let mut endpoints = Vec::new();
         step.for_each_client(&mut |client| endpoints.push(EndpointName::Client(*client)));
         step.for_each_server(&mut |server| endpoints.push(EndpointName::Server(*server)));
-        endpoints.extend(self.all().into_iter().filter_map(Self::condition).flat_map(Condition::endpoints));
         endpoints
     }
 
@@ -523,7 +522,7 @@ impl Step {
         }
     }
 
-    /// Calls `visit` for every server name, which it may modify. Names in conditions are skipped.
+    /// Calls `visit` for every server name, which it may modify.
     pub fn for_each_server(&mut self, visit: &mut dyn FnMut(&mut Server)) {
         self.for_each_name(visit, &mut |_| ());
     }
@@ -590,8 +589,15 @@ impl Step {
                 mistake.names().iter_mut().for_each(server);
             }
             Self::Partition(groups) => groups.iter_mut().flatten().for_each(server),
-            Self::SettleAmong(servers) | Self::RunAmong { servers, .. } => {
-                servers.iter_mut().for_each(server);
+            Self::SettleAmong(servers) => servers.iter_mut().for_each(server),
+            Self::RunAmong { servers, until } => {
+                servers.iter_mut().for_each(&mut *server);
+                if let Some(condition) = until {
+                    condition.for_each_name(server, client);
+                }
+            }
+            Self::RunUntil { condition, .. } | Self::Expect(condition) | Self::ExpectRule(_, condition) => {
+                condition.for_each_name(server, client);
             }
             Self::Elect { server: candidate, by, .. } => {
                 server(candidate);
@@ -608,10 +614,7 @@ impl Step {
             | Self::Lift(Messages { from, to, .. })
             | Self::Delay { from, to, .. } => {
                 for end in [from, to].into_iter().flatten() {
-                    match end {
-                        EndpointName::Server(name) => server(name),
-                        EndpointName::Client(name) => client(name),
-                    }
+                    end.visit(server, client);
                 }
             }
             Self::Put(ClientOperation { client: name, to, .. })
@@ -627,15 +630,12 @@ impl Step {
             Self::Heal
             | Self::Choose(_)
             | Self::RunFor(_)
-            | Self::RunUntil { .. }
             | Self::Settle
             | Self::Recover
             | Self::ResetCounts
             | Self::StartLoad { .. }
             | Self::StartOpenLoad { .. }
-            | Self::StopLoad
-            | Self::Expect(_)
-            | Self::ExpectRule(..) => (),
+            | Self::StopLoad => (),
         }
     }
 }

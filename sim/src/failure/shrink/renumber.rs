@@ -20,11 +20,11 @@ pub(super) fn clients(mut script: Script) -> Script {
     script
 }
 
-/// The script with its servers numbered in the order in which they appear.
+/// The script with its servers numbered in the order in which they appear. Roles such as `leader` stay.
 pub(super) fn servers(mut script: Script) -> Script {
     let mut seen = Vec::new();
     for endpoint in script.steps.iter().flat_map(Step::endpoints) {
-        if let EndpointName::Server(server) = endpoint
+        if let EndpointName::Server(server @ Server::Number(_)) = endpoint
             && !seen.contains(&server)
         {
             seen.push(server);

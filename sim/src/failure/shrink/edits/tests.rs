@@ -133,6 +133,13 @@ fn a_server_is_left_out_and_those_after_it_move_up() {
 }
 
 #[test]
+fn servers_move_up_in_conditions_too() {
+    let before = script(&["run_among(servers: [n1, n2], until: not(leader(n3)))", "expect(vote(n1, n3))"]);
+    let after = script(&["run_among(servers: [n1], until: not(leader(n2)))", "expect(vote(n1, n2))"]);
+    assert_among(&results(without_a_server, &before, 0..1), &with(after, |cluster| cluster.voters = 2));
+}
+
+#[test]
 fn settings_go_back_to_their_defaults() {
     let before = with(script(&["settle"]), |cluster| {
         cluster.heartbeat_ticks = 4;
