@@ -7,13 +7,14 @@
 //! them with elections and message deliveries that are chosen based on the cluster state. As a
 //! result, nearly every step in a sketch has an effect, and no `campaign` steps are needed.
 //!
-//! Most sketches start with a [retelling](super::retelling) of the run.
+//! Most sketches start with a [retelling](super::retelling) of the run. If the failure may be about a lease,
+//! half of them end with a request to a leader that has just been replaced.
 //!
 //! Invariant: a sketch only stops a server, injects a disk fault, duplicates a message or makes an
 //! operator request if its *model*, the long script, does. It never destroys durable data. It may
 //! stall a disk, unless the check would mistake that for an unresponsive server.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, mem};
 
 use wavetank_engine::{
     checking::names,
@@ -24,7 +25,9 @@ use wavetank_engine::{
     },
 };
 use wavetank_process::raft_core::NodeId;
-use wavetank_runs::script::{EndpointName, Messages, ScenarioCluster, Script, Server, Shrinking, Step};
+use wavetank_runs::script::{
+    Condition, EndpointName, Messages, ScenarioCluster, Script, Server, Shrinking, Step,
+};
 
 use super::{
     oracle::{Attempt, Oracle},
@@ -150,6 +153,7 @@ impl<'m> Model<'m> {
             end.splice(..0, [Step::Heal, CATCH_UP, Step::Resume(server)]);
         }
         let mut end = end.into_iter();
+        let mut ends_with_succession = oracle.has_leases() && rng.coin();
         let mut taken = 0;
         let mut sketch = Sketch { model: self, cluster: &cluster, moves, borrowed, rng };
         let mut planned = Vec::new().into_iter();
@@ -167,6 +171,9 @@ impl<'m> Model<'m> {
                 planned = sketch.next_move(now).into_iter();
                 // A move without steps counts too, so that every sketch ends.
                 steps_left = steps_left.saturating_sub(planned.len().max(1));
+            }
+            if planned.as_slice().is_empty() && mem::take(&mut ends_with_succession) {
+                planned = sketch.succession(now).unwrap_or_default().into_iter();
             }
             planned.next().or_else(|| end.next())
         });
@@ -298,6 +305,39 @@ impl Sketch<'_> {
         Some(Step::Elect { server: Server::from(candidate), by, even_if_refused: false })
     }
 
+    /// The others go on without the leader, which then gets a request. That is how a wrong lease shows.
+    ///
+    /// `elect` would depose the leader too early. It lets time pass for one voter after the other, and for the
+    /// leader with each of them.
+    fn succession(&mut self, now: &Cluster) -> Option<Vec<Step>> {
+        let leader = Server::from(now.servers()[now.leader()?].id);
+        let others = now.ids().map(Server::from).filter(|server| *server != leader).collect::<Vec<_>>();
+        let last_messages = Messages { from: Some(EndpointName::Server(leader)), ..Messages::default() };
+        let is_replaced = Condition::Not(Box::new(Condition::Leader(leader)));
+        Some(vec![
+            Step::Deliver(last_messages),
+            Step::RunAmong { servers: others.clone(), until: Some(is_replaced) },
+            self.request_to(Server::Leader)?,
+            Step::SettleAmong(others),
+            self.request_to(leader)?,
+            Step::SettleAmong(vec![leader]),
+        ])
+    }
+
+    /// One of the model's requests, for this server.
+    fn request_to(&mut self, receiver: Server) -> Option<Step> {
+        let mut request = self.rng.pick(&self.model.requests)?.clone();
+        request.for_each_server(&mut |server| *server = receiver);
+        self.choose_clients(&mut request);
+        Some(request)
+    }
+
+    fn choose_clients(&mut self, step: &mut Step) {
+        step.for_each_client(&mut |client| {
+            client.0 = 1 + self.rng.below(self.cluster.clients as usize) as u64;
+        });
+    }
+
     /// Any server begins an election: by an order, or because its timer fires.
     fn candidacy(&mut self, now: &Cluster) -> Step {
         let server = self.any_server(now);
@@ -318,9 +358,7 @@ impl Sketch<'_> {
         // The first server of a step is the one that gets it.
         let mut receiver = self.any_leader(now).filter(|_| is_for_leader);
         step.for_each_server(&mut |server| *server = receiver.take().unwrap_or_else(|| self.any_server(now)));
-        step.for_each_client(&mut |client| {
-            client.0 = 1 + self.rng.below(self.cluster.clients as usize) as u64;
-        });
+        self.choose_clients(&mut step);
         // A sketch has no random choices.
         if let Step::LosePower(_, fates) = &mut step
             && fates.given().is_none()

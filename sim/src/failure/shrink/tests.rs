@@ -17,6 +17,7 @@ use wavetank_engine::{
     },
 };
 use wavetank_process::{Boot, Description, Process};
+use wavetank_runs::script::Server;
 
 use super::{
     best::Best,
@@ -123,16 +124,16 @@ fn clocks_that_a_correct_lease_tolerates_get_no_exception() {
     assert!(oracle.with_exception(&given).is_none());
 }
 
-/// The core with a lease, whatever the settings say.
-struct OwnLease(Arc<dyn Implementation>);
+/// The core with other options than the settings say.
+struct Retuned(Arc<dyn Implementation>, fn(&mut Boot));
 
-impl Implementation for OwnLease {
+impl Implementation for Retuned {
     fn name(&self) -> &str {
-        "own-lease"
+        "retuned"
     }
 
     fn boot(&self, mut boot: Boot, tick: Span) -> Box<dyn Process> {
-        boot.options.tuning.lease_margin_ticks = Some(1);
+        self.1(&mut boot);
         self.0.boot(boot, tick)
     }
 
@@ -151,12 +152,38 @@ impl Implementation for OwnLease {
 
 #[test]
 fn a_lease_without_a_setting_is_respected_too() {
+    let own_lease = Retuned(core(), |boot| boot.options.tuning.lease_margin_ticks = Some(1));
     // Otherwise the run would end before a client sees the stale read.
     let program =
-        ["answer-current", "answer-recent"].iter().fold(Arc::new(OwnLease(core())) as _, |program, rule| {
+        ["answer-current", "answer-recent"].iter().fold(Arc::new(own_lease) as _, |program, rule| {
             implementation::deviating(program, rule, "for this test").unwrap()
         });
     assert_stays_whole(program, &script(&CLOCKS_BREAK_A_LEASE), names::LINEARIZABILITY);
+}
+
+#[test]
+fn a_sketch_shows_a_lease_that_is_only_a_little_too_long() {
+    // The lease of n1 lasts longer than the other servers wait for it.
+    let programs: [Arc<dyn Implementation>; 1] = [Arc::new(Retuned(core(), |boot| {
+        if Server::from(boot.id) == Server::Number(1) {
+            boot.options.election_timeout_ticks += boot.options.election_timeout_ticks / 2;
+        }
+    }))];
+    let subject = || Subject::new(&programs);
+    let mut script = script(&[r#"get(to: n1, key: "x")"#]);
+    script.cluster.tuning.lease_margin_ticks = Some(0);
+    let options = options_of(&script);
+    let oracle = Oracle::new(&options, &subject, names::FRESH_ANSWERS, run::RECOVERY_LIMIT);
+    let model = Model::of(&script, oracle.means(&script), None);
+    let failing = (0..200).filter(|number| model.attempt(*number, &oracle).failing.is_some()).count();
+    assert!(5 < failing, "only {failing} sketches fail");
+}
+
+#[test]
+fn servers_are_renumbered_in_conditions_too_and_roles_stay() {
+    let before = script(&["campaign(n3)", r#"get(to: leader, key: "x")"#, "expect(follows(n1, n3))"]);
+    let after = script(&["campaign(n1)", r#"get(to: leader, key: "x")"#, "expect(follows(n2, n1))"]);
+    assert_eq!(renumber::servers(before), after);
 }
 
 /// Objects to every crash.
