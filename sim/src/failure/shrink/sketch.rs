@@ -8,7 +8,7 @@
 //! result, nearly every step in a sketch has an effect, and no `campaign` steps are needed.
 //!
 //! Most sketches start with a [retelling](super::retelling) of the run. If the failure may be about a lease,
-//! half of them end with a request to a leader that has just been replaced.
+//! every second sketch then tries to replace the leader, and sends the old one a request.
 //!
 //! Invariant: a sketch only stops a server, injects a disk fault, duplicates a message or makes an
 //! operator request if its *model*, the long script, does. It never destroys durable data. It may
@@ -58,6 +58,9 @@ const MOST_STEPS_BEFORE_PREEMPTION: usize = 12;
 
 /// How many election timeouts pass in the end, for the checks that find that something does not happen.
 const LAST_WAIT: u64 = 11;
+
+/// For how many election timeouts a sketch waits for a new leader.
+const TIMEOUTS_FOR_SUCCESSION: u64 = 2;
 
 /// Time passes and all messages arrive, so that a leader brings its followers up to date.
 const CATCH_UP: Step = Step::RunAmong { servers: Vec::new(), until: None };
@@ -305,22 +308,21 @@ impl Sketch<'_> {
         Some(Step::Elect { server: Server::from(candidate), by, even_if_refused: false })
     }
 
-    /// The others go on without the leader, which then gets a request. That is how a wrong lease shows.
-    ///
-    /// `elect` would depose the leader too early. It lets time pass for one voter after the other, and for the
-    /// leader with each of them.
+    /// The leader is cut off until it has a successor, and then both get a request. This exposes a lease that
+    /// lasts too long. `elect` would not: it advances the old leader's clock once for each voter.
     fn succession(&mut self, now: &Cluster) -> Option<Vec<Step>> {
         let leader = Server::from(now.servers()[now.leader()?].id);
-        let others = now.ids().map(Server::from).filter(|server| *server != leader).collect::<Vec<_>>();
         let last_messages = Messages { from: Some(EndpointName::Server(leader)), ..Messages::default() };
         let is_replaced = Condition::Not(Box::new(Condition::Leader(leader)));
+        let within = now.options().longest_election_timeout() * TIMEOUTS_FOR_SUCCESSION;
         Some(vec![
             Step::Deliver(last_messages),
-            Step::RunAmong { servers: others.clone(), until: Some(is_replaced) },
+            Step::Partition(vec![vec![leader]]),
+            Step::RunUntil { condition: is_replaced, within },
             self.request_to(Server::Leader)?,
-            Step::SettleAmong(others),
+            Step::Settle,
             self.request_to(leader)?,
-            Step::SettleAmong(vec![leader]),
+            Step::Settle,
         ])
     }
 
