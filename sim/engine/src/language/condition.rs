@@ -147,10 +147,10 @@ impl Condition {
     fn endpoints(&self) -> Vec<EndpointName> {
         let endpoints = RefCell::new(Vec::new());
         let add = |endpoint| endpoints.borrow_mut().push(endpoint);
+        let add_server = &mut |server: &mut Server| add(EndpointName::Server(*server));
+        let add_client = &mut |client: &mut ClientName| add(EndpointName::Client(*client));
         // The visitors may change names, so they get a copy.
-        self.clone().for_each_name(&mut |server| add(EndpointName::Server(*server)), &mut |client| {
-            add(EndpointName::Client(*client))
-        });
+        self.clone().for_each_name(add_server, add_client);
         endpoints.into_inner()
     }
 
