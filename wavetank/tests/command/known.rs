@@ -29,7 +29,8 @@ fn an_accepted_bug_passes_until_another_one_appears_and_its_fix_is_noticed() {
     };
     exam(&[VOTES_TWICE], &[]).exited(2).complains("known.ron does not exist");
     exam(&[VOTES_TWICE], &["--accept"]).exited(0).says("1 added, 0 removed");
-    exam(&[VOTES_TWICE], &[]).exited(0).says("Monotonic/vote-kept: 1 question");
+    // A variant of the second question shows this bug too.
+    exam(&[VOTES_TWICE], &[]).exited(0).says("Monotonic/vote-kept: 2 questions");
 
     let reason = r#"reason: "see \"bug 7\"","#;
     let edited = sandbox.read("known.ron").replace(r#"reason: "","#, &format!("{reason} // ask Monday"));
@@ -44,7 +45,7 @@ fn an_accepted_bug_passes_until_another_one_appears_and_its_fix_is_noticed() {
     let file = sandbox.read("known.ron");
     assert!(file.contains(reason) && file.contains("// ask Monday"), "{file}");
 
-    // With both bugs, a variant of the second question has also shown the first one.
+    // The second question still fails, so it cannot show that the first bug is fixed.
     exam(&[IGNORES_LOG], &[]).exited(0).says("Monotonic/vote-kept: did not occur this time");
     exam(&[], &[]).exited(0).says("Monotonic/vote-kept: no longer needed");
     exam(&[], &["--accept"]).exited(0).says("0 added, 2 removed");
@@ -86,7 +87,7 @@ fn an_unlisted_question_fails_or_is_inconclusive_if_the_questions_have_changed()
     sandbox.write("known.ron", &of_another_question.replace("exam: \"", "exam: \"older"));
     exam(&[]).exited(3).says("lacks 1 failing question");
     sandbox.write("known.ron", &file.replace("exam: \"", "exam: \"older"));
-    exam(&[]).exited(0).says("accepted for other questions");
+    exam(&["--only", "no-election"]).exited(0).says("accepted for other questions");
 }
 
 #[test]
