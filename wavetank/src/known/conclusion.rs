@@ -199,7 +199,7 @@ impl Conclusion {
         } else if entries.iter().any(|entry| entry.is_fixed) {
             remarks.push(format!("{path} has entries that are no longer needed: {ACCEPT} removes them"));
         }
-        if !accepts && !seen.clean_questions.is_empty() && file.has_other_questions() {
+        if !accepts && seen.has_asked_questions() && file.has_other_questions() {
             remarks.push(format!(
                 "{path} was accepted for other questions than those of this version: accept again to update it"
             ));

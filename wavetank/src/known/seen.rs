@@ -93,6 +93,12 @@ impl Seen {
         }
     }
 
+    /// Returns `true` if a question has run, whatever its result.
+    pub(super) fn has_asked_questions(&self) -> bool {
+        let has_failed_question = self.failures.values().any(|failure| !failure.questions.is_empty());
+        has_failed_question || !self.clean_questions.is_empty() || !self.unreached_questions.is_empty()
+    }
+
     /// Returns the failures that an entry with this signature applies to.
     pub(super) fn covered_by(&self, signature: &StableSignature) -> Vec<(&StableSignature, &Occurrences)> {
         self.failures.iter().filter(|(failure, _)| self.applies(signature, failure)).collect()

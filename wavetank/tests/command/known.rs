@@ -87,7 +87,7 @@ fn an_unlisted_question_fails_or_is_inconclusive_if_the_questions_have_changed()
     sandbox.write("known.ron", &of_another_question.replace("exam: \"", "exam: \"older"));
     exam(&[]).exited(3).says("lacks 1 failing question");
     sandbox.write("known.ron", &file.replace("exam: \"", "exam: \"older"));
-    exam(&["--only", "no-election"]).exited(0).says("accepted for other questions");
+    exam(&[]).exited(0).says("accepted for other questions");
 }
 
 #[test]

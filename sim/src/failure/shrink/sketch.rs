@@ -8,7 +8,7 @@
 //! result, nearly every step in a sketch has an effect, and no `campaign` steps are needed.
 //!
 //! Most sketches start with a [retelling](super::retelling) of the run. If the failure may be about a lease,
-//! every second sketch then tries to replace the leader, and sends the old one a request.
+//! half of the sketches, chosen at random, then try to replace the leader, and send the old one a request.
 //!
 //! Invariant: a sketch only stops a server, injects a disk fault, duplicates a message or makes an
 //! operator request if its *model*, the long script, does. It never destroys durable data. It may
