@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # The job `adapters`: third-party Rafts and the Rust examples.
 
-part_tokio() {
+part_old_files() {
     need python3 nodejs:node gcc
     # The part `workspace` runs the services of releases.
     local ignored=(--ignored --skip services::)
@@ -9,13 +9,19 @@ part_tokio() {
         ignored+=(--skip a_mounted_disk)
         not_tested "what real disks keep. This needs FUSE"
     fi
+    step "files of earlier releases" cargo_shared test --no-fail-fast --test={disks,stored_data} -- "${ignored[@]}"
+}
+
+part_tokio() {
+    need python3 gcc
+    local ignored=(--ignored)
     mkdir -p target/tmp
     if ! python3 -c 'import os; os.setxattr("target/tmp", "user.probe", b"")' 2> /dev/null; then
         ignored+=(--skip with_attributes)
         not_tested "logs of earlier processes. This needs extended attributes"
     fi
-    step "long tests on tokio, and old files" \
-        cargo_shared test --no-fail-fast --test={system,whole_raft,on_tonic,disks,stored_data} -- "${ignored[@]}"
+    step "long tests on tokio" \
+        cargo_shared test --no-fail-fast --test={system,correct_raft,whole_raft,on_tonic} -- "${ignored[@]}"
 }
 
 # It shares its dependencies with the examples.

@@ -22,7 +22,9 @@ parts_for_path() {
         adapters/loader/* | quality/binaries/* | wavetank/embedded/service/*) echo more-tests binaries ;;
         adapters/service/* | adapters/linux/* | quality/linux/*) echo more-tests go binaries ;;
         wavetank/tests/servers/*) echo go binaries ;;
-        adapters/tokio/* | quality/tonic/* | quality/compat/* | quality/doctests/* | quality/mutants/*) echo more-tests tokio ;;
+        adapters/tokio/* | quality/tonic/*) echo more-tests tokio ;;
+        quality/compat/*) echo more-tests old-files ;;
+        quality/doctests/* | quality/mutants/*) echo more-tests ;;
         adapters/openraft-tokio/*) echo openraft ;;
         adapters/raft-rs/* | server/* | power-loss/*) echo workspace ;;
         adapters/pipe/* | examples/js-raft/* | examples/etcd-raft/* | quality/rafts/*.js) echo more-tests smoke ;;

@@ -65,6 +65,7 @@ fn an_answer_that_comes_too_late_is_not_heard() {
 }
 
 #[test]
+#[ignore = "needs many runs"]
 fn a_raft_passes_that_waits_for_its_writer_and_answers_with_its_earlier_term() {
     struct Unusual;
     impl Design for Unusual {

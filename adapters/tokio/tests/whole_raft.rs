@@ -36,6 +36,7 @@ fn the_golden_hashes_hold() {
 }
 
 #[test]
+#[ignore = "needs many runs"]
 fn streams_and_spawn_blocking() {
     struct Streams;
     impl Design for Streams {
@@ -55,6 +56,7 @@ fn streams_and_spawn_blocking() {
 }
 
 #[test]
+#[ignore = "needs many runs"]
 fn a_thread_with_a_runtime_of_its_own() {
     struct OwnRuntime;
     impl Design for OwnRuntime {
@@ -64,6 +66,7 @@ fn a_thread_with_a_runtime_of_its_own() {
 }
 
 #[test]
+#[ignore = "needs many runs"]
 fn block_in_place() {
     struct BlocksInPlace;
     impl Design for BlocksInPlace {
@@ -88,6 +91,7 @@ fn an_acknowledgement_that_does_not_wait_for_the_thread_is_found() {
 
 /// The checks see these entries and changes only on their way to the disk.
 #[test]
+#[ignore = "needs many runs"]
 fn a_lone_voter_appends_applies_and_compacts_for_one_input() {
     let model = FaultModel {
         voters: Amount::exactly(1),

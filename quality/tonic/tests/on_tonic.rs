@@ -102,6 +102,7 @@ async fn connect(to: u64) -> Channel {
 }
 
 #[test]
+#[ignore = "needs many runs"]
 fn unary_rpcs_on_our_channel() {
     struct Unary;
     impl Design for Unary {
@@ -136,6 +137,7 @@ fn unary_rpcs_on_our_channel() {
 }
 
 #[test]
+#[ignore = "needs many runs"]
 fn compressed_streams_on_the_channel_of_tonic() {
     struct Streams;
     impl Design for Streams {

@@ -150,6 +150,7 @@ fn known_failures_that_end_every_run_before_a_write_fail_the_test() {
 }
 
 #[test]
+#[ignore = "needs many runs"]
 fn a_known_failure_that_becomes_frequent_fails_the_test_even_if_the_search_has_changed() {
     let gate = Gate::with("rate", "");
     let [rare, frequent] = [4, 1].map(Bug::PanicsAtRestart);
@@ -228,6 +229,7 @@ mod command {
     }
 
     #[test]
+    #[ignore = "needs many runs"]
     fn a_frequent_failure_names_its_fault_which_can_be_turned_off() {
         let gate = Gate::with("needs", "");
         let expect = |words, passes, says: &str| {

@@ -123,6 +123,7 @@ fn commands_appear_as_values_in_steps_and_traces() {
 }
 
 #[test]
+#[ignore = "needs many runs"]
 fn a_wrong_reply_that_a_retry_explains_is_reported_as_such() {
     assert_eq!(lossy_runs(additions()), Ok(()), "without a specification, replies are not checked");
     let failure = lossy_runs(counted(additions())).unwrap_err();
@@ -172,6 +173,7 @@ fn replies_that_were_not_checked_do_not_pass() {
 }
 
 #[test]
+#[ignore = "needs many runs"]
 fn a_search_does_not_pass_if_many_of_its_runs_were_not_checked() {
     // This model is correct, but each order of the commands gives it another state.
     let remember = |seen: &mut Vec<String>, command: &Command| {
