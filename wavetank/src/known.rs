@@ -229,6 +229,11 @@ impl Gate {
         self.seen().is_comparison_interrupted = true;
     }
 
+    /// Records that a question has run, whatever its result.
+    pub(crate) fn note_question(&self) {
+        self.seen().has_question = true;
+    }
+
     /// Records that every question of the exam has run.
     pub(crate) fn note_whole_exam(&self) {
         self.seen().has_whole_exam = true;

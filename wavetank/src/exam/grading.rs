@@ -456,6 +456,9 @@ impl UnderTest<'_> {
             case.pass_through(self.gate, has_variants);
         }
         let answer = Answer::of_cases(cases);
+        if answer.reason(Open::NotAsked).is_none() {
+            self.gate.note_question();
+        }
         // Some designs never reach some of a question's cases, so one that passes is enough.
         if answer.grade == Grade::Passed {
             self.gate.note_clean(Source::Question(answer.question.name(), None));

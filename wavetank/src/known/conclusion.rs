@@ -199,9 +199,10 @@ impl Conclusion {
         } else if entries.iter().any(|entry| entry.is_fixed) {
             remarks.push(format!("{path} has entries that are no longer needed: {ACCEPT} removes them"));
         }
-        if !accepts && seen.has_asked_questions() && file.has_other_questions() {
+        if !accepts && seen.has_question && file.has_other_questions() {
             remarks.push(format!(
-                "{path} was accepted for other questions than those of this version: accept again to update it"
+                "{path} was accepted for other questions than those of this version: accept again, with the \
+                 whole exam, to update it"
             ));
         }
         remarks.extend(unguarded_losses(file, seen).filter(|_| !accepts && seen.has_whole_exam));

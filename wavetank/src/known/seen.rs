@@ -30,6 +30,8 @@ pub(super) struct Seen {
     /// The questions that were asked, and not reached or not supported.
     pub(super) unreached_questions: BTreeSet<String>,
     pub(super) unreached_cases: BTreeSet<Case>,
+    /// Whether a question has run, whatever its result.
+    pub(super) has_question: bool,
     /// Whether all questions of the exam have run.
     pub(super) has_whole_exam: bool,
     /// The command or test that asks the questions. Each has its own list of what was tested.
@@ -91,12 +93,6 @@ impl Seen {
         if let Some(violation) = outcome.verdict.violation() {
             self.failures.entry(StableSignature::of(violation)).or_default().ended += 1;
         }
-    }
-
-    /// Returns `true` if a question has run, whatever its result.
-    pub(super) fn has_asked_questions(&self) -> bool {
-        let has_failed_question = self.failures.values().any(|failure| !failure.questions.is_empty());
-        has_failed_question || !self.clean_questions.is_empty() || !self.unreached_questions.is_empty()
     }
 
     /// Returns the failures that an entry with this signature applies to.

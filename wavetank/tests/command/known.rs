@@ -87,7 +87,11 @@ fn an_unlisted_question_fails_or_is_inconclusive_if_the_questions_have_changed()
     sandbox.write("known.ron", &of_another_question.replace("exam: \"", "exam: \"older"));
     exam(&[]).exited(3).says("lacks 1 failing question");
     sandbox.write("known.ron", &file.replace("exam: \"", "exam: \"older"));
+    // The remark does not depend on whether the failures are known, new or absent.
     exam(&[]).exited(0).says("accepted for other questions");
+    exam(&["--only", "no-election"]).exited(0).says("accepted for other questions");
+    sandbox.write("known.ron", r#"KnownFailures(version: 1, exam: "older", failures: [])"#);
+    exam(&[]).exited(1).says("accepted for other questions");
 }
 
 #[test]
