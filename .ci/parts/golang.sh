@@ -78,6 +78,11 @@ part_hooks() {
     step "the hooks in each library" .ci/test_hooks "$CARGO_TARGET_DIR/debug/wavetank"
 }
 
+part_some_binaries() {
+    need python3:/usr/bin/python3 gcc libc6-dev:/usr/lib/x86_64-linux-gnu/libc.a
+    step "a few tests of binaries" test_servers binary::probe:: binary::threads:: binary::files:: binary::linux::
+}
+
 part_binaries() {
     need python3:/usr/bin/python3 gcc libc6-dev:/usr/lib/x86_64-linux-gnu/libc.a
     step "the module for clients" /usr/bin/python3 quality/binaries/test_client.py
