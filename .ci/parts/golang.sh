@@ -80,7 +80,7 @@ part_hooks() {
 
 part_some_binaries() {
     need python3:/usr/bin/python3 gcc libc6-dev:/usr/lib/x86_64-linux-gnu/libc.a
-    step "a few tests of binaries" test_servers binary::probe:: binary::threads:: binary::files:: binary::linux::
+    step "a few tests of binaries" test_servers binary::{runs,probe,linux,threads,files}::
 }
 
 part_binaries() {
