@@ -41,6 +41,7 @@ part_script_lints() {
     scripts+=(examples/*/install examples/restate/reproduce quality/binaries/runtimes/{build,test} examples/templates/*.slurm)
     step "scripts" shellcheck --external-sources --check-sourced "${scripts[@]}"
     step "pins and docs.rs" .ci/list_packages
+    step "the scripts that edit the repository for a release" .ci/test_release_edits
     if has_micromamba; then
         need_from_conda actionlint actionlint
         step "workflows" "$tools/actionlint/bin/actionlint" .github/workflows/*.yml docs/explore.yml
