@@ -44,7 +44,7 @@ fn for_each_release_with(file: &str, open: impl Fn(&Path)) {
             is_found = true;
         }
     }
-    assert!(10 <= count, "only {count} releases have data");
+    assert!(11 <= count, "only {count} releases have data");
     assert!(is_found, "no release has {file}");
 }
 
@@ -89,6 +89,17 @@ fn short_terms_steered_scenarios_and_drains_are_read() {
     });
 }
 
+#[test]
+fn workloads_are_measured() {
+    for_each_release_with("workloads", |folder| {
+        for workload in fs::read_dir(folder.join("workloads")).unwrap() {
+            let workload = workload.unwrap().path();
+            let said = wavetank(folder, &["costs", "--scenario", workload.to_str().unwrap()], &[0]);
+            assert!(said.contains(workload.file_stem().unwrap().to_str().unwrap()), "{said}");
+        }
+    });
+}
+
 /// The examples of a release stand for the programs that its users have written.
 #[test]
 #[ignore = "needs python3 and node"]
@@ -106,7 +117,7 @@ fn programs_of_releases_pass_and_their_bugs_are_still_found() {
 
 #[test]
 #[ignore = "needs python3"]
-fn known_failures_of_versions_3_to_5_excuse_their_failures_and_no_others() {
+fn known_failures_of_versions_3_to_6_excuse_their_failures_and_no_others() {
     for_each_release_with("crash.ron", |folder| {
         let explore =
             |program, known| ["explore", program, "--seeds", "12", "--shrink", "0", "--known", known];
