@@ -2,6 +2,7 @@
 //
 //   node designs.js RAFT.js SWITCH...
 //
+// With `--list` instead of the switches, it prints their names as JSON.
 // Both Rafts restart their log at its snapshot, so that design needs no switch.
 'use strict';
 
@@ -195,6 +196,8 @@ function tickAsPuller(server, tick, ticks) {
 
 // ---- The switches
 
+const ADD_VOTER = 0;
+
 /** @type {Record<string, string>} A grant and a refusal have the same name. */
 const OWN_NAMES = { RequestPreVote: 'Poll', RequestPreVoteReply: 'PollReply', PreVoteRefusedReply: 'PollReply' };
 
@@ -250,6 +253,15 @@ const SWITCHES = {
     replace('receive', receiveAsPuller);
     replace('tick', tickAsPuller);
   },
+  // A server must be a learner before it can vote (dissertation, §4.2.1).
+  'learners-first'() {
+    replace(hasPreVotes ? 'onChange' : 'change', (server, original, change) => {
+      const { learners } = hasPreVotes ? server.conf : server.members;
+      /** @type {(step: Fields) => boolean} */
+      const addsStranger = (step) => step.type === ADD_VOTER && !learners.includes(step.node_id);
+      return change.changes.some(addsStranger) ? 'only a learner can become a voter' : original(change);
+    });
+  },
   // A server does nothing until its write is durable, and is never restarted.
   synchronous() {
     declared.semantics.writes = 'before_next_input';
@@ -259,6 +271,11 @@ const SWITCHES = {
     });
   },
 };
+
+if (chosen.includes('--list')) {
+  console.log(JSON.stringify(Object.keys(SWITCHES)));
+  process.exit();
+}
 
 for (const name of chosen) {
   if (!(name in SWITCHES)) throw new Error(`unknown switch ${name}; expected one of ${Object.keys(SWITCHES)}`);
