@@ -61,8 +61,10 @@ pub(crate) struct AppliedSoFar {
     pub(crate) index: u64,
     /// The last entry that the program's own state machine contains.
     pub(crate) own_index: u64,
-    /// A digest of that state.
+    /// A digest of that index and that state.
     pub(crate) own_digest: u128,
+    /// A digest of the state alone.
+    pub(crate) own_data: u128,
 }
 
 /// What the program wants done, besides writes.
@@ -105,6 +107,7 @@ impl Mirror {
                 index: log.covered(),
                 own_index: 0,
                 own_digest: 0,
+                own_data: 0,
             },
             preemption: Preemption::default(),
             threads: Vec::new(),
@@ -128,7 +131,9 @@ impl Mirror {
             (input, &answer.applied)
         {
             self.applied.own_index = *index;
+            let state = state.to_string();
             self.applied.own_digest = xxh3_128(format!("{index} {state}").as_bytes());
+            self.applied.own_data = xxh3_128(state.as_bytes());
         }
         self.ticks = answer.ticks.unwrap_or(1).max(1);
         let members = answer.members.take().map(Configuration::try_from).transpose();

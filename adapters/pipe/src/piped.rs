@@ -387,6 +387,10 @@ impl Internals for Piped {
         self.mirror.applied.own_digest
     }
 
+    fn own_data(&self) -> Option<u128> {
+        self.supports(Extra::Apply).then_some(self.mirror.applied.own_data)
+    }
+
     fn threads(&mut self) -> Option<&mut dyn Threads> {
         Some(self)
     }

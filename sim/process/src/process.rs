@@ -411,6 +411,13 @@ pub trait Process {
         BTreeMap::new()
     }
 
+    /// Returns a digest of the state that the code under test reports, if it is known to report one. Unlike
+    /// [`Observation::machine_digest`], it contains nothing that wavetank adds, so it shows a constant state.
+    #[doc(hidden)] // Internal.
+    fn reported_state(&self) -> Option<u128> {
+        None
+    }
+
     /// Returns the process's in-memory log, or `None` if the process cannot expose it. This is
     /// called after recovery to compare the log with the one on disk.
     fn log(&self) -> Option<LogSlice> {

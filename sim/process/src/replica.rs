@@ -445,6 +445,11 @@ impl<A: Adapter, L: LogStore, S: StateMachine> Process for Replica<A, L, S> {
         if let Phase::Running(running) = &self.phase { running.machine.contents() } else { BTreeMap::new() }
     }
 
+    fn reported_state(&self) -> Option<u128> {
+        let running = self.running()?;
+        Some(running.raft.internals().own_data().unwrap_or(running.machine_digest))
+    }
+
     fn log(&self) -> Option<LogSlice> {
         self.running()?.raft.log()
     }

@@ -44,6 +44,10 @@ pub const VALUE_RECORDED: &str = "value_recorded";
 /// An operation has stated a value on which all must agree. The second counts those that another server had stated.
 pub const VALUE_STATED: &str = "value_stated";
 pub const VALUE_AGREED: &str = "value_agreed";
+/// A run with planned faults has come to the end of its fault phase.
+pub const FAULTS_PLANNED: &str = "faults_planned";
+/// One of those faults has struck after a write was acknowledged.
+pub const FAULT_AFTER_WRITE: &str = "fault_after_write";
 /// The user's check has accepted a history.
 pub const HISTORY_ACCEPTED: &str = "history_accepted";
 /// A disk was damaged in this way.

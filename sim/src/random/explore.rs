@@ -6,7 +6,7 @@ mod figures;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    ops::{Bound, ControlFlow, RangeBounds},
+    ops::{Bound, ControlFlow, Not, RangeBounds},
     sync::Arc,
 };
 
@@ -116,8 +116,11 @@ pub struct Summary {
     /// The seeds of the runs in which the linearizability checker has used up its budget.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub over_budget: BTreeSet<u64>,
-    /// Whether the digest of a state machine has changed in any run. Only tests use this, so it is not saved.
-    #[serde(skip)]
+    /// Whether a Raft's server has reported the state of its state machine in any run.
+    #[serde(skip_serializing_if = "Not::not")]
+    pub has_reported_state: bool,
+    /// Whether that state has changed in any run.
+    #[serde(skip_serializing_if = "Not::not")]
     pub has_state_changed: bool,
     /// The total number of events in all runs.
     pub events: u64,
@@ -141,6 +144,12 @@ pub struct Summary {
     /// The number of those in runs in which no server has reported its members.
     #[serde(skip_serializing_if = "is_zero")]
     pub unreported_changes: u64,
+    /// The number of those in runs that have added no member to a Raft.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub changes_without_addition: u64,
+    /// The number of those in runs that have removed no member from a Raft.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub changes_without_removal: u64,
     /// The number of snapshots that have brought a server entries which it lacked.
     #[serde(skip_serializing_if = "is_zero")]
     pub installed_snapshots: u64,
@@ -362,6 +371,7 @@ impl Summary {
         self.continued.extend(later.continued);
         self.inconclusive.append(&mut later.inconclusive);
         self.over_budget.extend(later.over_budget);
+        self.has_reported_state |= later.has_reported_state;
         self.has_state_changed |= later.has_state_changed;
         self.failed_unserved.extend(later.failed_unserved);
         self.events += later.events;
@@ -369,6 +379,8 @@ impl Summary {
         self.changes += later.changes;
         self.installed_snapshots += later.installed_snapshots;
         self.unreported_changes += later.unreported_changes;
+        self.changes_without_addition += later.changes_without_addition;
+        self.changes_without_removal += later.changes_without_removal;
         merge(&mut self.client_errors, later.client_errors, Warned::append);
         self.passed_branches.append(later.passed_branches);
         totals::add_checks(&mut self.passed_checks, later.passed_checks);
@@ -476,8 +488,11 @@ impl Summary {
             warnings: tally.warnings.all().iter().map(of_rule).collect(),
             changes: tally.changes,
             unreported_changes: if tally.has_reported_members { 0 } else { tally.changes },
+            changes_without_addition: if tally.has_added_member { 0 } else { tally.changes },
+            changes_without_removal: if tally.has_removed_member { 0 } else { tally.changes },
             installed_snapshots: tally.installed_snapshots + count(service_branches::SNAPSHOT_RESTORED),
             over_budget: is_over_budget.then_some(seed).into_iter().collect(),
+            has_reported_state: tally.first_state.is_some(),
             has_state_changed: tally.has_state_changed,
             richness: vec![richness],
             ..Self::default()

@@ -463,6 +463,10 @@ impl Process for Shadowed {
         self.process.contents()
     }
 
+    fn reported_state(&self) -> Option<u128> {
+        self.process.reported_state()
+    }
+
     fn log(&self) -> Option<LogSlice> {
         self.process.log()
     }

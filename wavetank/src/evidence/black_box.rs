@@ -101,6 +101,7 @@ fn examine(audit: &mut Audit<'_>) {
     }
     audit.noticed();
     audit.recovery();
+    audit.faults_after_writes();
     audit.fault_tolerance();
     audit.lost_server();
     if !service.has(Function::Get) {
@@ -274,6 +275,16 @@ impl Audit<'_> {
             };
             self.evidence.lacks(Topic::Notice, &lack.text, reason, lack.clone());
         }
+    }
+
+    /// A service that only begins to serve when the faults are over has had nothing to lose.
+    fn faults_after_writes(&mut self) {
+        self.require(
+            self.has(seen::FAULTS_PLANNED),
+            seen::FAULT_AFTER_WRITE,
+            "no fault came after an acknowledged write, so it was not tested whether writes survive faults. Let the \
+             service begin to serve sooner, wait for it in `Setup` with `FaultsAfterSetup`, or try more seeds",
+        );
     }
 
     fn fault_tolerance(&mut self) {
@@ -486,7 +497,9 @@ impl Audit<'_> {
         if early_writes {
             self.waived("lost writes", "`EarlyWrites`");
         } else {
-            self.property("no acknowledged write is lost", "lost writes", &[writes, reads]);
+            let is_late = self.has(seen::FAULTS_PLANNED) && !self.has(seen::FAULT_AFTER_WRITE);
+            let faults = (!is_late, "no fault came after a write");
+            self.property("no acknowledged write is lost", "lost writes", &[writes, reads, faults]);
         }
 
         self.require_success(true, seen::PUT_SUCCEEDED, "`Put`");

@@ -10,7 +10,8 @@ use std::{
     process::Command,
 };
 
-use wavetank::{FaultModel, Harness, implementation::piped, internal};
+use planted::black_box::{self, Bug};
+use wavetank::{Failure, FaultModel, Harness, harness::Inconclusive, implementation::piped, internal};
 use wavetank_sim::{invariants, trial::Feature};
 
 use super::{
@@ -477,4 +478,22 @@ fn nothing_passes_without_testing_something() {
 #[ignore = "needs python3, and takes a minute"]
 fn no_search_passes_with_ignored_requests() {
     check_cells("no_search_passes_with_ignored_requests", true);
+}
+
+/// Returns the reasons why a search of these seeds is inconclusive in a test.
+#[track_caller]
+fn doubts_of(harness: Harness, seeds: u64) -> Vec<(Inconclusive, String)> {
+    // So few seeds leave some checks and faults idle.
+    let names = invariants::checks().chain(FaultModel::reported_names());
+    let ended = names.fold(harness, Harness::allow_idle).seeds(0..seeds).quiet().try_run().map(drop);
+    let Err(Failure::NothingTested { doubts, .. }) = ended else { panic!("{ended:?}") };
+    doubts.into_iter().map(|doubt| (doubt.reason, doubt.message)).collect()
+}
+
+#[test]
+fn no_search_passes_if_a_service_only_serves_after_its_faults() {
+    let late = Harness::implementation(black_box::with(&[Bug::StartsSlowly(200)])).recovery_factor(6);
+    let doubts = doubts_of(late, 2);
+    let is_about_faults = |(_, why): &(_, String)| why.contains("no fault came after an acknowledged write");
+    assert!(doubts.iter().any(is_about_faults), "{doubts:?}");
 }

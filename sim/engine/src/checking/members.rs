@@ -49,6 +49,12 @@ impl Members {
         self.incoming.contains(&id) || self.outgoing.contains(&id)
     }
 
+    /// Returns `true` if one of these voters or learners is no member of the other configuration.
+    pub(crate) fn has_any_beyond(&self, other: &Self) -> bool {
+        let mut all = self.incoming.iter().chain(&self.outgoing).chain(&self.learners);
+        all.any(|id| !other.contains(*id))
+    }
+
     /// Returns `true` if the server is a voter or a learner.
     pub fn contains(&self, id: NodeId) -> bool {
         self.votes(id) || self.learners.contains(&id)

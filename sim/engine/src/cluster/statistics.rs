@@ -39,9 +39,18 @@ pub struct Tally {
     /// The broken rules that only warn.
     #[serde(skip)]
     pub warnings: Warnings,
-    /// Whether the digest of a running server's state machine has changed.
+    /// The digest of the first state that a server has reported after it had applied an entry.
+    #[serde(skip)]
+    pub first_state: Option<u128>,
+    /// Whether a server has reported another state since.
     #[serde(skip)]
     pub has_state_changed: bool,
+    /// Whether a membership change has added a server.
+    #[serde(skip)]
+    pub has_added_member: bool,
+    /// Whether one has removed a server.
+    #[serde(skip)]
+    pub has_removed_member: bool,
     /// Whether a server has reported the members by which it counts.
     #[serde(skip)]
     pub has_reported_members: bool,

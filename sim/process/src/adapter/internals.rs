@@ -107,6 +107,11 @@ pub trait Internals {
         0
     }
 
+    /// Returns a digest of the data in that state machine, without its index. `None` if it keeps none.
+    fn own_data(&self) -> Option<u128> {
+        None
+    }
+
     /// Like [`Process::log_behind`](crate::Process::log_behind), for an adapter that can copy only the
     /// requested entries. Otherwise the replica takes them from the whole [log](super::Adapter::log).
     fn log_behind(&self, _index: LogIndex) -> Option<(EntryId, LogSlice)> {

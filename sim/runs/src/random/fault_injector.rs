@@ -202,6 +202,7 @@ impl FaultInjector {
     /// Ends all active faults and cancels those not yet injected. After this, the injector only
     /// acts as the operator, replacing lost members.
     pub fn end_faults(&mut self, cluster: &mut Cluster) {
+        self.tactics.note_end(&self.budget, cluster);
         self.schedule.clear();
         self.terms = None;
         self.faults.stop_watching();

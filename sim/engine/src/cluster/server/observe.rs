@@ -95,6 +95,7 @@ impl SimulatedServer {
         let has_applied_more = has_applied_more(before.as_ref(), &now);
         if has_applied_more {
             self.count_membership_changes(world, &now);
+            self.note_reported_state(world, &now);
             if world.journal.keeps_trace()
                 && now.is_restored()
                 && world.contents.wants(now.applied, now.machine_digest)
@@ -103,11 +104,6 @@ impl SimulatedServer {
                 let contents = self.inspect(|process| panics::catch(|| process.contents()).ok());
                 world.contents.note(self.id, now.applied, now.machine_digest, contents.unwrap_or_default());
             }
-        }
-        if let Some(before) = before.filter(|before| before.is_restored() && now.is_restored()) {
-            // Until it has applied something, a server may report any digest.
-            world.statistics.tally.has_state_changed |=
-                0 < before.applied.0 && before.machine_digest != now.machine_digest;
         }
         if before != Some(now) {
             let [a, b] = halves(now.machine_digest);
@@ -123,6 +119,20 @@ impl SimulatedServer {
             if has_applied_more && members != former_members {
                 world.note(None, || What::Members { server: self.id, members });
             }
+        }
+    }
+
+    /// Notes whether the state machine ever changes. If not, its replicas are equal whatever they apply.
+    fn note_reported_state(&self, world: &mut World, now: &Observation) {
+        let tally = &mut world.statistics.tally;
+        // Until it has applied something, a server may report any digest.
+        if tally.has_state_changed || now.applied == LogIndex(0) || !now.is_restored() {
+            return;
+        }
+        // A whole server that reports no state leaves its digest at 0.
+        let observed_digest = Some(now.machine_digest).filter(|digest| *digest != 0);
+        if let Some(state) = self.inspect(|process| process.reported_state()).or(observed_digest) {
+            tally.has_state_changed = *tally.first_state.get_or_insert(state) != state;
         }
     }
 
@@ -178,11 +188,15 @@ impl SimulatedServer {
             updates.for_each(|_| world.statistics.count(branches::MEMBER_UPDATED));
         }
         let changes = observed.configurations.iter().zip(observed.configurations.iter().skip(1));
-        // A joint configuration and its end count as one change.
-        let new_changes = changes.filter(|((_, left), (from, entered))| {
-            counted_to < *from && (entered.is_joint() || !left.is_joint())
-        });
-        for _ in 0..new_changes.count() {
+        let tally = &mut world.statistics.tally;
+        let mut new_changes = 0;
+        for ((_, left), (_, entered)) in changes.filter(|(_, (from, _))| counted_to < *from) {
+            tally.has_added_member |= entered.has_any_beyond(left);
+            tally.has_removed_member |= left.has_any_beyond(entered);
+            // A joint configuration and its end count as one change.
+            new_changes += u64::from(entered.is_joint() || !left.is_joint());
+        }
+        for _ in 0..new_changes {
             world.count_membership_change(self.id);
         }
     }

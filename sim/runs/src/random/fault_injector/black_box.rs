@@ -46,6 +46,11 @@ fn happens(Percent(percent): Percent, choices: &mut Choices) -> bool {
     choices.chance(SITE, percent, 100)
 }
 
+/// The injector also plans quiet periods and membership changes, which break nothing.
+fn is_fault(kind: FaultKind) -> bool {
+    !matches!(kind, FaultKind::Lull | FaultKind::Change)
+}
+
 /// What the injector knows and remembers about a service.
 #[derive(Debug)]
 struct BlackBoxTactics {
@@ -137,6 +142,18 @@ impl Tactics for BlackBoxTactics {
             self.begun = cluster
                 .pending_file_operation(server)
                 .map(|_| (server, cluster.as_service().visits_of_place(server)));
+        }
+    }
+
+    fn note_fault(&self, kind: FaultKind, cluster: &mut Cluster) {
+        if is_fault(kind) && 0 < cluster.recorder().acknowledged_writes() {
+            cluster.count(service_branches::FAULT_AFTER_WRITE);
+        }
+    }
+
+    fn note_end(&self, budget: &Budget, cluster: &mut Cluster) {
+        if budget.counts().into_iter().any(|(kind, _, count)| is_fault(kind) && 0 < count) {
+            cluster.count(service_branches::FAULTS_PLANNED);
         }
     }
 

@@ -238,12 +238,16 @@ impl Episode {
         if let Action::ChangeVersion { .. } = action {
             turn.counters.count_upgrade();
         }
-        self.has_taken_effect |= match (self.kind, action, effect) {
+        let is_effective = match (self.kind, action, effect) {
             (FaultKind::Pause, _, Effect::Resumed { waited }) => 0 < waited,
             (FaultKind::Stop, Action::Terminate(_), _)
             | (FaultKind::RottenDisk, Action::Damage { .. }, _) => true,
             (kind, _, effect) => is_effective_crash(kind, &effect, ends_role),
         };
+        if is_effective {
+            self.has_taken_effect = true;
+            turn.tactics.note_fault(self.kind, turn.cluster);
+        }
     }
 
     fn insert(&mut self, stages: Vec<Stage>) {

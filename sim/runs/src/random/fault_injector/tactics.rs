@@ -7,7 +7,7 @@ use std::{
 
 use wavetank_process::raft_core::{LogIndex, NodeId};
 
-use super::{Budget, Counters, Operator, Planned, QuietPeriod, Schedule, Spec, Turn, disks};
+use super::{Budget, Counters, FaultKind, Operator, Planned, QuietPeriod, Schedule, Spec, Turn, disks};
 use wavetank_engine::{
     cluster::{Cluster, position},
     environment::{choices::Choices, odds::FaultOdds},
@@ -40,6 +40,12 @@ pub(super) trait Tactics: Debug + Send + Sync + UnwindSafe + RefUnwindSafe {
 
     /// Is called after each event. Planned faults wait during a quiet period, and during some episodes.
     fn watch(&mut self, _cluster: &Cluster, _faults_wait: bool) {}
+
+    /// Is called when a planned fault strikes, and when a later stage of it takes effect.
+    fn note_fault(&self, _: FaultKind, _: &mut Cluster) {}
+
+    /// Is called when the faults of this budget end.
+    fn note_end(&self, _: &Budget, _: &mut Cluster) {}
 
     /// Returns `true` while no planned fault may strike, however far the run has come.
     fn delays_faults(&self, _: &Cluster) -> bool {

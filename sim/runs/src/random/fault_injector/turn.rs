@@ -77,6 +77,7 @@ impl Turn<'_> {
             return false;
         }
         self.counters.of(kind).fired += 1;
+        self.tactics.note_fault(kind, self.cluster);
         self.faults.watch(kind);
         self.cluster.apply_possible(requests);
         true

@@ -50,7 +50,7 @@ pub enum Inconclusive {
     IneffectiveChanges,
     /// The implementation accepts the requests for a feature, such as snapshots, and none has an effect.
     IgnoredRequests,
-    /// An application's state never changed in a search.
+    /// The state that the implementation reports never changed in a search.
     ConstantState,
     /// In too many runs of a search, the check of an application's replies has used up its budget.
     UncheckedReplies,
