@@ -30,6 +30,7 @@ var hooks struct {
 	creators     func() Calls
 	lastWait     func() Calls
 	returns      func() Returns
+	deepReturns  func() DeepReturns
 	main         func() uintptr
 	goroutines   func() []GoroutineState
 

@@ -17,6 +17,7 @@ func init() {
 	hooks.creators = runtime.WavetankCreators
 	hooks.lastWait = runtime.WavetankLastWait
 	hooks.returns = runtime.WavetankReturns
+	hooks.deepReturns = runtime.WavetankDeepReturns
 	hooks.main = runtime.WavetankMain
 	hooks.goroutine = runtime.WavetankGoroutine
 	hooks.standardPackages = runtime.WavetankStandardPackages

@@ -22,6 +22,13 @@ type Returns = [16]uintptr
 // Stack identifies the innermost calls of the calling goroutine. It is much faster than runtime.Callers.
 func Stack() Returns { return hooks.returns() }
 
+// DeepReturns holds enough return addresses to determine the innermost 24 calls, even if the compiler
+// has put wrappers between them, which runtime.Callers leaves out.
+type DeepReturns = [40]uintptr
+
+// DeepStack is like [Stack], for a system call, which is many calls away from the service's code.
+func DeepStack() DeepReturns { return hooks.deepReturns() }
+
 // Main returns the address of the program's main function.
 func Main() uintptr { return hooks.main() }
 

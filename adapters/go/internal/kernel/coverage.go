@@ -11,6 +11,8 @@ import (
 	"runtime"
 	"runtime/coverage"
 	"syscall"
+
+	"wavetank/internal/bubble"
 )
 
 // sendCoverage sends the blocks that have run, if the program counts them.
@@ -56,12 +58,13 @@ func (k *Kernel) mayChangeFile(c *call) bool {
 func (k *Kernel) sendStack() {
 	// Those are Callers, this function, serve and trap.
 	const ownCalls = 4
-	var calls stack
-	runtime.Callers(ownCalls, calls[:])
-	hash, ok := k.stackHashes[calls]
+	key := bubble.DeepStack()
+	hash, ok := k.stackHashes[key]
 	if !ok {
+		var calls stack
+		runtime.Callers(ownCalls, calls[:])
 		hash = calls.hash()
-		k.stackHashes[calls] = hash
+		k.stackHashes[key] = hash
 	}
 	k.Tell(callStack, hash, 0, nil)
 }

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"syscall"
 	"time"
+
+	"wavetank/internal/bubble"
 )
 
 // epoch is the time on a server's clock when its run begins: 1 January 2026, in nanoseconds.
@@ -44,7 +46,7 @@ type Kernel struct {
 
 	now         uint64 // the nanoseconds since the run began, on this server's clock
 	lastMessage string
-	stackHashes map[stack]uint64
+	stackHashes map[bubble.DeepReturns]uint64
 
 	scratch     []byte // for the data of a record
 	descriptors []*descriptor
@@ -62,7 +64,7 @@ type Kernel struct {
 // Boot waits for the simulator's first record, and then takes over the system calls of the process.
 // The caller must be the first goroutine of the bubble.
 func Boot() *Kernel {
-	k := &Kernel{syncs: map[uint64]chan int{}, stackHashes: map[stack]uint64{}}
+	k := &Kernel{syncs: map[uint64]chan int{}, stackHashes: map[bubble.DeepReturns]uint64{}}
 	start := k.receiveAfterNews()
 	k.Settings = readSettings(start.Data)
 	// Without a run, nothing would end a sync.

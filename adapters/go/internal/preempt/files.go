@@ -18,17 +18,24 @@ type fileCall struct {
 	calls     [24]uintptr
 }
 
-var fileSites = map[fileCall]*site{}
+// A fileKey determines a fileCall, and is much quicker to obtain.
+type fileKey struct {
+	operation string
+	returns   bubble.DeepReturns
+}
+
+var fileSites = map[fileKey]*site{}
 
 // BeforeFileOperation is called by a goroutine that is about to change a file or a folder.
 func (g *Goroutines) BeforeFileOperation(operation string) {
 	g.storing[bubble.Goroutine()] = true
-	call := fileCall{operation: operation}
-	runtime.Callers(0, call.calls[:])
-	at, ok := fileSites[call]
+	key := fileKey{operation, bubble.DeepStack()}
+	at, ok := fileSites[key]
 	if !ok {
+		call := fileCall{operation: operation}
+		runtime.Callers(0, call.calls[:])
 		at = call.site()
-		fileSites[call] = at
+		fileSites[key] = at
 	}
 	if at != nil {
 		g.reach(at)
