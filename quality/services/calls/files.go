@@ -62,6 +62,28 @@ func maps() {
 	equal(string(value(os.ReadFile("mapped"))[8*page:][:2]), "S!")
 }
 
+// readOnlyMaps follow their file and refuse stores, in their first pages and in distant ones.
+func readOnlyMaps() {
+	const length = 128 << 20
+	file := create("read-only", length)
+	mapped := value(unix.Mmap(int(file.Fd()), 0, length, unix.PROT_READ, unix.MAP_SHARED))
+	writeAndLook := func() {
+		for _, offset := range []int{0, page - 1, 2 * page, length/2 - 1, length - 2} {
+			equal(string(mapped[offset:][:2]), "\x00\x00")
+			value(file.WriteAt([]byte("ab"), int64(offset)))
+			equal(string(mapped[offset:][:2]), "ab")
+			equal(storeFaults(mapped[offset:]), true)
+		}
+	}
+	writeAndLook()
+	value(file.WriteAt(make([]byte, page), 0))
+	must(file.Truncate(page))
+	must(file.Truncate(length))
+	writeAndLook()
+	must(unix.Munmap(mapped))
+	must(file.Truncate(0))
+}
+
 // largeFiles would exceed the limits on the disk and on memory, if holes took any space.
 func largeFiles() {
 	const size = 4 << 30

@@ -84,7 +84,7 @@ func main() {
 		select {}
 	}
 	must(os.Chdir(value(os.MkdirTemp("", "calls"))))
-	for _, test := range []func(){nothingIsReal, streams, datagrams, interfaces, blockingCalls, maps, largeFiles, leaveSurvivors} {
+	for _, test := range []func(){nothingIsReal, streams, datagrams, interfaces, blockingCalls, maps, readOnlyMaps, largeFiles, leaveSurvivors} {
 		test()
 	}
 	fmt.Println("all calls work")

@@ -4,6 +4,7 @@ package kernel
 
 // The map of a file is a copy in anonymous memory, which the simulator keeps up to date. The pages of a
 // shared map are write-protected, so that the first store to each one is noticed, as Linux does it.
+// A store to a read-only map must fault, so the simulator writes to such a map through a second address.
 
 import (
 	"runtime"
@@ -15,6 +16,8 @@ import (
 const (
 	pageBytes    = 4096
 	readAndWrite = syscall.PROT_READ | syscall.PROT_WRITE
+	// Shared memory does not count against the memory limit, and even reading a hole in it takes a page.
+	maxAliasBytes = 64 << 20
 )
 
 // A view is the memory of one map. Only its writable pages count against the memory limit.
@@ -24,6 +27,11 @@ type view struct {
 	isWatched, isPrivate bool
 	// The file has no pages past this length.
 	accessible uintptr
+	// alias is a writable map of the first pages of a read-only view. It saves two calls of mprotect
+	// for each write to the file.
+	alias, aliasLength uintptr
+	// The view still shares this many bytes with its alias.
+	aliased uintptr
 }
 
 func wholePages(length uintptr) uintptr { return (length + pageBytes - 1) &^ (pageBytes - 1) }
@@ -39,12 +47,32 @@ func reserve(address, length, flags uintptr) int {
 	return callLinux(syscall.SYS_MMAP, [6]uintptr{address, length, syscall.PROT_NONE, flags, ^uintptr(0)})
 }
 
+// addAlias replaces the first pages of an empty view with shared memory.
+func (v *view) addAlias() {
+	const (
+		sharedZeros = syscall.MAP_ANONYMOUS | syscall.MAP_SHARED | syscall.MAP_NORESERVE
+		mayMove     = 1 // MREMAP_MAYMOVE
+		fixed       = 2 // MREMAP_FIXED
+	)
+	length := min(v.length, maxAliasBytes)
+	alias := callLinux(syscall.SYS_MMAP, [6]uintptr{0, length, readAndWrite, sharedZeros, ^uintptr(0)})
+	// With an old length of 0, mremap maps the same pages again.
+	if alias < 0 || callLinux(syscall.SYS_MREMAP, [6]uintptr{uintptr(alias), 0, length, mayMove | fixed, v.address}) < 0 {
+		runtime.WavetankOutOfMemory()
+	}
+	runtime.WavetankProtect(v.address, length, syscall.PROT_NONE)
+	v.alias = uintptr(alias)
+	v.aliasLength = length
+	v.aliased = length
+}
+
 func (v *view) resize(accessible uintptr) {
 	switch {
 	case accessible < v.accessible:
 		if reserve(v.address+accessible, v.accessible-accessible, syscall.MAP_FIXED) < 0 {
 			runtime.WavetankOutOfMemory()
 		}
+		v.aliased = min(v.aliased, accessible)
 	case v.isPrivate:
 		runtime.WavetankProtect(v.address, accessible, readAndWrite)
 	default:
@@ -55,6 +83,10 @@ func (v *view) resize(accessible uintptr) {
 
 func (v *view) fill(address uintptr, data []byte) {
 	start, end := address&^(pageBytes-1), address+uintptr(len(data))
+	if end <= v.address+v.aliased {
+		copy(bytesAt(v.alias+(address-v.address), len(data)), data)
+		return
+	}
 	if !v.isPrivate {
 		runtime.WavetankProtect(start, end-start, readAndWrite)
 		defer runtime.WavetankProtect(start, end-start, syscall.PROT_READ)
@@ -142,6 +174,9 @@ func (k *Kernel) addView(c *call, i int, v *view) int {
 		return address
 	}
 	v.address = uintptr(address)
+	if !v.isWatched && !v.isPrivate {
+		v.addAlias()
+	}
 	k.views = append(k.views, v)
 	c.Args[i] = v.address
 	result := k.forward(c)
@@ -152,6 +187,12 @@ func (k *Kernel) addView(c *call, i int, v *view) int {
 }
 
 func (k *Kernel) removeViews(address, length uintptr) {
-	k.views = slices.DeleteFunc(k.views, func(v *view) bool { return address <= v.address && v.address < address+length })
+	isRemoved := func(v *view) bool { return address <= v.address && v.address < address+length }
+	for _, v := range k.views {
+		if isRemoved(v) && v.alias != 0 {
+			callLinux(syscall.SYS_MUNMAP, [6]uintptr{v.alias, v.aliasLength})
+		}
+	}
+	k.views = slices.DeleteFunc(k.views, isRemoved)
 	callLinux(syscall.SYS_MUNMAP, [6]uintptr{address, length})
 }
