@@ -27,11 +27,39 @@ struct SharedMap {
 }
 
 impl SharedMap {
+    fn memory(&self) -> Range<usize> {
+        self.address..self.address + (self.part.end - self.part.start) as usize
+    }
+
     /// Whether the map has some of this memory.
     fn is_in(&self, memory: *mut c_void, length: usize) -> bool {
-        let end = self.address + (self.part.end - self.part.start) as usize;
-        self.address < memory.addr().saturating_add(length) && memory.addr() < end
+        self.address < memory.addr().saturating_add(length) && memory.addr() < self.memory().end
     }
+
+    /// The part of the map within these addresses, unless that is empty.
+    fn within(&self, addresses: Range<usize>) -> Option<Self> {
+        let start = addresses.start.max(self.address);
+        let end = addresses.end.min(self.memory().end);
+        let offset = |address: usize| self.part.start + (address - self.address) as u64;
+        (start < end).then(|| Self {
+            file: self.file.clone(),
+            part: offset(start)..offset(end),
+            address: start,
+        })
+    }
+}
+
+/// Keeps what the maps have before and after the pages that `munmap` removes.
+fn forget(memory: *mut c_void, length: usize) {
+    // SAFETY: this only reads a constant.
+    let page = unsafe { libc::sysconf(libc::_SC_PAGESIZE) } as usize;
+    let start = memory.addr();
+    let end = length.checked_next_multiple_of(page).and_then(|length| start.checked_add(length));
+    // Otherwise the call fails, and removes nothing.
+    let Some(end) = end.filter(|end| start < *end && start.is_multiple_of(page)) else { return };
+    let mut maps = lock(&MAPS);
+    let cut = Vec::from_iter(maps.extract_if(.., |map| map.is_in(memory, end - start)));
+    maps.extend(cut.iter().flat_map(|map| [map.within(0..start), map.within(end..usize::MAX)]).flatten());
 }
 
 /// An allocator may call `munmap` while this is locked. So it is locked only in `with_current`, which
@@ -95,7 +123,7 @@ replace! {
     }
 
     fn munmap(memory: *mut c_void, length: usize) -> c_int {
-        threads::with_current(|_| lock(&MAPS).retain(|map| !map.is_in(memory, length)));
+        threads::with_current(|_| forget(memory, length));
         None
     }
 

@@ -136,6 +136,33 @@ fn use_map(path: &Path) -> Vec<Vec<u8>> {
 }
 
 #[test]
+fn the_rest_of_a_map_shows_writes_after_a_part_is_unmapped() {
+    struct UnmapsTheMiddle;
+    impl Deed for UnmapsTheMiddle {
+        async fn on_start() {
+            // SAFETY: this only reads a constant.
+            let page = unsafe { libc::sysconf(libc::_SC_PAGESIZE) } as usize;
+            let path = Path::new(DISK).join("mapped");
+            fs::write(&path, vec![b'a'; 3 * page]).unwrap();
+            let file = File::options().read(true).write(true).open(path).unwrap();
+            let (access, kind) = (libc::PROT_READ, libc::MAP_SHARED);
+            // SAFETY: only the pages that are still mapped are read.
+            unsafe {
+                let memory = libc::mmap64(ptr::null_mut(), 3 * page, access, kind, file.as_raw_fd(), 0);
+                // This removes the whole page.
+                assert_eq!(libc::munmap(memory.byte_add(page), 1), 0);
+                file.write_all_at(&[vec![b'b'; 2 * page], vec![b'c'; page]].concat(), 0).unwrap();
+                let look = |offset| memory.cast::<u8>().add(offset).read_volatile();
+                assert_eq!([page - 1, 2 * page, 3 * page - 1].map(look), *b"bcc");
+                libc::munmap(memory, page);
+                libc::munmap(memory.byte_add(2 * page), page);
+            }
+        }
+    }
+    play::<UnmapsTheMiddle>();
+}
+
+#[test]
 fn a_map_shows_writes_as_on_the_real_disk() {
     static SEEN: Mutex<Vec<Vec<u8>>> = Mutex::new(Vec::new());
     struct Maps;
