@@ -56,7 +56,9 @@ unsafe fn open_at(folder: c_int, path: *const c_char, flags: c_int, mode: mode_t
         return match unsafe { RealPath::file(folder, path) } {
             Some(real) => Some(real.open(flags, call)),
             // SAFETY: as above.
-            None => (flags & libc::O_CREAT != 0).then(|| unsafe { create_for_test(folder, path, call) }),
+            None => {
+                (flags & libc::O_CREAT != 0).then(|| unsafe { create_for_test(folder, path, flags, call) })
+            }
         };
     };
     Some(returned(simulated.and_then(|path| open(path, flags))))
@@ -82,7 +84,6 @@ fn find_to_sync(descriptor: c_int) -> Option<Arc<Open>> {
         let path =
             || std::fs::read_link(format!("/proc/self/fd/{descriptor}")).unwrap_or_else(|_| "it".into());
         descriptors::warn_of_real_file("syncs a real file", path);
-        RealPath::of_descriptor(descriptor)?.note_sync();
     }
     open
 }

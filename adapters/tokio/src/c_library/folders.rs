@@ -135,7 +135,7 @@ replace! {
         Some(match unsafe { RealPath::entry(AT_FDCWD, path) } {
             Some(real) => real.create(call),
             // SAFETY: as above.
-            None => unsafe { create_for_test(AT_FDCWD, path, call) },
+            None => unsafe { create_for_test(AT_FDCWD, path, 0, call) },
         })
     }
 

@@ -3,7 +3,7 @@
 //! Two things end the run:
 //!
 //! - **Changing a user's file**, for example because the data folder was set wrongly. The call fails
-//!   instead. Servers may only change [their own files](origin), and append to others as to a log.
+//!   instead. Servers may only change [the files of tests](origin).
 //! - **Keeping state there**, where no power loss reaches it and a missing sync passes. A file holds
 //!   state only if servers both write it and read it back.
 //!
@@ -11,6 +11,7 @@
 //! C library, is not checked.
 
 pub(super) mod calls;
+mod marks;
 mod origin;
 
 use std::{
@@ -20,10 +21,10 @@ use std::{
     io,
     os::unix::fs::{FileTypeExt as _, MetadataExt as _},
     path::{self, PathBuf},
-    sync::Mutex,
+    sync::{Mutex, Once},
 };
 
-use self::origin::Purpose;
+use self::marks::Marks;
 use super::{descriptors, fail};
 use crate::{
     fatal::{self, Fatal},
@@ -104,15 +105,14 @@ impl RealPath {
     pub(super) fn refuse(&self, deed: &str) -> Option<c_int> {
         // An anonymous file, such as that of `memfd_create`, has no links.
         let file = self.metadata().filter(|file| 0 < file.nlink())?;
-        let is_own = origin::is_of_this_process(&file) || origin::is_old_log(self, &file);
-        (!is_own).then(|| self.deny(deed))
+        (!origin::is_of_a_test(self, &file)).then(|| self.deny(deed))
     }
 
     fn deny(&self, deed: &str) -> c_int {
         let advice = format!(
-            "wavetank has prevented that, because this process has not created {}. Keep the server's data \
-             under `wavetank_tokio::DISK`. If this is an old log, delete it before each test, or open it with \
-             `append(true)`. Old logs are only recognized on file systems with extended attributes",
+            "wavetank has prevented that, because {} may have data that no test has written. Keep the \
+             server's data under `wavetank_tokio::DISK`. If this is an old log, delete it. A log is only \
+             recognized if the last test that wrote it was not killed, and its file system has extended attributes",
             self.shown().display()
         );
         if fatal::is_background() {
@@ -126,7 +126,7 @@ impl RealPath {
 
     /// Makes a call that gives this name to a new file, and returns a negative number if it fails.
     pub(super) fn create(&self, call: impl FnOnce() -> c_int) -> c_int {
-        origin::create(self, Purpose::MaybeLog, call)
+        origin::create(self, call, |marks| marks.seal())
     }
 
     /// Opens the file with `call`, unless these flags would change a user's file.
@@ -138,19 +138,17 @@ impl RealPath {
             if writes {
                 self.note_write();
             }
-            let purpose = if reads { Purpose::Other } else { Purpose::MaybeLog };
-            return if has(libc::O_CREAT) { origin::create(self, purpose, call) } else { call() };
+            let mark = |marks: &Marks| if writes { marks.begin_writing() } else { marks.seal() };
+            return if has(libc::O_CREAT) { origin::create(self, call, mark) } else { call() };
         };
         // Pipes and terminals store nothing. An exclusive creation fails, because the file exists.
         let is_storage = file.is_file() || file.file_type().is_block_device();
         if !is_storage || has(libc::O_CREAT | libc::O_EXCL) {
             return call();
         }
-        // A logger does not read. A server that does may find the data of a real server here.
-        if reads && (writes || 0 < file.len()) {
-            origin::unmark(self, &file);
-        }
-        if writes && !self.may_write(&file, flags) {
+        let is_checked = writes && !is_standard_output(&file);
+        // An anonymous file has no links.
+        if is_checked && 0 < file.nlink() && !origin::is_of_a_test(self, &file) {
             return self.deny("overwrite");
         }
         // Lock files hold nothing.
@@ -160,33 +158,19 @@ impl RealPath {
         if writes {
             self.note_write();
         }
+        if is_checked {
+            origin::adopt(&file);
+            Marks::of(&self.whole(), &file).inspect(Marks::begin_writing);
+        }
         call()
     }
 
-    fn may_write(&self, file: &Metadata, flags: c_int) -> bool {
-        // An empty file has nothing to lose. A test may have created it for the log.
-        if file.is_file() && file.len() == 0 {
-            origin::adopt(file);
-        }
-        let only_writes = flags & libc::O_ACCMODE == libc::O_WRONLY;
-        let appends = flags & (libc::O_APPEND | libc::O_TRUNC) == libc::O_APPEND;
-        // A file that servers have read is no log.
-        let is_log = only_writes && (appends && !origin::was_read(file) || origin::is_old_log(self, file));
-        is_log || origin::is_of_this_process(file) || is_standard_output(file)
-    }
-
-    /// A file that is synced holds data, so a real server may use it later.
-    pub(super) fn note_sync(&self) {
-        if let Some(file) = self.metadata().filter(Metadata::is_file) {
-            origin::unmark(self, &file);
-        }
-    }
-
     fn note_read(&self, file: &Metadata) {
-        origin::note_read(file);
         let path = self.shown();
+        let is_written =
+            || unscheduled(|| lock(&WRITTEN).contains(&path)) || origin::is_of_a_server(self, file);
         // The thread of a logger may read a log to compress it.
-        if !fatal::is_background() && unscheduled(|| lock(&WRITTEN).contains(&path)) {
+        if !fatal::is_background() && is_written() {
             let advice = format!("Move {} to `wavetank_tokio::DISK`, which can lose power", path.display());
             end_run("reads back a real file", &advice);
         }
@@ -194,20 +178,37 @@ impl RealPath {
 
     /// The file is about to be written, or another one is about to get its name.
     pub(super) fn note_write(&self) {
+        static SEALS_AT_EXIT: Once = Once::new();
         let path = self.shown();
-        unscheduled(|| lock(&WRITTEN).insert(path));
+        unscheduled(|| {
+            // SAFETY: the function is part of the executable, so it exists until the process ends.
+            SEALS_AT_EXIT.call_once(|| _ = unsafe { libc::atexit(seal_written_files) });
+            lock(&WRITTEN).insert(path);
+        });
+    }
+}
+
+extern "C" fn seal_written_files() {
+    for path in unscheduled(|| lock(&WRITTEN).clone()) {
+        if let Ok(file) = fs::metadata(&path) {
+            Marks::of(&path, &file).inspect(Marks::end_writing);
+        }
     }
 }
 
 /// Makes a call of the test itself that may create a file, such as a log or a temporary folder for its servers.
+/// `flags` are those of open(2).
 pub(super) unsafe fn create_for_test(
     folder: c_int,
     path: *const c_char,
+    flags: c_int,
     call: impl FnOnce() -> c_int,
 ) -> c_int {
     // SAFETY: the caller passes a path.
     let real = unsafe { RealPath::new(folder, path, 0) };
-    if real.metadata().is_some() { call() } else { origin::create(&real, Purpose::Other, call) }
+    // A file that the test empties is as good as new.
+    let is_emptied = |file: Metadata| file.is_file() && flags & libc::O_TRUNC != 0;
+    if real.metadata().is_none_or(is_emptied) { origin::create(&real, call, |_| ()) } else { call() }
 }
 
 /// Whether the shell has redirected an output to this file. A logger may open it as `/dev/stderr`.

@@ -32,10 +32,13 @@ use wavetank_tokio::{
 
 use crate::{Deed, Idle, child::stderr_of, play};
 
-/// A user's folder, with a file, an empty folder and links to the file.
+/// A user's folder, with a file, links to it, an empty folder and an empty file.
 fn users_folder() -> TempDir {
     let folder = TempDir::new_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
-    as_user(folder.path(), "printf precious > data && mkdir empty && ln -s data soft && ln data hard");
+    as_user(
+        folder.path(),
+        "printf precious > data && mkdir empty && ln -s data soft && ln data hard && : > lock",
+    );
     folder
 }
 
@@ -46,7 +49,7 @@ fn as_user(folder: &Path, script: &str) {
 
 /// Everything about the entries of such a folder that a server could change.
 fn state(folder: &Path) -> impl PartialEq + std::fmt::Debug + use<> {
-    ["data", "empty", "soft", "hard"].map(|name| {
+    ["data", "empty", "soft", "hard", "lock"].map(|name| {
         let entry = fs::symlink_metadata(folder.join(name)).ok()?;
         let facts = (entry.ino(), entry.mode(), entry.nlink(), entry.mtime(), entry.ctime_nsec());
         Some((facts, fs::read(folder.join(name)).ok()))
@@ -101,7 +104,10 @@ const HARMS: &[(&str, Harm)] = &[
         _ = symlink("data", at.join("own"));
         _ = fs::write(at.join("own"), "lost");
     }),
-    ("truncate", |at| _ = appending(at.join("data")).unwrap().set_len(0)),
+    ("overwrite", |at| _ = appending(at.join("data")).and_then(|mut file| file.write_all(b"a line"))),
+    ("overwrite", |at| _ = fs::write(at.join("lock"), "taken")),
+    ("remove", |at| _ = fs::remove_file(at.join("lock"))),
+    ("truncate", |at| _ = File::open(at.join("data")).unwrap().set_len(0)),
     ("link to", |at| _ = fs::hard_link(at.join("data"), at.join("own"))),
     ("change", |at| _ = fs::set_permissions(at.join("data"), Permissions::from_mode(0o600))),
     ("change", |at| _ = chown(at.join("data"), None, None)),
@@ -273,28 +279,47 @@ fn with_attributes_logs_are_written_and_rotated_also_by_a_later_process() {
             let folder = PathBuf::from(env::var_os(FOLDER).unwrap());
             let at = |name| folder.join(name);
             let level = fs::read(at("settings")).unwrap();
-            appending(at("data")).unwrap().write_all(&level).unwrap();
+            appending(at("appended")).unwrap().write_all(&level).unwrap();
             fs::create_dir_all(at("logs")).unwrap();
             fs::write(at("logs/truncated"), &level).unwrap();
             if at("logs/rotated").exists() {
                 fs::rename(at("logs/rotated"), at("logs/rotated.1")).unwrap();
             }
             appending(at("logs/rotated")).unwrap().write_all(&level).unwrap();
-            fs::write(at("prepared"), &level).unwrap();
+            File::options().read(true).append(true).create(true).open(at("own lock")).unwrap();
         }
     }
     let folder = users_folder();
     fs::write(folder.path().join("settings"), "debug").unwrap();
     for _ in 0..2 {
-        fs::write(folder.path().join("prepared"), "").unwrap();
         let Some(said) = stderr_of(&[(FOLDER, folder.path().to_str().unwrap())], play::<Logs>) else {
             return;
         };
         assert!(said.ends_with("it has passed"), "{said}");
     }
     let read = |name| fs::read_to_string(folder.path().join(name)).unwrap();
-    assert!(read("data").starts_with("preciousdebug"));
-    assert_eq!(["logs/truncated", "logs/rotated.1", "prepared"].map(read), ["debug"; 3]);
+    assert!(read("appended").starts_with("debugdebug"));
+    assert_eq!(["logs/truncated", "logs/rotated.1"].map(read), ["debug"; 2]);
+}
+
+#[test]
+#[ignore = "needs extended attributes"]
+fn with_attributes_processes_that_run_in_parallel_share_a_log() {
+    const LOG: &str = "SHARED_LOG";
+    static OWN_LOG: Mutex<PathBuf> = Mutex::new(PathBuf::new());
+    struct Logs;
+    impl Deed for Logs {
+        async fn on_start() {
+            let log = env::var_os(LOG).map_or_else(|| OWN_LOG.lock().unwrap().clone(), PathBuf::from);
+            appending(log).unwrap().write_all(b"a line\n").unwrap();
+        }
+    }
+    let folder = users_folder();
+    let log = folder.path().join("log");
+    OWN_LOG.lock().unwrap().clone_from(&log);
+    play::<Logs>();
+    let Some(said) = stderr_of(&[(LOG, log.to_str().unwrap())], play::<Logs>) else { return };
+    assert!(said.ends_with("it has passed"), "{said}");
 }
 
 #[test]
@@ -309,6 +334,10 @@ fn with_attributes_a_data_file_of_an_earlier_process_is_not_taken_for_a_log() {
         async fn on_start() {
             let folder = PathBuf::from(env::var_os(FOLDER).unwrap());
             File::create(folder.join("written")).unwrap();
+            fs::create_dir_all(folder.join("folder")).unwrap();
+            for log in ["removed", "emptied", "continued"] {
+                fs::write(folder.join(log), "one line").unwrap();
+            }
             File::create(folder.join("synced")).unwrap().sync_all().unwrap();
             if !folder.join("updated").exists() {
                 for_update(folder.join("updated")).unwrap();
@@ -326,8 +355,15 @@ fn with_attributes_a_data_file_of_an_earlier_process_is_not_taken_for_a_log() {
     let folder = users_folder();
     let Some(said) = stderr_of(&[(FOLDER, folder.path().to_str().unwrap())], play::<Creates>) else { return };
     assert!(said.ends_with("it has passed"), "{said}");
-    as_user(folder.path(), "printf precious | tee written synced > updated");
-    let cases: [(&str, Harm); 3] = [
+    as_user(
+        folder.path(),
+        "printf precious | tee written synced removed emptied continued folder/data > updated",
+    );
+    let cases: [(&str, Harm); 7] = [
+        ("removed", |file| _ = fs::remove_file(file)),
+        ("emptied", |file| _ = File::create(file)),
+        ("continued", |file| _ = appending(file).and_then(|mut file| file.write_all(b"a line"))),
+        ("folder/data", |file| _ = fs::rename(file.with_file_name(""), file.with_file_name("../moved"))),
         ("written", |file| _ = for_update(file.to_owned()).and_then(|file| file.set_len(0))),
         ("synced", |file| _ = fs::write(file, "lost")),
         ("updated", |file| _ = fs::remove_file(file)),
