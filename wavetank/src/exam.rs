@@ -8,7 +8,7 @@
 //! [`Harness::exam`](crate::harness::Harness::exam) share this code.
 
 pub(crate) mod catalogue;
-mod promotions;
+pub(crate) mod promotions;
 mod grading;
 mod losses;
 mod blame;

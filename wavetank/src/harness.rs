@@ -175,7 +175,6 @@
 mod directions;
 mod place;
 mod notes;
-mod supported;
 mod details;
 mod failure;
 mod reduce;
@@ -200,7 +199,7 @@ use std::{
     num::NonZeroUsize,
     ops::Range,
     path::{Path, PathBuf},
-    sync::{Arc, OnceLock},
+    sync::Arc,
 };
 
 use wavetank_process::{
@@ -269,8 +268,6 @@ pub struct Harness {
     amendments: Vec<Amendment>,
     /// Limits a fault model to what the implementation supports.
     adapt: fn(FaultModel) -> FaultModel,
-    /// Whether the implementation refuses every membership change, once a trial has shown it.
-    has_fixed_members: OnceLock<bool>,
     seeds: Range<u64>,
     /// The accepted reasons for inconclusive runs and searches.
     inconclusive: Vec<Inconclusive>,
@@ -409,7 +406,6 @@ impl Harness {
             others: Vec::new(),
             amendments: Vec::new(),
             adapt: |model| model,
-            has_fixed_members: OnceLock::new(),
             seeds: 0..SEEDS,
             inconclusive: Vec::new(),
             may_exceed_budget: false,
@@ -433,7 +429,6 @@ impl Harness {
         let new_version = self.passed_on(new, |amendment| matches!(amendment, Amendment::Setting { .. }));
         self.tested.program = implementation::upgrade(self.tested.program, new_version, upgrade);
         self.tested.model = (new.adapt)(self.tested.model);
-        self.has_fixed_members = OnceLock::new();
         self
     }
 

@@ -185,6 +185,7 @@ impl Search<'_> {
         let warnings = Answer::warnings(&answers, &*self.tested.program);
         found.evidence = Answer::evidence(&answers);
         found.evidence.append(limits.end().apply(|| under_test.messages(&answers)).unwrap_or_default());
+        features::list_other_values("the questions", &Default::default(), self.tested, &mut found.evidence);
         let is_hopeless = limits.hangs.are_too_many()
             || answers.iter().any(|answer| answer.is_unrepeatable || answer.ends_exam());
         if !is_hopeless && self.questions.len() == catalogue::names().len() {
@@ -226,11 +227,7 @@ impl Search<'_> {
     }
 
     fn evidence_of(&self, summary: &Summary) -> Evidence {
-        evidence::runs::of(summary, self.tested, &self.messages(summary))
-    }
-
-    fn messages(&self, summary: &Summary) -> Evidence {
-        messages::of(self.tested, &self.tested.options(summary.first_seed).cluster)
+        evidence::runs::of(summary, self.tested, &messages::of(self.tested))
     }
 
     /// Explains the failures and warnings of the runs, and finds out what they have not tested.
@@ -250,7 +247,7 @@ impl Search<'_> {
         let is_no_crash = |outcome: &Outcome| outcome.check() != Some(names::PANIC);
         let has_worked = 0 < summary.passed + summary.known || summary.failed.iter().any(is_no_crash);
         if has_worked && self.questions.is_empty() {
-            found.evidence.append(trials.apply(|| self.messages(summary)).unwrap_or_default());
+            found.evidence.append(trials.apply(|| messages::of(self.tested)).unwrap_or_default());
             trials.enter(|| features::list_absent(self.tested, &mut found.evidence));
         }
         let for_runs = if has_worked { trials.clone() } else { Cutoff::after(Duration::ZERO) };

@@ -22,6 +22,7 @@ pub use variant::{Bug, Design, Variant};
 ///
 /// - `learners_first`: it only makes voters of learners that have caught up.
 /// - `always_pre_votes`: it holds a pre-vote before each election, and campaigns only when its timer fires.
+/// - `fixed_members`: it refuses every membership change.
 /// - `bug`: the name of a [`Bug`].
 pub fn program(Variant { design, bug }: Variant) -> Arc<dyn Implementation> {
     let replica = match design {

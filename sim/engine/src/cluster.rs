@@ -58,7 +58,7 @@ mod raft_view;
 #[cfg(feature = "services")]
 mod black_box;
 pub mod trial;
-mod design;
+pub mod profile;
 mod creation;
 mod digests;
 mod queries;

@@ -120,9 +120,10 @@ pub(super) fn model_check(arguments: &Arguments, output: &mut Output) -> Result<
             search(arguments, target, folder.as_deref(), &interrupt, output)
         });
         let mistakes = match searched {
-            Ok(ScopeResult { verdict, steps, unwritten }) => {
+            Ok(ScopeResult { verdict, steps, other_values, unwritten }) => {
                 has_failed |= verdict.violation().is_some();
                 evidence.append(Evidence::of_run(&file.display().to_string(), &verdict, steps));
+                evidence.append(other_values);
                 unwritten
             }
             // Folders may also have scenarios that only one run follows.
@@ -159,6 +160,8 @@ pub(super) fn model_check(arguments: &Arguments, output: &mut Output) -> Result<
 struct ScopeResult {
     verdict: Verdict,
     steps: u64,
+    /// The values of the implementation's settings that the search has left out.
+    other_values: Evidence,
     /// The errors of the files that could not be written.
     unwritten: Vec<Mistake>,
 }
@@ -186,12 +189,21 @@ fn search(
                 let command = implementations::to_play("run", &target.name, &target.implementation());
                 output.line(format_args!("to see what happens: {command}"));
             }
-            return Ok(ScopeResult { verdict: *verdict, steps: 0, unwritten: Vec::new() });
+            return Ok(ScopeResult {
+                verdict: *verdict,
+                steps: 0,
+                other_values: Evidence::default(),
+                unwritten: Vec::new(),
+            });
         }
     };
     let (name, implementation, steps) = (target.name.clone(), target.implementation(), searched.steps);
     let verdict =
         Evidence::of_run(&name, &searched.verdict(), steps).confirm(target.confirmed(searched.verdict()));
+    let scope = target.scenario().filter(|_| verdict.violation().is_none());
+    let other_values =
+        scope.map(|scope| Evidence::of_other_values(scope, &target.tested)).unwrap_or_default();
+    let settings = target.programs[0].declaration().settings_with(&target.options.cluster.settings);
     if !arguments.json {
         print(&format!("{name} on {implementation}"), &searched, &verdict, wall, output);
         if let Ending::Unfinished(_) = searched.ending {
@@ -240,6 +252,7 @@ fn search(
             .with("file", name)
             .with_verdict(&verdict)
             .with("implementation", implementation)
+            .with("settings", settings)
             .with("states", searched.states)
             .with("steps", searched.steps)
             .with("depth", searched.depth)
@@ -258,7 +271,12 @@ fn search(
         output.line(format_args!("to reproduce: {}", implementations::to_play("run", path, &implementation)));
     }
     let files = [written.transpose().map(drop), original.map(drop), kept];
-    Ok(ScopeResult { verdict, steps, unwritten: files.into_iter().filter_map(Result::err).collect() })
+    Ok(ScopeResult {
+        verdict,
+        steps,
+        other_values,
+        unwritten: files.into_iter().filter_map(Result::err).collect(),
+    })
 }
 
 /// What a search has found, how long it took, and whether it could be written to its folder.

@@ -6,18 +6,26 @@
 //! | accepts a request again and again, and it never has an effect | inconclusive |
 //! | declares a request or an option, and lacks it | failed |
 //!
-//! [Trials](wavetank_sim::trial) decide this, so it does not depend on the number of seeds.
+//! The [profile](Profile) decides this, so it does not depend on the number of seeds. If the result depends on
+//! the implementation's own settings, the record names the values for which it holds.
 
-use wavetank_process::{Control, Integration, RaftOption, branches, raft_core::ConfChange};
+use std::collections::BTreeSet;
+
+use wavetank_process::{
+    Control, Integration, RaftOption, Settings, branches, counter::Counter, raft_core::ConfChange,
+};
 use wavetank_sim::{
-    cluster::implementation::Capability,
+    cluster::{
+        implementation::Capability,
+        profile::{self, Profile, Scope},
+    },
     limits::cutoff::Cutoff,
     random::{
         explore::Summary,
         fault_injector::FaultKind,
         run::Inconclusive,
         swarm::{Amount, FaultModel},
-        trial::{Feature, PreVotes},
+        trial::Feature,
     },
     script::Step,
 };
@@ -33,12 +41,46 @@ const OPTIONS: [(RaftOption, Feature, &str); 3] = [
     (RaftOption::MaxMessageBytes, Feature::SmallBatches, "partial_batch"),
 ];
 
+/// The requests that a Raft may refuse, each with its name in the record.
+const REQUESTS: [(Feature, &str); 3] = [
+    (Feature::Snapshots, "snapshots"),
+    (Feature::MembershipChanges, "changes"),
+    (Feature::LeadershipTransfers, "transfers"),
+];
+
+/// The name of the settings' untested values in the record.
+const SETTINGS: &str = "settings";
+
 /// A Raft may refuse or lose many membership changes in a run with faults, but not this many in a row.
 const MANY_CHANGES: u64 = 50;
 
 /// The lack of all that needs a feature which the implementation does not have.
-pub(super) fn unsupported(feature: Feature) -> Lack {
-    Lack::listed(format!("{feature}, for which the implementation has no support"))
+pub(super) fn unsupported(feature: Feature, scope: &Scope) -> Lack {
+    Lack::listed(format!("{feature}{scope}, for which the implementation has no support"))
+}
+
+/// The values of the settings with which the implementation lacks a feature. Once the current cutoff is due, there are
+/// none.
+fn absence(feature: Feature, tested: &Tested) -> Scope {
+    Cutoff::current().apply(|| whole_absence(feature, tested)).unwrap_or(Scope::Never)
+}
+
+fn whole_absence(feature: Feature, tested: &Tested) -> Scope {
+    tested.profile().scope(|profile| match feature {
+        Feature::PreVotes => profile.disregards(RaftOption::PreVote, true),
+        _ => profile.lacks(feature),
+    })
+}
+
+fn list_unsupported(feature: Feature, name: &str, scope: &Scope, evidence: &mut Evidence) {
+    if *scope != Scope::Never {
+        evidence.lacks(
+            Topic::Feature,
+            format!("{name}{scope}"),
+            Reason::Refused,
+            unsupported(feature, scope),
+        );
+    }
 }
 
 /// Lists what the implementation declares that it lacks, and the options that it ignores. Once the current cutoff is
@@ -60,28 +102,73 @@ pub(crate) fn list_absent(tested: &Tested, evidence: &mut Evidence) {
     let reads =
         (declared.integration == Integration::Raft).then_some((Feature::ReadsWithoutLog, "read_index"));
     for (feature, name) in undeclared.map(|(_, feature, name)| (*feature, *name)).chain(reads) {
-        if Cutoff::current().apply(|| is_absent(feature, tested)) == Some(true) {
-            evidence.lacks(Topic::Feature, name, Reason::Refused, unsupported(feature));
+        list_unsupported(feature, name, &absence(feature, tested), evidence);
+    }
+    if !tested.has_varying_settings() {
+        return;
+    }
+    // If these work with some values, no check stays idle and no declaration is broken.
+    let options = OPTIONS.iter().filter(|(option, ..)| declared.options.contains(option));
+    for (feature, name) in options.map(|(_, feature, name)| (*feature, *name)).chain(REQUESTS) {
+        if let scope @ Scope::With(_) = absence(feature, tested) {
+            list_unsupported(feature, name, &scope, evidence);
         }
     }
 }
 
-/// Lists the requests that the implementation refuses. Runs show these by their idle faults and checks, but questions
-/// do not.
+/// Lists the requests that the implementation always refuses. Runs show these by their idle faults and checks, but
+/// questions do not.
 pub(crate) fn list_refused(tested: &Tested, evidence: &mut Evidence) {
-    for (feature, name) in [
-        (Feature::Snapshots, "snapshots"),
-        (Feature::MembershipChanges, "changes"),
-        (Feature::LeadershipTransfers, "transfers"),
-    ] {
-        if Cutoff::current().apply(|| tested.lacks(feature)) == Some(true) {
-            evidence.lacks(Topic::Feature, name, Reason::Refused, unsupported(feature));
+    for (feature, name) in REQUESTS {
+        if absence(feature, tested) == Scope::Always {
+            list_unsupported(feature, name, &Scope::Always, evidence);
         }
     }
+}
+
+/// Lists the values of the implementation's settings that a job leaves out, because it runs with one value of each.
+/// `given` has those that are not the defaults. `subject` names what the job has run.
+pub(crate) fn list_other_values(subject: &str, given: &Settings, tested: &Tested, evidence: &mut Evidence) {
+    let declared = tested.program.declaration();
+    let mut used = declared.settings_with(given);
+    let others = values_except(tested, |name, value| used[name] == *value);
+    if others.is_empty() {
+        return;
+    }
+    used.retain(|name, value| declared.settings[name].iter().any(|other| other != value));
+    let (others, used) = (others.join(" or "), profile::describe(&used));
+    let text = format!("{subject} with {others}, only with {used}. `Harness::setting` selects another value");
+    evidence.lacks(Topic::Feature, SETTINGS, Reason::NotReached, Lack::listed(text));
+}
+
+/// Warns of the values of a Raft's settings that no run has chosen.
+pub(super) fn warn_of_undrawn_values(summary: &Summary, tested: &Tested, evidence: &mut Evidence) {
+    let undrawn = values_except(tested, |name, value| {
+        summary.branches.counters.contains_key(&Counter::Setting { name: name.clone(), value: value.clone() })
+    });
+    if !undrawn.is_empty() {
+        let text = format!("no run has chosen these settings: {}. Try more seeds", undrawn.join(", "));
+        evidence.lacks(Topic::Feature, SETTINGS, Reason::NotDrawn, Lack::warning(text));
+    }
+}
+
+/// The values of a Raft's settings that a job has not used, each as `name=value`.
+fn values_except(tested: &Tested, is_used: impl Fn(&String, &String) -> bool) -> Vec<String> {
+    if !tested.has_varying_settings() {
+        return Vec::new();
+    }
+    let mut unused = Vec::new();
+    for (name, values) in &tested.program.declaration().settings {
+        let values = BTreeSet::from_iter(values);
+        // A run does not choose the value of a setting that has only one.
+        let is_unused = |value: &&&String| 1 < values.len() && !is_used(name, value);
+        unused.extend(values.iter().filter(is_unused).map(|value| format!("{name}={value}")));
+    }
+    unused
 }
 
 /// Returns a failure for each request or option that the implementation declares, and lacks in a cluster without
-/// faults.
+/// faults, whatever its settings are.
 pub(crate) fn broken_declarations(tested: &Tested) -> Evidence {
     let declared = tested.program.declaration();
     let name = tested.name();
@@ -89,12 +176,13 @@ pub(crate) fn broken_declarations(tested: &Tested) -> Evidence {
     let mut fail = |feature: Feature, reason, text| {
         evidence.lacks(Topic::Feature, feature.to_string(), reason, Lack::new(Weight::Failure, text));
     };
+    let is_absent = |feature| whole_absence(feature, tested) == Scope::Always;
     let requests = [
         (Feature::MembershipChanges, declared.claims_changes()),
         (Feature::Snapshots, declared.claims_snapshots),
     ];
     for (feature, is_declared) in requests {
-        if is_declared && is_absent(feature, tested) {
+        if is_declared && is_absent(feature) {
             let text = format!(
                 "{name} declares {feature}, but its leader refuses every request for one in a cluster without \
                  faults. Fix the refusal, or remove the declaration"
@@ -105,7 +193,7 @@ pub(crate) fn broken_declarations(tested: &Tested) -> Evidence {
     let on_limits =
         if declared.is_program() { " A program gets it only if `supports` lists \"limits\"" } else { "" };
     for (option, feature, _) in OPTIONS {
-        if declared.options.contains(&option) && is_absent(feature, tested) {
+        if declared.options.contains(&option) && is_absent(feature) {
             let text = format!(
                 "{name} declares {feature} among its `options`, but that setting has no effect in a cluster without \
                  faults. Pass it on to the Raft, or remove it from `options`.{on_limits}"
@@ -114,15 +202,6 @@ pub(crate) fn broken_declarations(tested: &Tested) -> Evidence {
         }
     }
     evidence
-}
-
-fn is_absent(feature: Feature, tested: &Tested) -> bool {
-    let has_unnamed_pre_votes = || {
-        let mut like = tested.trial_cluster();
-        like.raft.pre_vote = true;
-        PreVotes::find(tested.subject(), &like).is_some()
-    };
-    tested.has(feature) == Some(false) && !(feature == Feature::PreVotes && has_unnamed_pre_votes())
 }
 
 /// Whether a step of the scenario, or one that its scope allows, makes a request for this feature.
@@ -156,8 +235,11 @@ pub(crate) fn is_turned_off(feature: Feature, model: &FaultModel) -> bool {
     }
 }
 
-/// Records a doubt for a feature whose requests the implementation ignores.
-pub(crate) fn doubt_ignored(feature: Feature, tested: &Tested, evidence: &mut Evidence) {
+/// Records a doubt for a feature whose requests the implementation ignores, if it has any values in this scope.
+pub(crate) fn doubt_ignored(feature: Feature, scope: &Scope, tested: &Tested, evidence: &mut Evidence) {
+    if *scope == Scope::Never {
+        return;
+    }
     let remedy = match feature {
         Feature::Writes => "Make its leader commit and apply them",
         // The pipe has no way to refuse a compaction.
@@ -174,7 +256,7 @@ pub(crate) fn doubt_ignored(feature: Feature, tested: &Tested, evidence: &mut Ev
         _ => "its leader answers none",
     };
     let why = format!(
-        "{feature} were not tested: {} takes the requests, but {missing_effect}, even without faults. {remedy}",
+        "{feature} were not tested{scope}: {} takes the requests, but {missing_effect}, even without faults. {remedy}",
         tested.name()
     );
     evidence.doubts(Topic::Feature, feature.to_string(), Inconclusive::IgnoredRequests.because(why));
@@ -220,5 +302,70 @@ pub(crate) fn doubt_lost_changes(summary: &Summary, tested: &Tested, evidence: &
         );
         let name = Feature::MembershipChanges.to_string();
         evidence.doubts(Topic::Feature, name, Inconclusive::IneffectiveChanges.because(why));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use wavetank_sim::{cluster::Keep, environment::client::KvWorkload};
+
+    use super::*;
+
+    /// The reference Raft with the setting `modern`, without which it holds no pre-votes although it declares them.
+    fn raft(values: &[bool]) -> Tested {
+        let reference = wavetank_built_in::reference();
+        let mut declaration = reference.declaration().clone();
+        declaration.options.insert(RaftOption::PreVote);
+        declaration.setting("modern", values);
+        let program = planted::implementation::with_boot(reference, declaration, |boot| {
+            boot.options.pre_vote &= boot.options.settings["modern"] == "true";
+        });
+        Tested::new(program, KvWorkload::default())
+    }
+
+    fn texts(record: impl FnOnce(&mut Evidence)) -> Vec<String> {
+        let mut evidence = Evidence::default();
+        record(&mut evidence);
+        evidence.missing().map(|missing| missing.lack.text.clone()).collect()
+    }
+
+    #[test]
+    fn a_feature_that_one_value_lacks_is_listed_with_that_value() {
+        for values in [[false, true], [true, false]] {
+            let tested = raft(&values);
+            assert_eq!(
+                texts(|evidence| list_absent(&tested, evidence)),
+                ["pre-votes with modern=false, for which the implementation has no support"]
+            );
+            assert_eq!(broken_declarations(&tested).missing().count(), 0);
+        }
+        assert_eq!(broken_declarations(&raft(&[false])).missing().count(), 1);
+    }
+
+    #[test]
+    fn a_job_with_one_value_names_the_others() {
+        let listed = |values: &[bool], given: Settings| {
+            texts(|evidence| list_other_values("this", &given, &raft(values), evidence)).concat()
+        };
+        let on = Settings::from([("modern".to_owned(), "true".to_owned())]);
+        assert!(
+            listed(&[false, true], Settings::new())
+                .starts_with("this with modern=true, only with modern=false")
+        );
+        assert!(listed(&[false, true], on).starts_with("this with modern=false, only with modern=true"));
+        assert_eq!(listed(&[true, true], Settings::new()), "");
+    }
+
+    #[test]
+    fn runs_warn_of_a_value_until_one_has_chosen_it() {
+        let tested = Tested { model: FaultModel::without_faults(), ..raft(&[false, true]) };
+        let mut summary = Summary::default();
+        let mut warning_after = |value: &str| {
+            let seed = (0..).find(|seed| tested.options(*seed).cluster.settings["modern"] == value).unwrap();
+            summary.add(seed, tested.run(seed, Keep::default()));
+            texts(|evidence| warn_of_undrawn_values(&summary, &tested, evidence)).concat()
+        };
+        assert!(warning_after("true").contains("these settings: modern=false."));
+        assert_eq!(warning_after("false"), "");
     }
 }

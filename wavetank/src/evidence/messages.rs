@@ -7,9 +7,9 @@ use serde::Serialize;
 use wavetank_process::{Description, Promise};
 use wavetank_sim::{
     checking::names,
-    cluster::ClusterOptions,
+    cluster::profile::{Profile, Scope},
     environment::network::Endpoint,
-    random::trial::{self, PreVotes},
+    random::trial::PreVotes,
 };
 
 use super::{Evidence, Lack, Reason, Topic};
@@ -27,6 +27,10 @@ struct Shown {
 }
 
 impl Shown {
+    fn of(profile: &Profile) -> Self {
+        Self { first_messages: profile.first_messages(), pre_votes: profile.pre_votes() }
+    }
+
     fn count(&self, is_wanted: fn(Endpoint, &Description) -> bool) -> Option<u64> {
         let messages = self.first_messages.as_ref()?.iter();
         Some(messages.filter(|(sender, message)| is_wanted(*sender, message)).count() as u64)
@@ -105,21 +109,18 @@ const NEEDED: [Needed; 6] = [
     },
 ];
 
-/// Tries the implementation. `like` are the options of one of its runs.
-pub(crate) fn of(tested: &Tested, like: &ClusterOptions) -> Evidence {
-    let mut with_pre_votes = like.clone();
-    with_pre_votes.raft.pre_vote = true;
-    let shown = Shown {
-        first_messages: trial::first_messages(tested.subject(), like),
-        pre_votes: PreVotes::find(tested.subject(), &with_pre_votes),
-    };
+/// Tries the implementation.
+pub(crate) fn of(tested: &Tested) -> Evidence {
+    let profile = tested.profile();
     let is_program = tested.program.declaration().is_program();
     let mut evidence = Evidence::default();
     for needed in &NEEDED {
-        match (needed.count)(&shown) {
-            Some(0) => {
+        let count = |profile: &Profile| (needed.count)(&Shown::of(profile));
+        match profile.scope(|profile| count(profile) == Some(0)) {
+            Scope::Never => evidence.saw(Topic::Message, needed.name, count(&profile).unwrap_or(0)),
+            scope => {
                 let advice = needed.advice_for_program.filter(|_| is_program).unwrap_or(needed.advice);
-                let text = format!("parts of {}: {}", needed.checks.join(", "), needed.absence);
+                let text = format!("parts of {}{scope}: {}", needed.checks.join(", "), needed.absence);
                 evidence.lacks(
                     Topic::Message,
                     needed.name,
@@ -127,7 +128,6 @@ pub(crate) fn of(tested: &Tested, like: &ClusterOptions) -> Evidence {
                     Lack::listed(text).with_detail(advice),
                 );
             }
-            times => evidence.saw(Topic::Message, needed.name, times.unwrap_or(0)),
         }
     }
     evidence
@@ -187,7 +187,7 @@ mod tests {
     fn the_checks_recognise_all_messages_of_the_built_in_rafts() {
         for program in wavetank_built_in::built_in() {
             let tested = Tested::new(program, KvWorkload::default());
-            let evidence = of(&tested, &ClusterOptions::default());
+            let evidence = of(&tested);
             assert_eq!(
                 evidence.seen(Topic::Message).count(),
                 NEEDED.len(),

@@ -3,10 +3,13 @@
 //! Each reason for a lack is an observation: a declaration, a setting, a [trial](wavetank_sim::trial) or a counter.
 //! Counters alone never show that an implementation lacks a feature, since a few seeds may not have reached it.
 
-use wavetank_process::Integration;
+use wavetank_process::{Integration, Settings};
 use wavetank_sim::{
     checking::{invariants, names},
-    cluster::implementation::{Audit, Capability},
+    cluster::{
+        implementation::{Audit, Capability},
+        profile::Scope,
+    },
     limits::cutoff::Cutoff,
     random::{
         explore::Summary,
@@ -50,12 +53,14 @@ pub(crate) fn of(summary: &Summary, tested: &Tested, earlier: &Evidence) -> Evid
     let unplanned = unplanned(summary, tested).map(|(name, reason)| (Topic::Fault, name, reason));
     for (topic, name, counted_reason) in idle.chain(unplanned) {
         let feature = Feature::needed_by(name);
-        let is_refused = |feature: &Feature| Cutoff::current().apply(|| tested.lacks(*feature)) == Some(true);
+        let is_refused = |feature: &Feature| {
+            Cutoff::current().apply(|| tested.profile().scope(|it| it.lacks(*feature))) == Some(Scope::Always)
+        };
         let is_off = feature.is_some() && turned_off.iter().any(|fault| Feature::needed_by(fault) == feature);
         let reason = match feature.filter(is_refused) {
             _ if messages::limit(earlier, name) => Reason::Blind,
             Some(feature) => {
-                evidence.lacks(topic, name, Reason::Refused, features::unsupported(feature));
+                evidence.lacks(topic, name, Reason::Refused, features::unsupported(feature, &Scope::Always));
                 continue;
             }
             None if is_off => Reason::TurnedOff,
@@ -64,6 +69,7 @@ pub(crate) fn of(summary: &Summary, tested: &Tested, earlier: &Evidence) -> Evid
         };
         evidence.lacks(topic, name, reason, lack_for(reason));
     }
+    features::warn_of_undrawn_values(summary, tested, &mut evidence);
     unreported_members(summary, tested, &mut evidence);
     assumed_disks(tested, &mut evidence);
     if tested.is_application {
@@ -113,13 +119,14 @@ fn unplanned<'a>(summary: &'a Summary, tested: &'a Tested) -> impl Iterator<Item
     let is_unplanned = |name: &&str| summary.faults.get(*name).is_none_or(|it| it.armed + it.effective == 0);
     // Some faults count as planned only once they take effect, however often they are injected.
     let was_injected = |name: &str| summary.faults.get(name).is_some_and(|it| 0 < it.fired);
+    let omits_drift = || tested.omits_drift(&Settings::new());
     FaultModel::reported_names().into_iter().filter(is_unplanned).filter_map(move |name| {
         let reason = match FaultModel::is_offered(name, &*tested.program) {
             _ if tested.model.turned_off.iter().any(|off| off == name) => Reason::TurnedOff,
             Some(false) => Reason::NotOffered,
             Some(true) if turned_off.contains(&name) => Reason::TurnedOff,
             Some(true) if name == FORGOTTEN_WRITE && syncs_never_fail => Reason::NotOffered,
-            Some(true) if name == RateKind::ClockDrift.name() && tested.omits_drift() => Reason::NotOffered,
+            Some(true) if name == RateKind::ClockDrift.name() && omits_drift() => Reason::NotOffered,
             Some(true) if name == SLOW_MESSAGE => return None,
             Some(true) if was_injected(name) => Reason::NoEffect,
             Some(true) => Reason::NotDrawn,

@@ -35,14 +35,27 @@ impl Evidence {
     /// always ignores. Whether it has any steps is left to the whole job.
     pub(crate) fn of_requests(scenario: &Scenario, tested: &Tested, verdict: &Verdict) -> Self {
         let mut evidence = Self::of_run(scenario.path(), verdict, 1);
+        let profile = tested.profile_with(&scenario.cluster().settings);
         for feature in Feature::REQUESTED {
             if *verdict == Verdict::Pass
                 && features::is_requested_in(scenario, feature)
-                && tested.ignores(feature)
+                && profile.ignores(feature)
             {
-                features::doubt_ignored(feature, tested, &mut evidence);
+                features::doubt_ignored(
+                    feature,
+                    &profile.scope(|it| it.ignores(feature)),
+                    tested,
+                    &mut evidence,
+                );
             }
         }
+        evidence
+    }
+
+    /// The record of the values of settings with which a scope was not searched.
+    pub(crate) fn of_other_values(scope: &Scenario, tested: &Tested) -> Self {
+        let mut evidence = Self::default();
+        features::list_other_values(scope.path(), &scope.cluster().settings, tested, &mut evidence);
         evidence
     }
 

@@ -7,7 +7,6 @@ use wavetank_process::RemovedServer;
 use wavetank_sim::{
     checking::{checks::Violation, invariants::Warnings, names},
     cluster::{
-        ClusterOptions,
         event::{Event, Fingerprint},
         implementation::Implementation,
     },
@@ -15,7 +14,7 @@ use wavetank_sim::{
     random::{
         run::{Inconclusive, Verdict},
         swarm::{Amount, FaultModel},
-        trial::{Feature, PreVotes},
+        trial::Feature,
     },
     script::{ScenarioCluster, Step},
     signature::Signature,
@@ -357,6 +356,10 @@ const NO_WRITE: &str = "they need working writes, so implement those next";
 
 const NO_HOST: &str = "a problem of this computer has ended each of the first questions";
 
+const NO_CHANGES: &str = "it has no membership changes with its default settings";
+
+const NO_FORM: &str = "its new voters would have to be learners from the start, which it does not support";
+
 const HIDDEN_CAMPAIGNS: &str = "a server is reported as a follower during its pre-vote";
 
 /// The implementation that takes the exam.
@@ -545,17 +548,19 @@ impl UnderTest<'_> {
         if let Some(why) = left_out(question, &self.tested.model, &*self.tested.program) {
             return Answer::unplayed(question, Open::NotSupported, &why);
         }
-        let forms = promotions::forms(question);
-        if forms.is_empty() || self.tested.subject().has(Feature::LearnersFirst) != Some(true) {
-            return self.answer_as_written(question);
+        let changes_members = question.steps().any(|step| matches!(step, Step::Change(_)));
+        if changes_members && self.tested.turns_changes_off(&question.scenario.cluster().settings) {
+            return Answer::unplayed(question, Open::NotSupported, NO_CHANGES);
         }
-        let mut answer = self.answer_as_written(&forms[0]);
-        for form in &forms[1..] {
-            if matches!(answer.grade, Grade::Open(Open::NotReached | Open::NotSupported, _)) {
-                answer = self.answer_as_written(form);
+        let mut answer = None::<Answer>;
+        for scenario in promotions::forms(&question.scenario, self.tested) {
+            let is_open =
+                |it: &Answer| matches!(it.grade, Grade::Open(Open::NotReached | Open::NotSupported, _));
+            if answer.as_ref().is_none_or(is_open) {
+                answer = Some(self.answer_as_written(&Question { scenario, chapter: question.chapter }));
             }
         }
-        answer
+        answer.unwrap_or_else(|| Answer::unplayed(question, Open::NotSupported, NO_FORM))
     }
 
     fn answer_as_written(&self, question: &Question) -> Answer {
@@ -606,7 +611,7 @@ impl UnderTest<'_> {
 
     /// Whether a server in the cluster of this question stays a follower during its pre-vote.
     fn hides_campaigns(&self, question: &Question) -> bool {
-        let pre_votes = PreVotes::find(self.tested.subject(), &question.scenario.cluster().cluster_options());
+        let pre_votes = self.tested.profile().with_pre_vote(question.scenario.cluster().pre_vote).pre_votes();
         pre_votes.is_some_and(|pre_votes| !pre_votes.has_role)
     }
 
@@ -632,7 +637,7 @@ impl UnderTest<'_> {
         if !answers.iter().any(has_worked) {
             return Evidence::default();
         }
-        messages::of(self.tested, &ClusterOptions::default())
+        messages::of(self.tested)
     }
 }
 

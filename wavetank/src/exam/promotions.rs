@@ -1,17 +1,21 @@
 //! Adapts a question to a Raft that only makes voters of its learners.
 //!
 //! Catching up takes time and messages, which would disturb what a question has staged. So its new voters are
-//! learners from the start, if the question can be reached that way. Otherwise each catches up just before its change.
+//! learners from the start, if the Raft can start with learners and the question can be reached that way.
+//! Otherwise each catches up just before its change.
 
 use std::collections::BTreeSet;
 
 use wavetank_sim::{
     environment::time::Span,
+    random::trial::Feature,
     script::{Change, Condition, Server, Step, TransitionName},
 };
 
-use super::catalogue::Question;
-use crate::files::scenario::Scripted;
+use crate::{
+    files::scenario::{Scenario, Scripted},
+    tested::Tested,
+};
 
 /// How long a new learner may take to catch up.
 const CATCH_UP: Span = Span::from_secs(5);
@@ -19,17 +23,18 @@ const CATCH_UP: Span = Span::from_secs(5);
 /// With a remark, a wait that fails makes the question "not reached". The question may have cut the learner off.
 const NOT_CAUGHT_UP: &str = "A new server must catch up as a learner before it becomes a voter.";
 
-/// Returns the forms of a question in which every new voter is a learner first, in the order in which to try them.
-/// There are none if the question needs no change.
-pub(super) fn forms(question: &Question) -> Vec<Question> {
+/// Returns the forms in which to play a question, in the order in which to try them. If the implementation only makes
+/// voters of learners, every new voter is a learner first. There is no form if it cannot be asked that way.
+pub(crate) fn forms(question: &Scenario, tested: &Tested) -> Vec<Scenario> {
     let newcomers = newcomers(question);
-    if newcomers.iter().all(Vec::is_empty) {
-        return Vec::new();
+    let has_learners_first =
+        || tested.profile_with(&question.cluster().settings).has(Feature::LearnersFirst) == Some(true);
+    if newcomers.iter().all(Vec::is_empty) || !has_learners_first() {
+        return vec![question.clone()];
     }
-    [founded_with_learners(question, &newcomers), with_catching_up(question, &newcomers)]
-        .into_iter()
-        .flatten()
-        .collect()
+    let starts_with_learners = tested.program.declaration().knows_learners();
+    let founded = founded_with_learners(question, &newcomers).filter(|_| starts_with_learners);
+    founded.into_iter().chain(with_catching_up(question, &newcomers)).collect()
 }
 
 fn numbers(servers: &[Server]) -> impl Iterator<Item = u64> {
@@ -37,8 +42,8 @@ fn numbers(servers: &[Server]) -> impl Iterator<Item = u64> {
 }
 
 /// For each step, the servers that it turns into voters although they are no members.
-fn newcomers(question: &Question) -> Vec<Vec<u64>> {
-    let cluster = question.scenario.cluster();
+fn newcomers(question: &Scenario) -> Vec<Vec<u64>> {
+    let cluster = question.cluster();
     let mut members = BTreeSet::from_iter(1..=cluster.voters + cluster.learners);
     let of_step = |step: &Step| {
         let Step::Change(Change { add, learn, remove, .. }) = step else { return Vec::new() };
@@ -47,13 +52,13 @@ fn newcomers(question: &Question) -> Vec<Vec<u64>> {
         members.retain(|member| !remove.contains(&Server::Number(*member)));
         newcomers
     };
-    question.steps().map(of_step).collect()
+    question.whole_script().steps.iter().map(of_step).collect()
 }
 
 /// `None` if a former member returns.
-fn founded_with_learners(question: &Question, newcomers: &[Vec<u64>]) -> Option<Question> {
+fn founded_with_learners(question: &Scenario, newcomers: &[Vec<u64>]) -> Option<Scenario> {
     let mut form = question.clone();
-    let cluster = form.scenario.cluster_mut();
+    let cluster = form.cluster_mut();
     let founders = cluster.voters + cluster.learners;
     let newcomers = BTreeSet::from_iter(newcomers.iter().flatten().copied());
     if *newcomers.first()? <= founders {
@@ -67,10 +72,10 @@ fn founded_with_learners(question: &Question, newcomers: &[Vec<u64>]) -> Option<
 }
 
 /// `None` if the question tests whether such a change is refused. It would come too late for that.
-fn with_catching_up(question: &Question, newcomers: &[Vec<u64>]) -> Option<Question> {
+fn with_catching_up(question: &Scenario, newcomers: &[Vec<u64>]) -> Option<Scenario> {
     let mut form = question.clone();
     let mut newcomers = newcomers.iter();
-    for steps in [&mut form.scenario.script, &mut form.scenario.then] {
+    for steps in [&mut form.script, &mut form.then] {
         for (scripted, newcomers) in std::mem::take(steps).into_iter().zip(&mut newcomers) {
             for newcomer in newcomers {
                 steps.extend(catching_up(&scripted, Server::Number(*newcomer))?);
@@ -110,11 +115,10 @@ mod tests {
     use super::*;
     use crate::{
         exam::{
-            catalogue,
+            catalogue::{self, Question},
             grading::{Grade, UnderTest},
         },
         known::Gate,
-        tested::Tested,
     };
 
     /// A Raft with these settings turned on.
@@ -148,6 +152,26 @@ mod tests {
         for name in ["changes-of-members-overlap", "new-server-never-catches-up"] {
             assert_eq!(grade(&correct, name), Grade::Passed, "{name}");
         }
+    }
+
+    #[test]
+    fn a_raft_that_cannot_start_with_learners_gets_them_only_by_a_change() {
+        let tested = raft(Design::Paper, None, &["learners_first"]);
+        let mut declaration = tested.program.declaration().clone();
+        declaration.setup.lacks_learners = true;
+        let tested =
+            tested.with(planted::implementation::with_boot(tested.program.clone(), declaration, |_| ()));
+        for question in catalogue::questions(&[]).iter().flat_map(Question::cases) {
+            for form in forms(&question.scenario, &tested) {
+                assert_eq!(
+                    form.cluster().learners,
+                    question.scenario.cluster().learners,
+                    "{}",
+                    question.title()
+                );
+            }
+        }
+        assert_eq!(grade(&tested, "new-server-never-catches-up"), Grade::Passed);
     }
 
     #[test]

@@ -22,6 +22,8 @@ impl Harness {
     /// what can happen after the script. Every possible run is tried, so if the test passes, no run
     /// within the scope violates a check. The path is relative to the test's package.
     ///
+    /// The search uses one value of each [setting](Self::setting), and a pass prints the values that it has left out.
+    ///
     /// ```
     /// # use wavetank_raft_core::RaftCore as MyRaft;
     /// # use wavetank::Harness;
@@ -68,7 +70,11 @@ impl Harness {
         match self.confirmed(&scenario, evidence.confirm(searched.verdict())) {
             Verdict::Fail(_) => Err(self.found(&scenario, searched, place)),
             Verdict::Inconclusive(doubt) if !self.allows(&doubt) => Err(Failure::unjudged(path, doubt)),
-            Verdict::Pass | Verdict::Inconclusive(_) => Ok(searched),
+            Verdict::Pass | Verdict::Inconclusive(_) => {
+                let untested = Evidence::of_other_values(&scenario, &self.tested).untested_lines();
+                untested.iter().for_each(|line| self.announce(line));
+                Ok(searched)
+            }
         }
     }
 

@@ -13,10 +13,14 @@ use std::{
 use linearizability::printable::printable;
 use wavetank_sim::{
     checking::{checks::Violation, invariants::Warnings},
-    cluster::Keep,
+    cluster::{
+        Keep,
+        profile::{Profile, Scope},
+    },
     random::{
         run::{Report, Verdict},
-        swarm::RunOptions,
+        swarm::{Amount, RunOptions},
+        trial::Feature,
     },
 };
 
@@ -34,11 +38,15 @@ use crate::{
     known::Source,
     minimize::Account,
     play::Skipping,
+    tested::Tested,
     warning::Warning,
 };
 
 /// The subject of the note that a property test has met a known failure.
 const KNOWN_FAILURE: &str = "known failure";
+
+/// The subject of the note that runs have no membership changes, because the implementation fails its trials.
+const FAILED_TRIAL: &str = "failed trial";
 
 thread_local! {
     /// The rules for which this test has had its warning, and the variables that it has obeyed, each with the name of
@@ -204,7 +212,9 @@ impl Harness {
         options.validate()?;
         self.obey_variables(&place)?;
         let mut options = options.clone();
-        if 0 < options.faults.changes && self.has_fixed_members() {
+        let profile = self.tested.profile_with(&options.cluster.settings);
+        if 0 < options.faults.changes && self.tested.has_fixed_members(&profile) {
+            self.announce_failed_trial();
             options.faults.changes = 0;
             options.cluster.learners = 0;
             options.cluster.spares = 0;
@@ -261,6 +271,27 @@ impl Harness {
     /// Returns `true` once in a test for this implementation and this subject.
     fn is_first_time(&self, subject: &'static str) -> bool {
         DONE.with_borrow_mut(|done| done.insert((self.tested.name().to_owned(), subject)))
+    }
+
+    /// The implementation with the faults that it supports.
+    pub(crate) fn supported(&self) -> Tested {
+        if self.tested.model.changes != Amount::NONE {
+            self.announce_failed_trial();
+        }
+        self.tested.supported()
+    }
+
+    fn announce_failed_trial(&self) {
+        let has_failed = |profile: &Profile| {
+            !profile.lacks(Feature::MembershipChanges) && self.tested.fails_every_trial(profile)
+        };
+        let scope = self.tested.profile().scope(has_failed);
+        if scope != Scope::Never && self.is_first_time(FAILED_TRIAL) {
+            let name = self.tested.name();
+            self.announce(&format!(
+                "not tested in {name}: membership changes{scope}, since a trial without faults has failed"
+            ));
+        }
     }
 
     /// A scenario with the settings of this test.

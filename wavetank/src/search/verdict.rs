@@ -1,6 +1,9 @@
 //! Completes the [record](Evidence) of a search, and reads its verdict from there.
 
-use wavetank_sim::random::{explore::Summary, run::Inconclusive, trial::Feature};
+use wavetank_sim::{
+    cluster::profile::Scope,
+    random::{explore::Summary, run::Inconclusive, trial::Feature},
+};
 
 use super::{Findings, Search, seeds::Enough};
 use crate::{
@@ -54,23 +57,26 @@ impl Search<'_> {
     }
 
     fn doubt_ignored_requests(&self, found: &Findings, tried: &mut Evidence) {
-        let is_open = |feature: &Feature| {
+        // Stored runs keep the doubts that their own exploration has stored.
+        if self.questions.is_empty() && self.seeds.is_none() {
+            return;
+        }
+        let is_open_in_runs = |feature: Feature| {
             let is_seen = found.evidence.seen(Topic::Feature).any(|(name, _)| name == feature.to_string());
+            // Questions, and the effects in runs, only show that a request works with some values of the settings.
+            let is_shown = (is_seen || !self.questions.is_empty()) && !self.tested.has_varying_settings();
             // A run fails if its clients get no answer.
-            !is_seen && !matches!(feature, Feature::ReadsWithoutLog | Feature::Writes)
+            let is_checked = matches!(feature, Feature::ReadsWithoutLog | Feature::Writes);
+            found.runs.is_some() && !is_shown && !is_checked
         };
         let is_wanted = |feature: &Feature| !features::is_turned_off(*feature, &self.tested.model);
-        let ignored = match (self.questions, &self.seeds) {
-            // Stored runs keep the doubts that their own exploration has stored.
-            ([], None) => return,
-            ([], Some(_)) => {
-                let open = Feature::REQUESTED.into_iter().filter(is_open).filter(is_wanted);
-                Vec::from_iter(open.filter(|feature| self.tested.ignores(*feature)))
+        let mut ignored = Vec::new();
+        for feature in Feature::REQUESTED.into_iter().filter(is_wanted) {
+            if found.asked.ignored.contains(&feature) || is_open_in_runs(feature) {
+                let scope = self.tested.profile().scope(|profile| profile.ignores(feature));
+                features::doubt_ignored(feature, &scope, self.tested, tried);
+                ignored.extend((scope != Scope::Never).then_some(feature));
             }
-            _ => Vec::from_iter(found.asked.ignored.iter().copied().filter(is_wanted)),
-        };
-        for feature in &ignored {
-            features::doubt_ignored(*feature, self.tested, tried);
         }
         if let Some(runs) = found.runs.as_ref().filter(|_| !ignored.contains(&Feature::MembershipChanges)) {
             features::doubt_lost_changes(&runs.summary, self.tested, tried);

@@ -48,8 +48,8 @@ fn an_ignored_compaction_or_campaign_makes_runs_inconclusive() {
 fn a_trial_finds_exactly_the_request_that_is_ignored() {
     let ignored = |design, bug| {
         let programs = [whole::program(Variant { design, bug })];
-        let is_ignored =
-            |feature: &Feature| feature.is_ignored_by(Subject::new(&programs), &Default::default());
+        let profile = Subject::new(&programs).profiles(&Default::default()).remove(0);
+        let is_ignored = |feature: &Feature| profile.ignores(*feature);
         Vec::from_iter(Feature::REQUESTED.into_iter().filter(is_ignored))
     };
     for (bug, feature) in [
@@ -134,4 +134,28 @@ fn a_script_or_a_scope_with_an_ignored_request_is_inconclusive() {
     let ignoring = Harness::implementation(planted::adapter::<planted::adapters::KeepsLeading>()).quiet();
     let failure = ignoring.try_exhaustive(scope.path()).map(drop).unwrap_err().to_string();
     assert!(failure.contains("leadership transfers were not tested"), "{failure}");
+}
+
+#[test]
+fn a_request_that_is_ignored_with_one_value_of_a_setting_is_not_tested() {
+    let correct = Harness::implementation(whole::program(Variant { design: Design::Labelled, bug: None }));
+    let harness = correct.setting("bug", ["none", "IgnoresCompactions"]).quiet();
+    let Err(Failure::NothingTested { reason, .. }) = short(harness.clone()).seeds(0..4).try_run() else {
+        panic!("the runs are conclusive")
+    };
+    assert!(reason.contains("snapshots were not tested with bug=IgnoresCompactions:"), "{reason}");
+
+    // A scenario is only about its own values.
+    let play = |bug: &str| {
+        let steps =
+            r#"elect(n1), settle, put(key: "x", value: "1"), settle, snapshot(n1), expect(leader(n1))"#;
+        let text =
+            format!(r#"Scenario(story: "s", cluster: (settings: {{"bug": "{bug}"}}), script: [{steps}])"#);
+        harness
+            .try_play(scenario::parse("snapshot.ron", &text).unwrap())
+            .map(drop)
+            .map_err(|it| it.to_string())
+    };
+    assert_eq!(play("none"), Ok(()));
+    assert!(play("IgnoresCompactions").unwrap_err().contains("snapshots were not tested"));
 }

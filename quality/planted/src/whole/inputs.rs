@@ -94,6 +94,7 @@ impl Raft for Server {
         declaration.setting("bug", ["none"]);
         declaration.setting("learners_first", [false]);
         declaration.setting("always_pre_votes", [false]);
+        declaration.setting("fixed_members", [false]);
     }
 
     fn start(start: Start) -> Self {
@@ -112,6 +113,7 @@ impl Raft for Server {
             has_pre_vote: (start.pre_vote || always_pre_votes) && counts_ticks,
             takes_campaigns: !always_pre_votes || !counts_ticks,
             has_learners_first: start.settings.get("learners_first"),
+            has_fixed_members: start.settings.get("fixed_members"),
             checks_quorum: start.check_quorum && counts_ticks,
             max_message_bytes: start.max_message_bytes,
             configurations: state.configurations(),

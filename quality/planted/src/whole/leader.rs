@@ -228,7 +228,7 @@ impl Server {
     fn takes_changes(&self) -> bool {
         assert!(!self.has(Bug::PanicsAtChange), "no change was expected");
         let is_free = self.is_settled() && self.members().old_voters.is_empty();
-        self.takes_entries() && (is_free || self.has(Bug::OverlappingChanges))
+        !self.has_fixed_members && self.takes_entries() && (is_free || self.has(Bug::OverlappingChanges))
     }
 
     /// Whether each new voter may become one.

@@ -25,6 +25,7 @@ pub(super) struct Server {
     pub(super) has_pre_vote: bool,
     pub(super) takes_campaigns: bool,
     pub(super) has_learners_first: bool,
+    pub(super) has_fixed_members: bool,
     pub(super) checks_quorum: bool,
     pub(super) max_message_bytes: u64,
     pub(super) state: Persistent,

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, mem, rc::Rc, sync::Arc};
 
-use wavetank_process::{Declaration, Links, disk::FileName, raft_core::NodeId};
+use wavetank_process::{Declaration, Links, counter::Counter, disk::FileName, raft_core::NodeId};
 
 use super::{
     Action, Cluster, ClusterOptions, Journal, Keep, PerServer, Shared, SimulatedServer, Subject, What, World,
@@ -164,6 +164,9 @@ impl Cluster {
             world.network.forbid_reordering();
         }
         for server in simulated.iter_mut() {
+            for (name, value) in world.options.settings.clone() {
+                world.statistics.increment(Counter::Setting { name, value });
+            }
             server.notify_view(Activity::Created, world);
             if server.software.declared().setup.founding_entry
                 && world.observed.founding().contains(server.id())

@@ -12,7 +12,9 @@
 //!   leases, or that lacks CheckQuorum, leader stickiness or prompt elections.
 //! - Checks rely on the implementation's descriptions of its messages. If these omit a message kind
 //!   or promise that every Raft has, the checks miss bugs.
-//! - A Raft may accept a request and [ignore](Feature::is_ignored_by) it, so that nothing tests its feature.
+//! - A Raft may accept a request and [ignore](super::profile::Profile::ignores) it, so that nothing tests its feature.
+//!
+//! Jobs get the results from a [`Profile`](super::profile::Profile), which runs each trial once.
 //!
 //! A trial runs without checks and never reports a violation. If the cluster does not work, the
 //! result is unknown, and the regular runs that follow reveal the cause.
@@ -45,10 +47,10 @@ use crate::{
 
 impl Feature {
     /// Returns whether an implementation has this feature, or `None` if the trial cluster did not
-    /// make enough progress to tell. `like` should be the options from one of the implementation's
-    /// runs, so that the trial uses suitable timeouts and disk settings.
-    pub fn is_in(self, subject: Subject<'_>, like: &ClusterOptions) -> Option<bool> {
-        let usual = RaftOptions::default();
+    /// make enough progress to tell. The trial has the settings, timeouts, switches and disks of `like`.
+    pub(super) fn is_in(self, subject: Subject<'_>, like: &ClusterOptions) -> Option<bool> {
+        let RaftOptions { pre_vote, check_quorum, .. } = like.raft;
+        let usual = RaftOptions { pre_vote, check_quorum, ..RaftOptions::default() };
         let raft = match self {
             // A server that has lost its pre-vote asks for no votes.
             Self::LeaderStickiness => RaftOptions { pre_vote: false, ..usual },
@@ -83,8 +85,11 @@ impl Feature {
 }
 
 /// Returns the messages that elect a leader and commit an entry, each with its sender. `None` if the cluster does not
-/// get that far. `like` should be the options from one of the implementation's runs.
-pub fn first_messages(subject: Subject<'_>, like: &ClusterOptions) -> Option<Vec<(Endpoint, Description)>> {
+/// get that far.
+pub(super) fn first_messages(
+    subject: Subject<'_>,
+    like: &ClusterOptions,
+) -> Option<Vec<(Endpoint, Description)>> {
     let mut trial = Trial::begin(subject, like, RaftOptions::default())?;
     // A Raft with a bug may have answered the client before its followers have replied.
     trial.pass(trial.election_timeout(), |_| false);
@@ -110,7 +115,7 @@ pub struct PreVotes {
 impl PreVotes {
     /// Returns `None` if the implementation holds no pre-votes with these options. If it does, a follower
     /// that hears no other server sends requests, but stays in its term.
-    pub fn find(subject: Subject<'_>, like: &ClusterOptions) -> Option<Self> {
+    pub(super) fn find(subject: Subject<'_>, like: &ClusterOptions) -> Option<Self> {
         let mut trial = Trial::begin(
             subject,
             like,

@@ -9,6 +9,7 @@ use wavetank_engine::{
         Cluster, ClusterOptions, Entry, Keep, Subject,
         action::Action,
         implementation::{Capability, Implementation},
+        profile::Profile,
     },
     limits::cutoff::{self, Cutoff},
 };
@@ -165,8 +166,9 @@ impl<'s, 'a> Oracle<'s, 'a> {
         check: &'s str,
         recovery_limit: u64,
     ) -> Self {
+        let has_lease = |profile: &Profile| profile.has(Feature::Leases) == Some(true);
         let has_own_lease = names::is_about_answers(check)
-            && Feature::Leases.is_in(subject(), &options.cluster) == Some(true);
+            && subject().profiles(&options.cluster.settings).iter().any(has_lease);
         let recovery_steps = usize::MAX;
         Self {
             subject,
@@ -416,6 +418,7 @@ impl Oracle<'_, '_> {
             self.exception.is_some_and(|given| given.cluster.voters == script.cluster.voters);
         (self.is_disrupted(script) && !may_be_disrupted)
             || (self.has_undeclared_size(script) && !has_given_size)
+            || self.has_unsupported_learners(script)
             || self.has_turned_off_fault(script)
     }
 
@@ -445,6 +448,12 @@ impl Oracle<'_, '_> {
             .programs
             .iter()
             .any(|program| !program.declaration().setup.allows(script.cluster.voters))
+    }
+
+    /// A Raft may be able to add learners, but not to start with them.
+    fn has_unsupported_learners(&self, script: &Script) -> bool {
+        let lacks_them = |program: &Arc<dyn Implementation>| !program.declaration().knows_learners();
+        0 < script.cluster.learners && (self.subject)().programs.iter().any(lacks_them)
     }
 }
 

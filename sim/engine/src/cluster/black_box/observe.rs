@@ -2,7 +2,6 @@
 
 use wavetank_process::{
     Input, Service, branches,
-    counter::Counter,
     fs::disk::{Edit, FileOperation, Operation},
     raft_core::MemberChange,
     service::{Function, Instruction, Notice, SILENT_LOG},
@@ -31,9 +30,6 @@ pub(super) fn observe(
             // names of new files, and NATS does for renames that replace nothing.
             server.disk.name_sync =
                 if service.durable_renames { NameSync::Always } else { NameSync::UnlessReplacing };
-            for (name, value) in service.settings_with(&world.options.settings) {
-                world.statistics.increment(Counter::Setting { name, value });
-            }
             if world.service.roster.may_damage(server.id()) && world.observed.founding().contains(server.id())
             {
                 world.statistics.count(service_branches::HAS_MINORITY);

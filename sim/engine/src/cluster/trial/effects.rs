@@ -26,7 +26,7 @@ impl Feature {
     ];
 
     /// Whether an implementation accepts the requests for this feature again and again, without any effect.
-    pub fn is_ignored_by(self, subject: Subject<'_>, like: &ClusterOptions) -> bool {
+    pub(in crate::cluster) fn is_ignored_by(self, subject: Subject<'_>, like: &ClusterOptions) -> bool {
         let shows_compaction = subject.programs[0].declaration().visible().compaction;
         let Some(mut trial) = Trial::boot(subject, like, RaftOptions::default()) else { return false };
         let is_ignored = match self {

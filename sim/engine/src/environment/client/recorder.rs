@@ -94,6 +94,11 @@ pub trait Recorder {
         None
     }
 
+    /// Tells the workloads apart, since the results of trials may depend on them.
+    fn workload(&self) -> &'static str {
+        std::any::type_name::<Self>()
+    }
+
     /// Returns `true` if the request is known never to change the state.
     fn is_read(&self, request: &[u8]) -> bool {
         matches!(self.command(request), Some(Command::Get { .. } | Command::GetAll { .. }))
