@@ -39,7 +39,6 @@ mod interrupt;
 mod memory;
 mod determinism;
 mod target;
-mod switches;
 mod dump;
 mod diagnosis;
 mod shrink;

@@ -1,5 +1,7 @@
 //! What the `wavetank` executable and the project's own tests need from this crate. It changes without notice.
 
+use wavetank_sim::cluster::Subject;
+
 #[cfg(feature = "cli")]
 pub use crate::command::{main, subcommands};
 pub use crate::{
@@ -14,5 +16,10 @@ pub use crate::{
     known::rewrite_known_failures,
     minimize::{Found, find, minimize_as_usual},
     model_check::{continue_search, search},
-    play::{Outcome, examine, play, play_expecting, play_negated},
+    play::{Outcome, play, play_expecting, play_negated},
 };
+
+/// Plays one case of a question as the exam does.
+pub fn examine(question: &crate::scenario::Scenario, subject: Subject<'_>) -> Outcome {
+    crate::play::ask(question, subject).outcome
+}

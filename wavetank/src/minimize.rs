@@ -224,7 +224,7 @@ fn unread_settings<'a>(
 ) -> Vec<&'static str> {
     let hash = |scenario: &Scenario| play::play(scenario, subject()).hash;
     let whole = LazyCell::new(|| hash(scenario));
-    play::unread_settings(scenario, untold, |plainer| hash(plainer) == *whole)
+    play::options::unread_settings(scenario, untold, |plainer| hash(plainer) == *whole)
 }
 
 /// The result of a search, without playing it. The search has seen that its script fails.

@@ -3,6 +3,7 @@
 
 mod situation;
 mod effects;
+pub(crate) mod options;
 
 use std::cell::{Cell, LazyCell, OnceCell, RefCell};
 
@@ -13,7 +14,7 @@ use wavetank_sim::{
         event::{Event, Fingerprint, What},
     },
     random::run::{self, Inconclusive, Report, Verdict},
-    script::{Condition, Failure, Instead, Played, Player, Repertoire, RoleName, ScenarioCluster, Step},
+    script::{Condition, Failure, Instead, Played, Player, Repertoire, RoleName, Step},
 };
 
 use crate::{
@@ -99,37 +100,6 @@ fn checked(played: Result<(), Mistake>, report: Report) -> Result<Report, Mistak
     Ok(Report { verdict: played.map(|()| report.verdict).or_else(unless_endless)?, ..report })
 }
 
-/// Runs a scenario that is meant to work with any implementation, as `wavetank exam` does.
-///
-/// The scenario's expectations are treated as preconditions for the situation under test. If one of
-/// them is not met, the verdict is an error rather than a failure. Implementations that cannot
-/// start an election on request are supported: time is advanced for that server alone until it
-/// starts one.
-///
-/// The verdict is inconclusive if the scenario tests promises and the implementation does not
-/// report the promises that its messages make.
-///
-/// If `then` contains an expectation, that expectation is the rule under test and must hold. In
-/// that case, or if the scenario has `preconditions`, no steps are skipped. If a run passes without
-/// meeting one of those, the verdict is an error.
-///
-/// Like [`play`], this leaves out the scenario's `variants`.
-pub fn examine(scenario: &Scenario, subject: Subject<'_>) -> Outcome {
-    let is_expectation = |scripted: &Scripted| {
-        matches!(
-            scripted.step,
-            Step::Expect(_) | Step::ExpectRule(..) | Step::RunUntil { .. } | Step::RunAmong { .. }
-        )
-    };
-    if scenario.then.iter().any(is_expectation) || !scenario.preconditions.is_empty() {
-        return ask(scenario, subject).outcome;
-    }
-    let take = |player: &mut Player, _, scripted: &Scripted| set_the_scene(scenario, player, scripted);
-    let (mut outcome, watched) = play_with(scenario, subject, TRACE, &take);
-    outcome.verdict = outcome.verdict.map(|verdict| watched.unless_blind(scenario, verdict));
-    outcome
-}
-
 /// Takes a step that leads to the decisive moment of a question. An expectation that does not hold is no
 /// failure of the implementation then.
 fn set_the_scene(question: &Scenario, player: &mut Player, scripted: &Scripted) -> Played {
@@ -143,16 +113,16 @@ fn set_the_scene(question: &Scenario, player: &mut Player, scripted: &Scripted) 
 fn take_in_question(
     question: &Scenario,
     player: &mut Player,
-    Scripted { step, remark, .. }: &Scripted,
+    Scripted { step, exemption, .. }: &Scripted,
 ) -> Played {
     player.stop_sooner();
     player.insists = true;
     let began = player.cluster().events();
-    match (player.take(step), step) {
-        // The remark on an expectation says which implementations do not meet it.
-        (Err(Failure::Expectation(_)), _) if !remark.is_empty() => {
-            Err(Failure::Step(remark.trim_end_matches('.').to_owned()))
-        }
+    let played = player.take(step);
+    if let (Err(Failure::Expectation(_)), Some(exemption)) = (&played, exemption) {
+        return Err(Failure::Step(exemption.reason().to_owned()));
+    }
+    match (played, step) {
         (played, Step::Campaign(server)) => {
             played.or_else(|refused| player.wait_for_election(*server).ok_or(refused))?;
             // Some implementations ignore this setting, but the next steps are about real votes.
@@ -186,8 +156,12 @@ pub(crate) struct Asked {
     pub(crate) has_recovered: bool,
 }
 
-/// Plays a question of the exam. Its `script` sets the scene, as in [`examine`], and `then` has the
-/// decisive steps. An expectation among these is the rule itself: the question fails if it does not hold.
+/// Plays a question of the exam, without its `variants`. It works with any implementation: for example, time passes
+/// for a server that cannot campaign on request until it does.
+///
+/// Its `script` sets the scene, and `then` has the decisive steps. An expectation among these is the rule itself: the
+/// question fails if it does not hold, unless it has an exemption. If the scene or a precondition is not reached, the
+/// verdict is an error.
 pub(crate) fn ask(question: &Scenario, subject: Subject<'_>) -> Asked {
     let situation = Situation::of(question);
     let unmet = Cell::new(None);
@@ -203,7 +177,7 @@ pub(crate) fn ask(question: &Scenario, subject: Subject<'_>) -> Asked {
         }
         let played = match (take_in_question(question, player, scripted), &scripted.step) {
             // Time has passed, and all those messages have not led to the condition.
-            (Err(Failure::Endless(why)), Step::RunUntil { .. }) if scripted.remark.is_empty() => {
+            (Err(Failure::Endless(why)), Step::RunUntil { .. }) if scripted.exemption.is_none() => {
                 Err(Failure::Expectation(Instead::Otherwise(why)))
             }
             (Err(Failure::Expectation(_)), step)
@@ -276,39 +250,6 @@ fn awaits_convergence(step: &Step) -> bool {
         Step::RunUntil { condition: Condition::Converged, .. }
             | Step::RunAmong { until: Some(Condition::Converged), .. }
     )
-}
-
-/// Puts a setting of the first cluster back to its value in the second.
-type ResetSetting = fn(&mut ScenarioCluster, ScenarioCluster);
-
-/// The settings that only an implementation reads, and may ignore.
-pub(crate) const RAFT_SETTINGS: [(&str, ResetSetting); 7] = [
-    ("pre_vote", |cluster, usual| cluster.pre_vote = usual.pre_vote),
-    ("check_quorum", |cluster, usual| cluster.check_quorum = usual.check_quorum),
-    ("heartbeat_ticks", |cluster, usual| cluster.heartbeat_ticks = usual.heartbeat_ticks),
-    ("max_message_bytes", |cluster, usual| cluster.max_message_bytes = usual.max_message_bytes),
-    ("max_inflight_messages", |cluster, usual| cluster.max_inflight_messages = usual.max_inflight_messages),
-    ("snapshots", |cluster, usual| cluster.snapshots = usual.snapshots),
-    ("tuning", |cluster, usual| cluster.tuning = usual.tuning),
-];
-
-/// The settings of a scenario that a report leaves out: those that the implementation is `untold`, and those
-/// without which the run `is_same`. That takes a run for each unusual one.
-pub(crate) fn unread_settings(
-    scenario: &Scenario,
-    mut untold: Vec<&'static str>,
-    is_same: impl Fn(&Scenario) -> bool,
-) -> Vec<&'static str> {
-    let mut plainest = scenario.clone();
-    for (name, reset) in RAFT_SETTINGS {
-        let mut plainer = plainest.clone();
-        reset(plainer.cluster_mut(), ScenarioCluster::default());
-        if !untold.contains(&name) && plainer.cluster() != plainest.cluster() && is_same(&plainer) {
-            untold.push(name);
-            plainest = plainer;
-        }
-    }
-    untold
 }
 
 /// Runs a scenario with one expectation negated: the `expect` or `run_until` at position `step` in
@@ -394,7 +335,7 @@ pub(crate) fn player(
     subject: Subject<'_>,
     journal: impl Into<Journal>,
 ) -> Result<Player, Mistake> {
-    check_settings(scenario, &subject)?;
+    check_cluster(scenario, &subject)?;
     let files = given::files(scenario, subject.programs)?;
     Ok(Player::with_journal(scenario.cluster(), &files, subject, journal.into()))
 }
@@ -428,6 +369,19 @@ impl Watched {
         }
         verdict
     }
+}
+
+/// Returns an error if the implementation cannot start in the cluster of a scenario.
+pub(crate) fn check_cluster(scenario: &Scenario, subject: &Subject<'_>) -> Result<(), Mistake> {
+    let lacks_learners = subject.programs.iter().any(|program| program.declaration().setup.lacks_learners);
+    if lacks_learners && 0 < scenario.cluster().learners {
+        let place = Place::find(scenario.source(), Place::whole(scenario.source()), "learners");
+        let advice = "make them `spares`, and add them with `change`";
+        let mut mistake = scenario.mistake(place, "the implementation cannot start with learners", advice);
+        mistake.cause = Cause::Refusal;
+        return Err(mistake);
+    }
+    check_settings(scenario, subject)
 }
 
 /// A misspelt setting would silently test the default.

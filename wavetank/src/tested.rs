@@ -44,6 +44,7 @@ pub(crate) struct Tested {
     pub(crate) is_application: bool,
     /// The rules of the known failures after which a run goes on.
     pub(crate) passed_rules: Vec<String>,
+    pub(crate) ignored: Arc<()>,
 }
 
 impl Tested {
@@ -56,6 +57,7 @@ impl Tested {
             has_strict_disks: false,
             is_application: false,
             passed_rules: Vec::new(),
+            ignored: Arc::default(),
         }
     }
 

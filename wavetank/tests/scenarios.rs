@@ -334,3 +334,40 @@ fn one_subject_plays_a_question_without_its_variants() {
     let unnamed = scenario::parse("question.ron", &WITH_VARIANTS.replace(r#"about: "alone", "#, ""));
     assert!(unnamed.unwrap_err().expected().contains("`about`"));
 }
+
+#[test]
+fn only_an_exemption_excuses_a_decisive_expectation() {
+    let parse = |step: &str| {
+        let text =
+            format!(r#"Scenario(story: "s", breaks: Liveness, script: [elect(n1), settle], then: [{step}])"#);
+        scenario::parse("question.ron", &text)
+    };
+    let verdict = |step| internal::examine(&parse(step).unwrap(), Subject::new(&core())).verdict;
+
+    let commented = verdict("// Some Rafts have no pre-votes.\n expect(role(n2, pre_candidate))");
+    assert!(matches!(commented, Ok(Verdict::Fail(_))), "{commented:?}");
+    let exempted = verdict("unless(no_pre_votes, expect(role(n2, pre_candidate)))").unwrap_err();
+    assert_eq!(exempted.expected(), "needs PreVote, but this Raft held no pre-vote");
+    assert_eq!(verdict("unless(no_pre_votes, expect(leader(n1)))"), Ok(Verdict::Pass));
+
+    for (step, words) in [
+        ("unless(no_pre_votes, settle)", "needs one expectation"),
+        ("unless(no_pre_vote, expect(leader(n1)))", "no_pre_votes"),
+    ] {
+        let mistake = parse(step).unwrap_err().to_string();
+        assert!(mistake.contains(words), "{mistake}");
+    }
+}
+
+#[test]
+fn a_scenario_does_not_start_learners_of_a_raft_that_cannot_start_with_them() {
+    let [core] = core();
+    let mut declaration = core.declaration().clone();
+    declaration.setup.lacks_learners = true;
+    let programs =
+        [planted::implementation::with_boot(core, declaration, |_| panic!("a server was started"))];
+    let text = r#"Scenario(story: "s", cluster: (learners: 1), script: [elect(n1), expect(leader(n1))])"#;
+    let outcome = internal::play(&scenario::parse("learner.ron", text).unwrap(), Subject::new(&programs));
+    let mistake = outcome.verdict.unwrap_err().to_string();
+    assert!(mistake.contains("cannot start with learners"), "{mistake}");
+}

@@ -6,7 +6,7 @@
 //! | accepts a request again and again, and it never has an effect | inconclusive |
 //! | declares a request or an option, and lacks it | failed |
 //!
-//! The [profile](Profile) decides this, so it does not depend on the number of seeds. If the result depends on
+//! The [profile](profile::Profile) decides this, so it does not depend on the number of seeds. If the result depends on
 //! the implementation's own settings, the record names the values for which it holds.
 
 use std::collections::BTreeSet;
@@ -17,7 +17,7 @@ use wavetank_process::{
 use wavetank_sim::{
     cluster::{
         implementation::Capability,
-        profile::{self, Profile, Scope},
+        profile::{self, Scope},
     },
     limits::cutoff::Cutoff,
     random::{

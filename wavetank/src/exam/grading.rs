@@ -624,7 +624,7 @@ impl UnderTest<'_> {
         };
         let scenario = &answer.question.scenario;
         let untold = self.tested.program.declaration().untold_settings.clone();
-        scenario.cluster().settings_without(&play::unread_settings(scenario, untold, is_same))
+        scenario.cluster().settings_without(&play::options::unread_settings(scenario, untold, is_same))
     }
 
     /// Which messages the checks recognise. An implementation that has only crashed or hung is not tried.

@@ -13,15 +13,12 @@ use wavetank_sim::{
 };
 
 use crate::{
-    files::scenario::{Scenario, Scripted},
+    files::scenario::{Exemption, Scenario, Scripted},
     tested::Tested,
 };
 
 /// How long a new learner may take to catch up.
 const CATCH_UP: Span = Span::from_secs(5);
-
-/// With a remark, a wait that fails makes the question "not reached". The question may have cut the learner off.
-const NOT_CAUGHT_UP: &str = "A new server must catch up as a learner before it becomes a voter.";
 
 /// Returns the forms in which to play a question, in the order in which to try them. If the implementation only makes
 /// voters of learners, every new voter is a learner first. There is no form if it cannot be asked that way.
@@ -101,9 +98,10 @@ fn catching_up(change: &Scripted, newcomer: Server) -> Option<[Scripted; 3]> {
     // The leader has yet to hear of it.
     let pause = Step::RunAmong { servers: Vec::new(), until: None };
     Some([
-        change.preparation(Step::Change(learn), ""),
-        change.preparation(wait, NOT_CAUGHT_UP),
-        change.preparation(pause, ""),
+        change.preparation(Step::Change(learn), None),
+        // The question may have cut the learner off.
+        change.preparation(wait, Some(Exemption::VotersCatchUpFirst)),
+        change.preparation(pause, None),
     ])
 }
 

@@ -5,6 +5,7 @@ pub(crate) mod given;
 pub(crate) mod text;
 mod may;
 pub(crate) mod costs;
+mod exemption;
 mod steps;
 mod validate;
 pub(crate) mod folder;
@@ -22,6 +23,7 @@ use wavetank_sim::{
 };
 
 use costs::CostPlan;
+pub(crate) use exemption::Exemption;
 pub use folder::files_in;
 pub use given::Given;
 use may::May;
@@ -91,18 +93,20 @@ pub(crate) enum Refuser {
 pub(crate) struct Scripted {
     pub(crate) step: Step,
     pub(crate) place: Place,
-    /// The place of the outermost `repeat` around the step, or else that of the step.
+    /// The place of the outermost `repeat` or `unless` around the step, or else that of the step.
     outermost: Place,
     /// The comment before the step, which the trace shows.
     pub(crate) remark: String,
+    /// The design that need not meet this expectation in the exam.
+    pub(crate) exemption: Option<Exemption>,
     /// Whether the exam has added the step. Its `place` is then that of the step which needs it.
     pub(crate) is_added: bool,
 }
 
 impl Scripted {
     /// Returns a step that prepares this one.
-    pub(crate) fn preparation(&self, step: Step, remark: &str) -> Self {
-        Self { step, remark: remark.to_owned(), is_added: true, ..*self }
+    pub(crate) fn preparation(&self, step: Step, exemption: Option<Exemption>) -> Self {
+        Self { step, remark: String::new(), exemption, is_added: true, ..*self }
     }
 }
 

@@ -69,7 +69,9 @@ impl Harness {
     pub fn cluster_of(&self, settings: ScenarioCluster) -> TestCluster {
         let empty = Scenario::of_steps(&settings, "").map_err(Failure::of_script);
         let fitted = self.obey_variables(&Place::here()).and(empty).map(|empty| self.fitted(empty));
-        let cluster = passed(fitted).cluster().clone();
+        let scenario = passed(fitted);
+        passed(crate::play::check_cluster(&scenario, &self.tested.subject()).map_err(Failure::of_script));
+        let cluster = scenario.cluster().clone();
         let player =
             Player::new(&cluster, &[], self.tested.subject(), Keep { trace: true, ..Keep::default() });
         let started =

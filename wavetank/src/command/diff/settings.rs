@@ -6,17 +6,16 @@
 //! the behavior of both.
 
 use super::{TracedRun, agreement, comparable};
-use crate::command::{
-    mistake::Mistake,
-    switches::{SWITCHES, Switch},
-    target::Target,
+use crate::{
+    command::{mistake::Mistake, target::Target},
+    play::options::{SWITCHES, Switch},
 };
 
 /// The runs of a scenario on two implementations. One of them may be unable to take a step.
 type PlayedOnBoth = [Result<TracedRun, Mistake>; 2];
 
-/// Plays a scenario on two implementations. A switch is turned if that changes nothing for one of
-/// them, and makes them agree for longer. Also returns the new values of these switches.
+/// Plays a scenario on two implementations. A switch is turned if one of them does not follow it, and
+/// that makes them agree for longer. Also returns the new values of these switches.
 ///
 /// # Errors
 /// When an implementation cannot take a step.
@@ -27,7 +26,7 @@ pub(super) fn play_alike(
     let play = |targets: &[Target; 2]| targets.each_ref().map(|target| TracedRun::of(text, target));
     let mut played = play(&targets);
     let mut turned = Vec::new();
-    for Switch { name, of, .. } in SWITCHES {
+    for Switch { name, option, of } in SWITCHES {
         let mut others = targets.clone();
         let mut value = false;
         for scenario in others.iter_mut().filter_map(Target::scenario_mut) {
@@ -35,12 +34,14 @@ pub(super) fn play_alike(
             *switch = !*switch;
             value = *switch;
         }
+        let disregards = |target: &Target| {
+            target.tested.profile_with(&target.options.cluster.settings).disregards(option, !value)
+        };
+        if !targets.iter().any(disregards) {
+            continue;
+        }
         let otherwise = play(&others);
-        let is_ignored = played.iter().zip(&otherwise).any(|runs| match runs {
-            (Ok(before), Ok(after)) => before.lines == after.lines,
-            _ => false,
-        });
-        if is_ignored && shared_steps(&played) < shared_steps(&otherwise) {
+        if shared_steps(&played) < shared_steps(&otherwise) {
             targets = others;
             played = otherwise;
             turned.push(format!("{name}: {value}"));

@@ -1,10 +1,10 @@
 //! Finds the settings of a scenario that an implementation ignores.
 //!
-//! An adapter does not declare which settings it reads, so the scenario is played again without each of
-//! them. Only the scenario's own steps and expectations are ever excused, and never a violated check
-//! or an enforced rule.
+//! The implementation's profile shows that for the switches. No trial covers the other settings, so the scenario is
+//! played again without each that it has changed. Only the scenario's own steps and expectations are ever excused, and
+//! never a violated check or an enforced rule.
 
-use std::{collections::BTreeSet, mem};
+use std::collections::BTreeSet;
 
 use serde::Deserialize;
 use wavetank_process::RaftOption;
@@ -20,12 +20,13 @@ use wavetank_sim::{
 };
 
 use crate::{
-    command::{
-        switches::{SWITCHES, Switch},
-        target::Target,
-    },
+    command::target::Target,
     files::scenario::Scenario,
-    play::{Outcome, RAFT_SETTINGS, play},
+    play::{
+        Outcome,
+        options::{RAFT_SETTINGS, SWITCHES, Switch},
+        play,
+    },
 };
 
 /// Returns a warning for each setting that does not reach the implementation. Makes the outcome
@@ -46,8 +47,9 @@ pub(super) fn account_for_settings(target: &Target, outcome: &mut Outcome) -> Ve
         Err(mistake) => mistake.without_level(),
     };
     let mut warnings = Vec::new();
-    let settings = changed_settings(scenario).into_iter().chain(usual_switches(scenario, &declared.options));
-    for Setting { group, name, without } in settings {
+    let profile = target.tested.profile_with(&scenario.cluster().settings);
+    let settings = changed_settings(scenario).into_iter().chain(switches(scenario, &declared.options));
+    for Setting { group, name, switch, without } in settings {
         let is_needed = stop.is_some()
             && failed_step(&on_core(&without)) == stop
             && on_core(scenario).verdict == Ok(Verdict::Pass);
@@ -55,8 +57,14 @@ pub(super) fn account_for_settings(target: &Target, outcome: &mut Outcome) -> Ve
         if !is_needed && !is_untold {
             continue;
         }
-        let again = play(&without, target.subject());
-        if !happenings(&again).eq(happenings(outcome)) || failed_step(&again) != stop {
+        let is_ignored = match switch {
+            Some((option, is_on)) => !is_needed || profile.disregards(option, is_on),
+            None => {
+                let again = play(&without, target.subject());
+                happenings(&again).eq(happenings(outcome)) && failed_step(&again) == stop
+            }
+        };
+        if !is_ignored {
             continue;
         }
         if is_needed {
@@ -92,27 +100,32 @@ struct Setting {
     /// The field of `cluster` that is this setting, or contains it, if the scenario has changed it.
     group: Option<&'static str>,
     name: String,
+    /// If it is a switch: its option, and whether the scenario has it on.
+    switch: Option<(RaftOption, bool)>,
     /// The scenario without it.
     without: Scenario,
 }
 
-/// The features that are on by default. To ignore one of the `declared` ones is a bug.
-fn usual_switches(scenario: &Scenario, declared: &BTreeSet<RaftOption>) -> Vec<Setting> {
-    let switch_off = |Switch { name, option, of }| {
+/// A scenario may rely on a switch in either position. To lack one of the `declared` features is a bug.
+fn switches(scenario: &Scenario, declared: &BTreeSet<RaftOption>) -> Vec<Setting> {
+    let turn = |Switch { name, option, of }| {
         let mut without = scenario.clone();
-        let was_on = mem::take(of(without.cluster_mut()));
+        let switch = of(without.cluster_mut());
+        let was_on = *switch;
+        *switch = !was_on;
         // Leases need CheckQuorum. Without a valid run to compare with, a failure stands.
         without.cluster().cluster_options().validate().ok()?;
-        (was_on && !declared.contains(&option)).then(|| Setting {
-            group: None,
+        (!was_on || !declared.contains(&option)).then(|| Setting {
+            group: (!was_on).then_some(name),
             name: name.to_owned(),
+            switch: Some((option, was_on)),
             without,
         })
     };
-    SWITCHES.into_iter().filter_map(switch_off).collect()
+    SWITCHES.into_iter().filter_map(turn).collect()
 }
 
-/// The settings that differ from their defaults.
+/// The other settings that differ from their defaults.
 fn changed_settings(scenario: &Scenario) -> Vec<Setting> {
     let own = scenario.cluster().as_value();
     let usual = ScenarioCluster::default().as_value();
@@ -123,7 +136,7 @@ fn changed_settings(scenario: &Scenario) -> Vec<Setting> {
         cluster.cluster_options().validate().ok()?;
         let mut without = scenario.clone();
         *without.cluster_mut() = cluster;
-        Some(Setting { group: Some(group), name: name.to_owned(), without })
+        Some(Setting { group: Some(group), name: name.to_owned(), switch: None, without })
     };
     let of_group = |(group, _): (&'static str, _)| match own[group].as_object() {
         Some(fields) => {
@@ -131,5 +144,6 @@ fn changed_settings(scenario: &Scenario) -> Vec<Setting> {
         }
         None => Vec::from_iter(setting(group, group, format!("/{group}"))),
     };
-    RAFT_SETTINGS.into_iter().flat_map(of_group).collect()
+    let is_switch = |name| SWITCHES.iter().any(|switch| switch.name == name);
+    RAFT_SETTINGS.into_iter().filter(|(name, _)| !is_switch(*name)).flat_map(of_group).collect()
 }

@@ -1,12 +1,12 @@
 //! Parses the steps of a file.
 //!
-//! `repeat` is unrolled here. Traces, errors, the shrinker and `export` therefore only see ordinary steps.
+//! `repeat` is unrolled here, and `unless` is unwrapped. Traces, errors, the shrinker and `export` therefore only see ordinary steps.
 
 use ron::{Error, value::RawValue};
 use serde::Deserialize;
 use wavetank_sim::script::{Server, Step, language};
 
-use super::{PARSE_ERROR, Scenario, Scripted};
+use super::{Exemption, PARSE_ERROR, Scenario, Scripted};
 use crate::files::mistake::{Mistake, Place};
 
 /// The most steps to which `repeat` or variants may extend a script.
@@ -67,6 +67,12 @@ pub(super) fn parse(path: &str, source: &str, list: &[&RawValue]) -> Result<Vec<
             steps.append(&mut unrolled);
             continue;
         }
+        if name == "unless" {
+            let scripted = Scripted { remark, ..exempted(path, source, place)? };
+            size = size.with(&scripted);
+            steps.push(scripted);
+            continue;
+        }
         let step =
             text.parse().or_else(|error| respelled(name, arguments).ok_or(error)).map_err(|error| {
                 let mistake = Mistake::syntax(path, source, place, PARSE_ERROR, &error);
@@ -75,7 +81,7 @@ pub(super) fn parse(path: &str, source: &str, list: &[&RawValue]) -> Result<Vec<
                     None => mistake,
                 }
             })?;
-        let scripted = Scripted { step, place, outermost: place, remark, is_added: false };
+        let scripted = Scripted { step, place, outermost: place, remark, exemption: None, is_added: false };
         size = size.with(&scripted);
         steps.push(scripted);
     }
@@ -122,6 +128,31 @@ fn unroll(path: &str, source: &str, place: Place, before: Size) -> Result<Vec<Sc
     }
     let length = body.len() * times;
     Ok(body.into_iter().map(|step| Scripted { outermost: place, ..step }).cycle().take(length).collect())
+}
+
+/// Returns the expectation in the `unless` at this place.
+fn exempted(path: &str, source: &str, place: Place) -> Result<Scripted, Mistake> {
+    const EXAMPLE: &str = "example: `unless(no_pre_votes, expect(role(n2, pre_candidate)))`";
+
+    #[derive(Deserialize)]
+    #[serde(rename = "unless")]
+    struct Unless<'a>(Exemption, #[serde(borrow)] &'a RawValue);
+
+    let Unless(exemption, inner) = language()
+        .from_str(place.text(source))
+        .map_err(|error| Mistake::syntax(path, source, place, PARSE_ERROR, &error).with(EXAMPLE))?;
+    match <[_; 1]>::try_from(parse(path, source, &[inner])?) {
+        Ok(
+            [
+                scripted @ Scripted {
+                    step: Step::Expect(_) | Step::RunUntil { .. } | Step::RunAmong { until: Some(_), .. },
+                    exemption: None,
+                    ..
+                },
+            ],
+        ) => Ok(Scripted { outermost: place, exemption: Some(exemption), ..scripted }),
+        _ => Err(Mistake::new(path, source, place, "`unless` needs one expectation or wait", EXAMPLE)),
+    }
 }
 
 /// Reads a step whose only argument is a server, with or without a label: `elect(n1)`, `campaign(server: n1)`.

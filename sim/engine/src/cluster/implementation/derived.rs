@@ -184,6 +184,7 @@ impl Implementation for Derived {
             (self.amend)(&mut declaration);
             if let Some(new) = self.versions.get(1).map(|new| new.declaration()) {
                 declaration.members_change &= new.members_change;
+                declaration.setup.lacks_learners |= new.setup.lacks_learners;
                 declaration.handles_disk_errors &= new.handles_disk_errors;
                 declaration.hears_of_failed_syncs &= new.hears_of_failed_syncs;
                 declaration.keeps_state &= new.keeps_state;
