@@ -70,7 +70,7 @@ impl Harness {
         let empty = Scenario::of_steps(&settings, "").map_err(Failure::of_script);
         let fitted = self.obey_variables(&Place::here()).and(empty).map(|empty| self.fitted(empty));
         let scenario = passed(fitted);
-        passed(crate::play::check_cluster(&scenario, &self.tested.subject()).map_err(Failure::of_script));
+        passed(play::check_cluster(&scenario, &self.tested.subject()).map_err(Failure::of_script));
         let cluster = scenario.cluster().clone();
         let player =
             Player::new(&cluster, &[], self.tested.subject(), Keep { trace: true, ..Keep::default() });

@@ -112,7 +112,7 @@ fn every_entry_point_obeys_the_variables() {
 
 #[test]
 fn a_pass_names_the_values_of_settings_that_it_has_left_out() {
-    if std::env::var("WAVETANK_SHRINK").is_ok() {
+    if env::var("WAVETANK_SHRINK").is_ok() {
         let reference = wavetank_built_in::reference();
         let mut declaration = reference.declaration().clone();
         declaration.setting("chunk", [16, 64]);
@@ -121,12 +121,12 @@ fn a_pass_names_the_values_of_settings_that_it_has_left_out() {
         let scope = tempfile::Builder::new().suffix(".ron").tempfile().unwrap();
         let text =
             r#"Scenario(story: "One election.", cluster: (voters: 2, pre_vote: false), may: (campaign: 1))"#;
-        std::fs::write(&scope, text).unwrap();
+        fs::write(&scope, text).unwrap();
         harness.exhaustive(scope.path());
         return;
     }
     let name = "search::a_pass_names_the_values_of_settings_that_it_has_left_out";
-    let (passed, told) = super::this_test_with(name, &[("WAVETANK_SHRINK", "0")]);
+    let (passed, told) = this_test_with(name, &[("WAVETANK_SHRINK", "0")]);
     assert!(passed, "{told}");
     assert!(told.contains(".ron with chunk=64, only with chunk=16"), "{told}");
 }
