@@ -25,8 +25,8 @@ use crate::checking::{names, rules};
 /// never send the new ones. A leader must therefore not send anything in response to an older
 /// reply. This is only required of implementations that [declare
 /// it](wavetank_process::Semantics::steps_down_as_etcd), because a Raft that sends one request at a
-/// time may send its next request after any reply. Other implementations only break the rule if an
-/// older reply causes them to commit.
+/// time may send its next request after any reply. Every implementation breaks the rule if an older
+/// reply causes it to commit.
 ///
 /// A leader may keep sending a snapshot after the member no longer needs it. In correct runs, this
 /// lasts at most eight election timeouts. A Raft that transfers snapshots itself only gets a
@@ -290,9 +290,7 @@ impl BuiltIn for CatchUp {
                     _ => Finding::Unconcerned,
                 }
             }
-            Fact::Observed { before, now } if !server.semantics.steps_down_as_etcd => {
-                self.check_commit(server, before, now)
-            }
+            Fact::Observed { before, now } => self.check_commit(server, before, now),
             _ => Finding::Unconcerned,
         }
     }
@@ -307,7 +305,9 @@ mod tests {
 
     use super::*;
     use crate::{
-        checking::checks::testing::{change, cluster, compacted, node, observation, reconfigured},
+        checking::checks::testing::{
+            acknowledgement, change, cluster, compacted, node, observation, reconfigured,
+        },
         environment::time::Span,
     };
 
@@ -416,6 +416,19 @@ mod tests {
         assert_eq!(reacts(1, false, 1), Finding::Unconcerned, "of its own term");
         assert_eq!(reacts(0, true, 1), Finding::Unconcerned, "a heartbeat may be due");
         assert_eq!(reacts(0, false, 2), Finding::Unconcerned, "because of a later input");
+    }
+
+    #[test]
+    fn a_commit_on_a_reply_of_an_earlier_term_is_a_violation_whatever_is_declared() {
+        for steps_down_as_etcd in [false, true] {
+            let (mut check, mut cluster) = (CatchUp::default(), lagging(5));
+            cluster[0].semantics.steps_down_as_etcd = steps_down_as_etcd;
+            check.check(&Fact::Received { from: node(2), message: &acknowledgement(0, 5) }, 0, &cluster);
+            cluster[0].inputs += 1;
+            let at = |commit| Observation { commit: LogIndex(commit), ..observation(Role::Leader, 1) };
+            let finding = check.check(&Fact::Observed { before: &at(1), now: &at(5) }, 0, &cluster);
+            assert!(matches!(finding, Finding::Violated(_)), "{steps_down_as_etcd}");
+        }
     }
 
     /// The last finding when n1 sends n2, which has applied `applied`, a chunk of a snapshot in each of 30

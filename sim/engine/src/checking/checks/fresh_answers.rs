@@ -66,7 +66,8 @@ fn missing_index(
     server: &ObservedServer,
     cluster: &[ObservedServer],
 ) -> Option<LogIndex> {
-    if server.semantics.confirms_answers {
+    // If the rule is allowed, its stricter form would only keep more answers from the check of their confirmation.
+    if server.semantics.confirms_answers && server.stance(rules::ANSWER_CURRENT).deviation.is_none() {
         return (answer.now.applied < answer.committed).then_some(answer.committed);
     }
     // No client can know of an entry that no leader has applied, so a leader may read without it.
@@ -178,7 +179,7 @@ mod tests {
             request: &Bytes::new(),
             reply: &Bytes::new(),
             committed: LogIndex(committed),
-            applied_by_leader: LogIndex(committed),
+            applied_by_leader: LogIndex(5),
             members: &[Arc::new(cluster[0].members().clone())],
             has_heard: &|server: NodeId| server.number() == 1 || heard.contains(&server.number()),
             has_heard_lately: &|_| true,
@@ -206,6 +207,14 @@ mod tests {
         };
         assert_eq!(answers(6), Finding::Holds);
         assert!(matches!(answers(5), Finding::Violated(_)));
+    }
+
+    #[test]
+    fn an_allowed_stricter_form_does_not_hide_a_missing_confirmation() {
+        let mut cluster = cluster(3);
+        cluster[0].semantics.deviations.insert(rules::ANSWER_CURRENT.name.to_owned(), String::new());
+        let Finding::Violated(details) = answers_among(cluster, &[], 6, false) else { panic!("it holds") };
+        assert_eq!(details.about.rule.as_deref(), Some(rules::ANSWER_CONFIRMED.name));
     }
 
     #[test]

@@ -83,10 +83,8 @@ impl Office {
 
     pub(super) fn note_sent(&mut self, message: &Description, leader: &ObservedServer) {
         // Most Rafts send `AppendEntries` without entries instead.
-        let is_heartbeat = message.is_named(MessageKind::Heartbeat)
-            || !leader.semantics.steps_down_as_etcd && message.is_named(MessageKind::AppendEntries);
-        self.has_sent_heartbeat |= is_heartbeat || message.is_named(MessageKind::AppendEntries);
-        if is_heartbeat {
+        if message.is_named(MessageKind::Heartbeat) || message.is_named(MessageKind::AppendEntries) {
+            self.has_sent_heartbeat = true;
             if self.last_heartbeat.after(leader.election_timeout.0 / 2) <= leader.clock {
                 self.beats_since = leader.clock;
             }
