@@ -45,6 +45,7 @@ mod leader_append_only;
 mod log_matching;
 mod state_machine_safety;
 mod leader_completeness;
+mod safe_commit;
 mod commit_term;
 mod commit_durability;
 mod configuration_safety;
@@ -97,6 +98,7 @@ pub use pre_vote_quorum::PreVoteQuorum;
 pub use promises::Promises;
 pub use recovery::Recovery;
 pub(crate) use recovery::STATE_LOST;
+pub(super) use safe_commit::is_safe_commit;
 pub(crate) use set::{CheckSet, Found};
 pub use snapshots::SnapshotDurability;
 pub use state_machine_safety::StateMachineSafety;
@@ -117,11 +119,11 @@ impl<T> Hash for Unhashed<T> {
 
 /// How an event has changed one server: a [`Fact::Observed`] with its server and its cluster.
 #[derive(Clone, Copy)]
-struct Transition<'a> {
-    server: &'a ObservedServer,
-    before: &'a Observation,
-    now: &'a Observation,
-    cluster: &'a [ObservedServer],
+pub(super) struct Transition<'a> {
+    pub(super) server: &'a ObservedServer,
+    pub(super) before: &'a Observation,
+    pub(super) now: &'a Observation,
+    pub(super) cluster: &'a [ObservedServer],
 }
 
 /// The leader of the latest term that has one. If that term has two, it is the one with the higher id.

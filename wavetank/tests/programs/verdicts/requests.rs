@@ -115,9 +115,27 @@ fn a_former_leader_fails_if_it_commits_by_itself() {
         "      if (this.role === 'leader') this.advanceCommit();\n      \
          else if (this.peers.size > 0) this.commit = this.durable;\n",
     );
-    let steps = r#"elect(n1), settle, elect(server: n2, by: [n3]), settle, put(to: n2, key: "x", value: "1"),
-        deliver(from: c1), settle_among([n2]), deliver(to: n1), settle_among([n1])"#;
-    assert_watched("committed-by-leader", &[], &[commits], "voters: 3", steps);
+    let steps = r#"elect(n1), settle, partition([[n1]]), elect(n2), settle, keep_dropping(from: n1), heal,
+        run_for("50ms"), keep_holding(kind: AppendEntriesReply), partition([[n1]]),
+        put(to: n2, key: "x", value: "1"), settle, heal, run_for("50ms")"#;
+    assert_watched("committed-by-leader", &[], &[commits], "voters: 5", steps);
+    // Of three voters, a follower and its leader are a majority.
+    let steps = format!("{steps}, expect(commit(n1, 3)), expect(commit(n2, 2))");
+    assert_passes(&raft("follower-commits", &[commits], ""), "voters: 3", &steps);
+}
+
+#[test]
+#[ignore = "needs node"]
+fn a_leader_may_commit_an_old_entry_that_all_voters_store() {
+    let no_own_entry = ("    this.append({ command: null });", "    this.broadcast();");
+    let counts_all = (
+        "  advanceCommit() {\n",
+        "  advanceCommit() {\n    const matches = [...this.peers.values()].map((peer) => peer.match);\n    \
+         if (matches.length > 0) this.commit = Math.max(this.commit, Math.min(this.durable, ...matches));\n",
+    );
+    let steps = r#"elect(n1), settle, put(key: "x", value: "1"), settle, expect(commit(n2, 0)), elect(n2),
+        run_until(condition: commit(n2, 1), within: "100ms")"#;
+    assert_passes(&raft("commits-what-all-store", &[no_own_entry, counts_all], ""), "voters: 3", steps);
 }
 
 #[test]

@@ -120,6 +120,7 @@ impl Checker {
 #[inline]
 pub(in crate::checking) fn note_contact(receiver: &mut ObservedServer, receipt: &Receipt<'_>) {
     let Receipt { from, message, kind, clock, waits_for_disk, is_discarded } = *receipt;
+    receiver.contacts.note_term(from, message.term);
     // Without `steps_down_as_etcd`, a process may have decided before it blocked, and show that only afterwards.
     if waits_for_disk && !receiver.semantics.steps_down_as_etcd {
         return;

@@ -119,7 +119,7 @@ impl CommitDurability {
             entry,
             by: server.id,
             counted_by: self.counted_by(server, counted_from, now, cluster),
-            replaced: replaced_after(known, server, now),
+            replaced: server.replaced_after(known, now),
         });
         self.count(cluster)
     }
@@ -174,19 +174,6 @@ impl CommitDurability {
                 .collect(),
         }
     }
-}
-
-/// The configurations that the changes after this index replace, if changes take effect when they
-/// are appended.
-fn replaced_after(committed: LogIndex, server: &ObservedServer, now: &Observation) -> Vec<Arc<Members>> {
-    let has_change =
-        server.written().is_some_and(|log| log.changes.range(committed.next()..).next().is_some());
-    if !has_change || server.semantics.configuration == InForce::WhenApplied {
-        return Vec::new();
-    }
-    let all = server.configurations_in_log(now);
-    let changes = all.iter().zip(all.iter().skip(1));
-    changes.filter(|(_, (index, _))| committed < *index).map(|((_, old), _)| Arc::clone(old)).collect()
 }
 
 impl BuiltIn for CommitDurability {

@@ -3,16 +3,20 @@
 //!
 //! Figure 8 shows why this is necessary: an entry from an earlier term can be stored on a majority
 //! and still be overwritten by a later leader. It takes a long sequence of failures to actually
-//! lose data, but this check detects the incorrect commit immediately.
+//! lose data, but this check detects the incorrect commit immediately. It accepts an entry that the leader
+//! [knows to be on every voter](super::safe_commit).
 
 use wavetank_process::{
     Role,
     raft_core::{LogIndex, NodeId, Term},
 };
 
-use super::{BuiltIn, Fact, FactKind, Finding, ObservedServer, Transition, Unhashed};
+use super::{
+    BuiltIn, Fact, FactKind, Finding, ObservedServer, Transition, Unhashed,
+    safe_commit::{is_safe_commit, voters},
+};
 use crate::{
-    checking::{names, rules},
+    checking::{audit::AuditEntry, names, rules},
     environment::per_server::position,
 };
 
@@ -48,6 +52,17 @@ fn may_have_inherited(Transition { server, now, cluster, .. }: Transition<'_>, l
     now.commit <= learned || (server.members().is_only_voter(server.id) && 1 < cluster.len())
 }
 
+/// Why a leader must not commit this entry of an earlier term.
+fn danger(transition: Transition<'_>, entry: AuditEntry) -> &'static str {
+    let Transition { now, cluster, .. } = transition;
+    let stores = |id| cluster[position(id)].durable().is_some_and(|log| log.holds(now.commit, entry));
+    if voters(transition).all(stores) {
+        "every voter happens to store it, but the leader has not heard from all of them in its term"
+    } else {
+        "a later leader may not have it"
+    }
+}
+
 fn evaluate(transition: Transition<'_>, learned: LogIndex) -> Finding {
     let Transition { server, before, now, .. } = transition;
     let leads = before.role == Role::Leader && now.role == Role::Leader && before.term == now.term;
@@ -61,10 +76,16 @@ fn evaluate(transition: Transition<'_>, learned: LogIndex) -> Finding {
         if is_founding || may_have_inherited(transition, learned) {
             return Finding::Trivial;
         }
+        if is_safe_commit(transition) {
+            return Finding::Holds;
+        }
         return Finding::violated(format!(
-            "{}, the leader of {}, committed index {} by counting replicas, but that entry is from {}: a \
-             later leader may not have it",
-            server.id, now.term, now.commit, committed.term
+            "{}, the leader of {}, committed index {} by counting replicas, but that entry is from {}: {}",
+            server.id,
+            now.term,
+            now.commit,
+            committed.term,
+            danger(transition, committed)
         ))
         .at([now.commit])
         .breaks(rules::OWN_TERM_COMMITTED);
@@ -100,10 +121,17 @@ impl BuiltIn for CommitTerm {
 
 #[cfg(test)]
 mod tests {
-    use wavetank_process::Observation;
+    use std::sync::Arc;
+
+    use wavetank_process::{
+        InForce, Observation,
+        raft_core::{EntryId, MemberChange},
+    };
 
     use super::*;
-    use crate::checking::checks::testing::{acknowledgement, cluster, durable, node, observation};
+    use crate::checking::checks::testing::{
+        acknowledgement, change, cluster, durable, node, observation, reconfigured,
+    };
 
     fn moved(role: Role, from: u64, to: u64) -> Finding {
         let mut cluster = cluster(3);
@@ -129,13 +157,49 @@ mod tests {
     }
 
     #[test]
+    fn an_entry_of_an_earlier_term_may_be_committed_if_the_leader_knows_that_all_voters_store_it() {
+        let finding = |holders: usize, heard: &[u64]| {
+            let mut cluster = cluster(3);
+            cluster[..holders].iter_mut().for_each(|holder| durable(holder, 4, None, &[1, 2]));
+            heard.iter().for_each(|id| cluster[0].contacts.note_term(node(*id), Term(4)));
+            let at = |commit| Observation { commit: LogIndex(commit), ..observation(Role::Leader, 4) };
+            CommitTerm::default().check(&Fact::Observed { before: &at(1), now: &at(2) }, 0, &cluster)
+        };
+        let message = |finding| match finding {
+            Finding::Violated(details) => details.message,
+            other => panic!("{other:?}"),
+        };
+        assert_eq!(finding(3, &[2, 3]), Finding::Holds);
+        assert!(message(finding(2, &[2, 3])).ends_with("a later leader may not have it"));
+        assert!(message(finding(3, &[2])).ends_with("has not heard from all of them in its term"));
+    }
+
+    #[test]
+    fn a_voter_whose_removal_is_not_committed_has_to_store_an_entry_of_an_earlier_term() {
+        let mut cluster = cluster(3);
+        cluster[..2].iter_mut().for_each(|holder| durable(holder, 4, None, &[1, 2]));
+        cluster[0].contacts.note_term(node(2), Term(4));
+        cluster[0].semantics.configuration = InForce::WhenAppended;
+        let founding = Arc::clone(cluster[0].shared_members());
+        reconfigured(&mut cluster[0], &[(2, change(&[MemberChange::Remove(node(3))]))], 1);
+        let last = EntryId::new(2, 2);
+        // The second reading is that of a later event, in which only the new members are in force.
+        (0..2).for_each(|_| cluster[0].read_appended_members(last, &founding, None));
+        let at = |commit| Observation { commit: LogIndex(commit), last, ..observation(Role::Leader, 4) };
+        let fact = Fact::Observed { before: &at(1), now: &at(2) };
+        assert!(matches!(CommitTerm::default().check(&fact, 0, &cluster), Finding::Violated(_)));
+        cluster[1].highest_commit = LogIndex(2);
+        assert_eq!(CommitTerm::default().check(&fact, 0, &cluster), Finding::Holds);
+    }
+
+    #[test]
     fn a_founding_entry_is_committed_from_the_beginning() {
-        let mut cluster = cluster(1);
+        let mut cluster = cluster(3);
         durable(&mut cluster[0], 2, None, &[1]);
         let at = |commit| Observation { commit: LogIndex(commit), ..observation(Role::Leader, 2) };
         let fact = Fact::Observed { before: &at(0), now: &at(1) };
         assert!(matches!(CommitTerm::default().check(&fact, 0, &cluster), Finding::Violated(_)));
-        std::sync::Arc::make_mut(&mut cluster[0].declared).setup.founding_entry = true;
+        Arc::make_mut(&mut cluster[0].declared).setup.founding_entry = true;
         assert_eq!(CommitTerm::default().check(&fact, 0, &cluster), Finding::Trivial);
     }
 

@@ -82,6 +82,8 @@ pub(crate) struct Contacts {
     leads_since: LocalTime,
     /// What the server has heard since then, by the sender's position.
     followers: Vec<FollowerContact>,
+    /// The latest term of any message from each server, by the sender's position.
+    terms: Arc<[Term]>,
     influences: Influences,
     /// The server's influences at the moments when it has sent messages, with the event. Only changes are kept.
     at_departures: Vec<(u64, Influences)>,
@@ -99,6 +101,22 @@ impl Contacts {
 
     pub(in crate::checking) fn followers(&self) -> &[FollowerContact] {
         &self.followers
+    }
+
+    /// The latest term of a message from this server, or term 0.
+    pub(super) fn latest_term_of(&self, id: NodeId) -> Term {
+        self.terms.get(position(id)).copied().unwrap_or_default()
+    }
+
+    /// A message of any kind arrives.
+    #[inline]
+    pub(in crate::checking) fn note_term(&mut self, from: NodeId, term: Term) {
+        if self.latest_term_of(from) < term {
+            let mut terms = self.terms.to_vec();
+            terms.resize(terms.len().max(position(from) + 1), Term(0));
+            terms[position(from)] = term;
+            self.terms = terms.into();
+        }
     }
 
     /// A message of the leader of this term arrives.
@@ -142,6 +160,7 @@ impl Contacts {
     /// The process has ended.
     pub(in crate::checking) fn forget_direct(&mut self) {
         self.leader = LeaderContact::default();
+        self.terms = Arc::default();
         self.followers.clear();
     }
 
@@ -203,7 +222,7 @@ impl Contacts {
     /// Hashes the last times and the influences. The other fields only serve obligations and excuses, which do not
     /// tell states apart. A message in flight is hashed with its own influences.
     pub(super) fn hash_state(&self, state: &mut StateHasher) {
-        let Self { leader, leads_since: _, followers, influences, at_departures: _ } = self;
+        let Self { leader, leads_since: _, followers, terms: _, influences, at_departures: _ } = self;
         (leader.term, leader.times, influences).hash(state);
         let replies = followers.iter().enumerate().filter_map(|(position, it)| Some((position, it.replies?)));
         replies.clone().count().hash(state);

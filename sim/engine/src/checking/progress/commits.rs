@@ -1,5 +1,6 @@
 //! Only a leader commits by counting. A former leader may still have the acknowledgements of its old term, which
-//! say nothing about the entries that it holds now.
+//! say nothing about the entries that it holds now. So it may only be the first to commit an entry if that is
+//! [safe for another reason](is_safe_commit).
 
 use std::mem;
 
@@ -7,7 +8,7 @@ use wavetank_process::{Observation, Role, raft_core::LogIndex};
 
 use super::{Broken, Progress, Step, Watched, has_settled_members};
 use crate::checking::{
-    checks::{About, ObservedServer},
+    checks::{About, ObservedServer, Transition, is_safe_commit},
     rules,
 };
 
@@ -63,7 +64,8 @@ impl Progress {
         self.possible_commit = now.commit;
         let Some(before) = before.filter(|before| before.role != Role::Leader) else { return };
         let Some(led) = server.led.last() else { return };
-        if self.may_have_learned(server, now, step.cluster) {
+        let transition = Transition { server, before, now, cluster: step.cluster };
+        if self.may_have_learned(server, now, step.cluster) || is_safe_commit(transition) {
             return;
         }
         let message = format!(

@@ -73,6 +73,23 @@ impl ObservedServer {
         self.written().map(|log| appended::configurations(log, founding, now.last.index)).unwrap_or_default()
     }
 
+    /// The configurations that the changes after this index replace, if changes take effect when they
+    /// are appended.
+    pub(in crate::checking) fn replaced_after(
+        &self,
+        committed: LogIndex,
+        now: &Observation,
+    ) -> Vec<Arc<Members>> {
+        let has_change =
+            self.written().is_some_and(|log| log.changes.range(committed.next()..).next().is_some());
+        if !has_change || self.semantics.configuration == InForce::WhenApplied {
+            return Vec::new();
+        }
+        let all = self.configurations_in_log(now);
+        let changes = all.iter().zip(all.iter().skip(1));
+        changes.filter(|(_, (index, _))| committed < *index).map(|((_, old), _)| Arc::clone(old)).collect()
+    }
+
     /// The configurations that have been in force on this server since it booted, the latest first.
     pub(crate) fn latest_configurations(&self) -> impl Iterator<Item = &Arc<Members>> {
         self.configurations.iter().rev().map(|(_, members)| members)
