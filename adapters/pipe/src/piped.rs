@@ -10,7 +10,7 @@ use raft_types::{
 };
 use wavetank_process::{
     Abort, Adapter, Boot, Declaration, Description, FollowerProgress, Internals, LastingFault, Observation,
-    Outputs, Recovered, Refusal, RequestId, Semantics, Setup, Threads, Values,
+    Outputs, Recovered, Refusal, RequestId, Role, Semantics, Setup, Threads, Values,
     preemption::{Preemption, PreemptionOrder},
     service::Thread,
 };
@@ -95,7 +95,11 @@ impl Piped {
         if self.supports(extra) { Ok(()) } else { Err(reason()) }
     }
 
-    fn not_leader(&self) -> Refusal {
+    /// Returns the program's refusal of a client's request. A server that does not lead sends the client to its leader.
+    fn redirect(&self, refusal: Refusal) -> Refusal {
+        if self.mirror.state.role == Role::Leader {
+            return refusal;
+        }
         Refusal::NotLeader { leader: self.mirror.state.leader.filter(|leader| *leader != self.id) }
     }
 }
@@ -192,7 +196,7 @@ impl Adapter for Piped {
 
     fn propose(&mut self, command: Bytes) -> Result<(), Refusal> {
         let refusal = self.do_or_refuse(&ProgramInput::Propose(&hex::encode(&command)));
-        refusal.map_err(|_| self.not_leader())
+        refusal.map_err(|refusal| self.redirect(refusal))
     }
 
     fn read(&mut self, id: RequestId) -> Result<(), Refusal> {
@@ -202,9 +206,9 @@ impl Adapter for Piped {
         // The program's answer to the question may already contain the result of the read.
         let read = self.mirror.reads.open(id);
         let refusal = self.do_or_refuse(&ProgramInput::Read(read));
-        refusal.map_err(|_| {
+        refusal.map_err(|refusal| {
             self.mirror.reads.forget(read);
-            self.not_leader()
+            self.redirect(refusal)
         })
     }
 

@@ -105,6 +105,24 @@ pub fn write(level: Level, target: &str, message: impl fmt::Display) {
     }
 }
 
+/// How the targets of the lines of [`explain_refusal`] begin.
+#[doc(hidden)]
+pub const REFUSAL: &str = "wavetank::refusal::";
+
+/// The target of the line that explains a refusal to this client.
+#[doc(hidden)]
+pub fn refusal_target(client: impl fmt::Display) -> String {
+    format!("{REFUSAL}{client}")
+}
+
+/// Notes why a client's request is refused. A reply carries no reason, so this is how reports learn it. Traces omit
+/// the line.
+pub(crate) fn explain_refusal(client: impl fmt::Display, reason: impl fmt::Display) {
+    if is_collecting() {
+        write(Level::Info, &refusal_target(client), reason);
+    }
+}
+
 /// Calls `act` and returns its result along with the lines logged on this thread during the call.
 /// Intended for drivers.
 pub fn collect<T>(act: impl FnOnce() -> T) -> (T, Vec<Line>) {

@@ -574,8 +574,11 @@ impl<A: Adapter, S: StateMachine> Running<A, S> {
         };
         match taken {
             Ok(()) => _ = self.commands.insert(id),
-            Err(Refusal::NotLeader { leader }) => refuse(id, leader, context),
-            Err(_) => refuse(id, None, context),
+            Err(refusal) => {
+                logging::explain_refusal(id.client, &refusal);
+                let leader = if let Refusal::NotLeader { leader } = refusal { leader } else { None };
+                refuse(id, leader, context);
+            }
         }
     }
 

@@ -10,12 +10,12 @@ use std::{
 use litemap::LiteMap;
 use serde::Serialize;
 use wavetank_process::{
-    Bytes, ClientId, Observation, Vocabulary,
+    Bytes, ClientId, Observation, Vocabulary, logging,
     raft_core::{EntryId, LogIndex, NodeId},
     service::{Clue, Dial, Ending, Notice, STARTED, Thread},
 };
 
-use super::ClusterOptions;
+use super::{ClusterOptions, event::Event};
 use crate::{
     checking::{audit::DurableState, members::Members},
     environment::time::{Span, Time},
@@ -39,6 +39,8 @@ pub struct Backdrop {
     pub is_program: bool,
     /// The command in each entry that a leader has appended, if its implementation can describe it.
     pub commands: BTreeMap<EntryId, Bytes>,
+    /// Why servers have refused the requests of clients, by the event and the [target](logging::refusal_target).
+    pub(super) refusals: BTreeMap<(u64, String), String>,
     /// The calls of a service, each by the target of the log lines that show its recorded values.
     pub calls: BTreeMap<String, wavetank_process::RequestId>,
     /// What the user has to know about a service, although it fails no check.
@@ -180,6 +182,12 @@ pub struct HealthyServer {
 }
 
 impl Backdrop {
+    /// Returns the reason that a server has given, if this event shows its refusal of a client's request.
+    pub fn reason_for_refusal(&self, event: &Event) -> Option<&str> {
+        let receiver = event.what.message()?.to;
+        self.refusals.get(&(event.cause?, logging::refusal_target(receiver))).map(String::as_str)
+    }
+
     /// Describes how server names map to the implementation's IDs, if it uses its own numbering.
     pub fn server_numbers(&self) -> Option<String> {
         let numbered =

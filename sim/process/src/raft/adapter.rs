@@ -169,13 +169,17 @@ impl<R: Raft> RaftAdapter<R> {
         is_accepted
     }
 
-    /// The same for a request whose refusal has no line in a trace. The Raft's reason is logged instead.
-    fn give_and_log(&mut self, input: Input<R::Message>) -> bool {
+    /// The same for a request whose refusal has no line in a trace. The Raft's reason is logged, and returned.
+    fn give_and_log(&mut self, input: Input<R::Message>) -> Result<(), Option<String>> {
         let is_accepted = self.give(input);
-        if let Some(reason) = self.context.refusal.take().filter(|_| !is_accepted) {
+        let reason = self.context.refusal.take();
+        if is_accepted {
+            return Ok(());
+        }
+        if let Some(reason) = &reason {
             logging::write(Level::Info, "refused", reason);
         }
-        is_accepted
+        Err(reason)
     }
 
     /// The result of an operator's request. The Raft's own reason replaces wavetank's guess.
@@ -413,14 +417,12 @@ impl<R: Raft> Adapter for RaftAdapter<R> {
     }
 
     fn propose(&mut self, command: Bytes) -> Result<(), Refusal> {
-        if self.give_and_log(Input::Propose(command.into())) {
-            return Ok(());
-        }
-        Err(self.tracked.refusal(|| Self::refusal("the command")))
+        let Err(reason) = self.give_and_log(Input::Propose(command.into())) else { return Ok(()) };
+        Err(self.tracked.refusal(|| reason.map_or_else(|| Self::refusal("the command"), Refusal::Other)))
     }
 
     fn read(&mut self, id: RequestId) -> Result<(), Refusal> {
-        if self.give_and_log(Input::Read(read_id(id))) { Ok(()) } else { Err(Refusal::ThroughLog) }
+        self.give_and_log(Input::Read(read_id(id))).map_err(|_| Refusal::ThroughLog)
     }
 
     fn campaign(&mut self) -> Result<(), Refusal> {
@@ -562,7 +564,7 @@ impl<R: Raft> Internals for RaftAdapter<R> {
         };
         // The Raft may have used a leader's snapshot to compact its log that far.
         let is_covered = meta.last.index <= self.tracked.shown.snapshot;
-        if !is_covered && !self.give_and_log(input()) {
+        if !is_covered && self.give_and_log(input()).is_err() {
             self.tracked.refused_snapshot_at = Some(self.tracked.handed_out);
             return Err(REFUSES_SNAPSHOT);
         }

@@ -10,7 +10,7 @@ use wavetank_engine::{
     environment::network::Endpoint,
 };
 use wavetank_process::{
-    MessageKind, Observation,
+    MessageKind, Observation, Role,
     raft_core::{EntryId, LogIndex, NodeId},
 };
 
@@ -37,7 +37,8 @@ pub(super) fn texts(
                 remarks
                     .extend(past.arrival(message, event, early.contains_key(&place)).map(|it| (place, it)));
                 let Message { from, to, words, .. } = message;
-                remarks.get(&place).map(|remark| format!("{from} → {to} ({remark})  {words}"))
+                let remarked = remarks.get(&place).map(|remark| format!("{from} → {to} ({remark})  {words}"));
+                remarked.or_else(|| past.refusal(event, trace))
             }
             (What::Entries { entries, is_own: true, .. }, Some(change)) => past
                 .twin(change, entries, trace)
@@ -109,6 +110,14 @@ impl<'t> Past<'t> {
             _ if newest == Some((sent, message)) => "duplicate".to_owned(),
             _ => return None,
         })
+    }
+
+    /// A leader's refusal of a request, with its reason. Other servers refuse because they do not lead.
+    fn refusal(&self, event: &Event, trace: &[Event]) -> Option<String> {
+        let sender = event.what.message()?.from.server()?;
+        self.states.get(&sender).filter(|state| state.role == Role::Leader)?;
+        let reason = Event::backdrop(trace)?.reason_for_refusal(event)?;
+        Some(format!("{}: {reason:?}", event.what))
     }
 
     /// An earlier entry with the same command as one of these.

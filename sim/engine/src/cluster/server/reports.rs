@@ -4,7 +4,7 @@ use std::{collections::VecDeque, iter};
 
 use wavetank_process::{
     Process,
-    logging::Line,
+    logging::{self, Line},
     service::{Notice, Pending},
 };
 
@@ -51,7 +51,13 @@ fn pop_due<T>(waiting: &mut VecDeque<Pending<T>>, passed_operations: usize) -> O
 }
 
 impl SimulatedServer {
-    pub(super) fn trace_lines(&mut self, world: &mut World, lines: Vec<Line>, most_characters: usize) {
+    pub(super) fn trace_lines(&mut self, world: &mut World, mut lines: Vec<Line>, most_characters: usize) {
+        let event = world.journal.shown_events();
+        for reason in lines.extract_if(.., |line| line.target.starts_with(logging::REFUSAL)) {
+            if let Some(backdrop) = world.journal.backdrop() {
+                backdrop.refusals.insert((event, reason.target), reason.message);
+            }
+        }
         for line in self.running().reports.log_limit.apply(lines, most_characters) {
             world.note(None, || What::Logged { server: self.id, line });
         }
