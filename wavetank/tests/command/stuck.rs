@@ -17,6 +17,8 @@ use super::{
 
 const HEADING: &str = "where it is stuck: ";
 
+const JAVASCRIPT: &str = include_str!("../../../examples/js-raft/raft.js");
+
 const RANDOM_TIMEOUT: &str = "self.random.randrange(self.election_ticks, 2 * self.election_ticks)";
 const NEVER_COMMITS: Edit<'_> = ("self.commit = held_by_majority", "pass");
 
@@ -117,10 +119,58 @@ fn snapshots_members_and_transfers_are_named() {
         ),
     ];
     assert_found(&sandbox, &cases, |bug| {
-        sandbox
-            .write("raft.js", &examples::edited(include_str!("../../../examples/js-raft/raft.js"), &[bug]));
+        sandbox.write("raft.js", &examples::edited(JAVASCRIPT, &[bug]));
         "node ./raft.js".to_owned()
     });
+}
+
+#[test]
+#[ignore = "needs node"]
+fn a_diagnosis_names_no_cause_that_the_trace_disproves() {
+    let quota = ("    this.append({ command });", "    if (this.role === 'leader') return 'out of space';");
+    let write = r#"put(to: n1, key: "x", value: "1"), settle"#;
+    let transfer = "crash(n2), transfer(to: n2)";
+    let wait = r#"run_for("500ms")"#;
+    let served = format!(r#"{write}, run_until(condition: answer(c1, "written"), within: "1s")"#);
+    let diagnosis = |name: &str, bug, steps: String| {
+        let stall =
+            stall(&javascript(&format!("stuck-{name}.js"), &[bug]), &format!("elect(n1), settle, {steps}"));
+        stall.map(|stall| (stall.name, stall.seen)).unwrap_or_default()
+    };
+    for steps in [
+        served.clone(),
+        // It has refused for the same reason before the transfer, or for another one during it.
+        format!("{write}, {transfer}, {wait}, {served}"),
+        format!("{transfer}, {write}, {wait}, {served}"),
+    ] {
+        let (name, seen) = diagnosis("quota", quota, steps);
+        assert!(name == "request-rejected" && seen.contains("out of space"), "{name}: {seen}");
+    }
+    let fills_up =
+        (quota.0, "    if (this.last() > 1) return 'out of space';\n    this.append({ command });");
+    assert_eq!(
+        diagnosis("fills-up", fills_up, format!("{transfer}, {wait}, {write}, {served}")).0,
+        "request-rejected"
+    );
+    let never_aborts = ("this.expireTransfer(ticks);", "");
+    let (name, seen) =
+        diagnosis("never-aborts", never_aborts, format!("{transfer}, {write}, {wait}, {served}"));
+    assert!(name == "transfer-not-aborted" && seen.contains("transfer is under way"), "{name}: {seen}");
+}
+
+#[test]
+#[ignore = "needs node"]
+fn a_learner_that_protects_a_dead_leader_is_not_said_to_refuse_as_a_learner() {
+    needs::program("node");
+    let sandbox = Sandbox::new("stuck-learner");
+    let protects = (
+        "this.leader !== null && this.elapsed < this.electionTicks",
+        "this.leader !== null && this.id === 3",
+    );
+    sandbox.write("raft.js", &examples::edited(JAVASCRIPT, &[protects]));
+    let told = sandbox.wavetank(&["exam", "node ./raft.js", "--only=learner-refuses-its-vote", "--shrink=0"]);
+    let text = told.exited(1).unwrapped();
+    assert!(text.contains("still names n1 as its leader") && text.contains("silent leader"), "{text}");
 }
 
 #[test]
@@ -184,6 +234,11 @@ fn a_known_stall_does_not_excuse_one_with_another_cause() {
     run(never_votes, &[]).exited(1).says("does not vote");
 }
 
+fn javascript(name: &str, edits: &[Edit<'_>]) -> Arc<dyn Implementation> {
+    needs::program("node");
+    wavetank_built_in::piped(&format!("node {}", file(name, &examples::edited(JAVASCRIPT, edits))))
+}
+
 /// The stall that the report would name after these steps, of which the last must fail.
 fn stall(program: &Arc<dyn Implementation>, steps: &str) -> Option<Stall> {
     let text = format!(r#"Scenario(story: "A test.", script: [{steps}])"#);
@@ -218,6 +273,8 @@ fn a_correct_raft_that_cannot_make_progress_is_not_blamed() {
         format!("{elected}, stall(n2, 0), stall(n3, 0), {write}"),
         format!("{elected}, pause(n2), pause(n3), {write}"),
         format!(r#"{elected}, run_until(condition: leader(n2), within: "3s")"#),
+        // The leader replies, but the client never learns that.
+        format!("{elected}, keep_dropping(kind: Reply), {write}"),
         // No timer has had time to fire.
         election.replace("3s", "1ms"),
     ];

@@ -20,7 +20,7 @@ mod requests;
 use std::fmt::Display;
 
 use diagnoses::Diagnosis;
-use period::Period;
+use period::{Period, changes_leadership};
 use wavetank_engine::{
     checking::{
         checks::{Diagnosed, Violation},
@@ -32,7 +32,7 @@ use wavetank_engine::{
     },
     environment::time::Time,
 };
-use wavetank_process::{Role, raft_core::NodeId};
+use wavetank_process::raft_core::NodeId;
 use wavetank_runs::script::{Condition, Step};
 
 /// Looks for one kind of stall at a server.
@@ -186,9 +186,4 @@ fn is_progress(condition: &Condition) -> bool {
         | Condition::CommitAtLeast(..) => true,
         _ => false,
     }
-}
-
-fn changes_leadership(what: &What) -> bool {
-    let What::State { before: Some(before), now, .. } = what else { return false };
-    [before.role, now.role].contains(&Role::Leader) && (before.role, before.term) != (now.role, now.term)
 }

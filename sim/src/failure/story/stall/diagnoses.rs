@@ -53,6 +53,9 @@ diagnoses! {
         "a server with no active leader replies to every candidate, regardless of its own role (paper, Figure 2)";
     NON_VOTER_REFUSES: "non-voter-does-not-vote",
         "a server votes regardless of its own configuration, even if it is not a voter there (dissertation, §4.1)";
+    NON_VOTER_KEEPS_LEADER: "non-voter-keeps-silent-leader",
+        "a server stops protecting a silent leader after an election timeout, and then votes, even if it is not a \
+         voter in its own configuration (dissertation, §4.1, §4.2.3)";
     STRANGER_REFUSED: "unknown-candidate-refused",
         "a server votes regardless of its own configuration, even if the candidate is not a voter there \
          (dissertation, §4.1)";

@@ -5,12 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use wavetank_engine::{
     checking::members::listed,
     cluster::{
+        action::{Action, Effect},
         backdrop::HealthyServer,
-        event::{Event, What},
+        event::{Event, Message, What},
     },
 };
 use wavetank_process::{
-    MessageKind, Role,
+    Control, MessageKind, Role,
     raft_core::{NodeId, Term},
 };
 
@@ -28,23 +29,24 @@ const PARTS_OF_TIMEOUT: u64 = 5;
 
 pub(super) fn leaders_are_deposed(period: &Period<'_>) -> Option<Stall> {
     // The deposed leaders, by the server that has begun the later term. A leader that stays in its term has none.
-    let mut causes = BTreeMap::<Option<NodeId>, Vec<(NodeId, Term)>>::new();
-    for event in period.events() {
+    let mut causes = BTreeMap::<Option<NodeId>, Vec<(NodeId, Term, usize)>>::new();
+    for (place, event) in period.numbered() {
         if let What::State { server, before: Some(before), now, .. } = &event.what
             && before.role == Role::Leader
             && now.role != Role::Leader
             && period.healthy(*server).is_some()
+            && !follows_request(period, place)
         {
             let cause = first_in_term(period.trace, now.term).filter(|_| before.term < now.term);
-            causes.entry(cause.map(|(_, server)| server)).or_default().push((*server, now.term));
+            causes.entry(cause.map(|(_, server)| server)).or_default().push((*server, now.term, place));
         }
     }
     let (cause, deposed) = causes.into_iter().max_by_key(|(_, deposed)| deposed.len())?;
     let times = deposed.len();
-    let (leader, term) = *deposed.last().filter(|_| REPEATED <= times)?;
+    let (leader, term, end) = *deposed.last().filter(|_| REPEATED <= times)?;
     let Some(cause) = cause else {
         let seen = format!("a leader steps down {times} times without seeing a higher term, last {leader}");
-        return Some(Stall::new(stuck::LEADER_RESIGNS, leader, seen).during(period));
+        return Some(leader_resigns(period, period.healthy(leader)?, end, seen)?.during(period));
     };
     if cause == leader {
         let seen = format!("a leader starts a new term by itself {times} times, last {leader}");
@@ -62,6 +64,9 @@ pub(super) fn leaders_are_deposed(period: &Period<'_>) -> Option<Stall> {
     } else if heartbeat.is_some() {
         let seen = format!("{seen}, although it has heard from leader {leader} within an election timeout");
         Stall::new(stuck::HEARTBEATS_IGNORED, cause, seen)
+    } else if has_lost_messages(period, campaign, [leader, cause]) {
+        // The leader may have sent its heartbeats, and the other server may have had to campaign.
+        return None;
     } else {
         let seen = format!("{seen}, after an election timeout without a message from leader {leader}");
         Stall::new(stuck::HEARTBEATS_MISSING, leader, seen)
@@ -70,15 +75,62 @@ pub(super) fn leaders_are_deposed(period: &Period<'_>) -> Option<Stall> {
     Some(Stall { servers: vec![leader, cause], evidence, ..stall.during(period) })
 }
 
+/// Whether an operator or a leader has asked for a change of leader shortly before the event at `end`.
+fn follows_request(period: &Period<'_>, end: usize) -> bool {
+    period.before(end, period.timeout).any(|(_, event)| match &event.what {
+        What::Done { action: Action::Order { control, .. }, effect: Effect::Done } => {
+            matches!(control, Control::Campaign | Control::Transfer(_))
+        }
+        What::Message(message) => message.known_kind() == MessageKind::TimeoutNow,
+        _ => false,
+    })
+}
+
+/// A leader has stepped down within its term, at the position `end`. It has to if no majority responds.
+fn leader_resigns(period: &Period<'_>, leader: &HealthyServer, end: usize, seen: String) -> Option<Stall> {
+    let id = leader.id;
+    let is_heard = |peer: &HealthyServer| {
+        let mut arrived = period.before(end, period.timeout).filter_map(|(_, event)| arrival(event));
+        arrived.any(|message| (message.from, message.to) == (peer.id.into(), id.into()))
+    };
+    if period.has_majority(leader, is_heard) {
+        return Some(Stall::new(stuck::LEADER_RESIGNS, id, seen));
+    }
+    let is_silent = |peer: &&HealthyServer| !is_heard(peer) && !has_lost_messages(period, end, [id, peer.id]);
+    let silent = voters(period, leader).into_iter().find(is_silent)?.id;
+    let stall = match last_heartbeat(period, end, id, silent) {
+        Some(_) => {
+            Stall::new(stuck::LEADER_IGNORED, silent, format!("{seen}. {silent} does not reply to it"))
+        }
+        None => Stall::new(stuck::HEARTBEATS_MISSING, id, format!("{seen}. It sends nothing to {silent}")),
+    };
+    Some(stall.between(period, id, silent))
+}
+
+/// Whether a possible heartbeat, or its reply, was lost between two servers in the election timeout before the event
+/// at `end`.
+fn has_lost_messages(period: &Period<'_>, end: usize, servers: [NodeId; 2]) -> bool {
+    let is_of_election = |message: &Message| {
+        let kind = message.known_kind();
+        asks_for_vote(message)
+            || matches!(kind, MessageKind::RequestVoteReply | MessageKind::RequestPreVoteReply)
+    };
+    period.before(end, period.timeout).any(|(_, event)| match &event.what {
+        What::Lost { message, .. } if !is_of_election(message) => {
+            servers.iter().all(|id| [message.from, message.to].contains(&(*id).into()))
+        }
+        _ => false,
+    })
+}
+
 /// The position of the last message from a leader in the election timeout before the event at `end`.
 fn last_heartbeat(period: &Period<'_>, end: usize, leader: NodeId, follower: NodeId) -> Option<usize> {
-    let is_recent = |place: &usize| period.trace[end].time.since(period.trace[*place].time) < period.timeout;
-    (0..end).rev().take_while(is_recent).find(|place| {
-        arrival(&period.trace[*place]).is_some_and(|message| {
-            let may_lead = !message.known_kind().is_reply() && !asks_for_vote(message);
-            may_lead && (message.from, message.to) == (leader.into(), follower.into())
-        })
-    })
+    let is_heartbeat = |message: &Message| {
+        let may_lead = !message.known_kind().is_reply() && !asks_for_vote(message);
+        may_lead && (message.from, message.to) == (leader.into(), follower.into())
+    };
+    let mut recent = period.before(end, period.timeout);
+    recent.find(|(_, event)| arrival(event).is_some_and(is_heartbeat)).map(|(place, _)| place)
 }
 
 pub(super) fn majority_is_not_enough(period: &Period<'_>, candidate: &HealthyServer) -> Option<Stall> {
@@ -300,24 +352,29 @@ pub(super) fn pre_votes_lead_nowhere(period: &Period<'_>, candidate: &HealthySer
     Some(of_voter(period, candidate, voter, seen, stuck::PRE_VOTE_REFUSED))
 }
 
-/// A finding about a voter. If its configuration differs from the candidate's, that is the likelier cause.
+/// A finding about a voter. If its configuration differs from the candidate's, or it still names a leader, that is the
+/// likelier cause.
 fn of_voter(
     period: &Period<'_>,
     candidate: &HealthyServer,
     voter: &HealthyServer,
-    seen: String,
+    mut seen: String,
     diagnosis: Diagnosis,
 ) -> Stall {
-    let strangers = [(candidate.id, stuck::STRANGER_REFUSED), (voter.id, stuck::NON_VOTER_REFUSES)];
-    let stall = match strangers.into_iter().find(|(id, _)| !voter.members.votes(*id)) {
-        Some((stranger, diagnosis)) => {
-            let seen = format!("{seen}. In {}'s configuration, {stranger} is not a voter", voter.id);
-            Stall::new(diagnosis, voter.id, seen)
-        }
-        None => Stall::new(diagnosis, voter.id, seen)
-            .unless(format_args!("{}'s request misstates its last entry", candidate.id)),
+    let id = voter.id;
+    let stranger = [candidate.id, id].into_iter().find(|server| !voter.members.votes(*server));
+    // A correct server may name a leader that it no longer protects, so this never rules out another cause.
+    let silent_leader = voter.state.leader.filter(|leader| *leader != candidate.id);
+    seen.extend(stranger.map(|stranger| format!(". In {id}'s configuration, {stranger} is not a voter")));
+    seen.extend(silent_leader.map(|leader| format!(". It still names {leader} as its leader")));
+    let stall = |diagnosis| Stall::new(diagnosis, id, seen);
+    let stall = match stranger {
+        None => stall(diagnosis).unless(format_args!("{}'s request misstates its last entry", candidate.id)),
+        Some(stranger) if stranger == candidate.id => stall(stuck::STRANGER_REFUSED),
+        Some(_) if silent_leader.is_some() => stall(stuck::NON_VOTER_KEEPS_LEADER),
+        Some(_) => stall(stuck::NON_VOTER_REFUSES),
     };
-    stall.during(period).between(period, candidate.id, voter.id)
+    stall.during(period).between(period, candidate.id, id)
 }
 
 /// The healthy voters that a candidate can reach.

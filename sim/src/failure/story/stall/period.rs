@@ -88,6 +88,16 @@ impl<'t> Period<'t> {
         (self.first..).zip(self.events())
     }
 
+    /// The events in this much time before the one at `end`, each with its position, the latest first.
+    pub(super) fn before(
+        &self,
+        end: usize,
+        span: Span,
+    ) -> impl Iterator<Item = (usize, &'t Event)> + use<'t> {
+        let time = self.trace[end].time;
+        self.trace[..end].iter().enumerate().rev().take_while(move |(_, event)| time.since(event.time) < span)
+    }
+
     /// Whether the consequences of an event have had time to show.
     pub(super) fn is_old(&self, event: &Event) -> bool {
         event.time + self.timeout <= self.until
@@ -122,6 +132,11 @@ impl<'t> Period<'t> {
         let sent = reply.and_then(|reply| self.trace[reply].cause);
         let end = self.trace.partition_point(|event| sent.is_none_or(|sent| event.event <= sent));
         last(end, (from, to), false).into_iter().chain(reply)
+    }
+
+    /// The reason that a server has given, if this event shows its refusal of a client's request.
+    pub(super) fn reason_for_refusal(&self, event: &Event) -> Option<&'t str> {
+        Event::backdrop(self.trace)?.reason_for_refusal(event)
     }
 
     /// Whether a server gets a message from another one that has at least this term.
@@ -215,6 +230,12 @@ impl<'t> Period<'t> {
         states(&self.trace[..self.first], server).next_back().copied().unwrap_or_default()
     }
 
+    /// The position of the event in which a server last began or ceased to lead.
+    pub(super) fn last_change_of_office(&self, id: NodeId) -> Option<usize> {
+        let is_own = |what: &What| matches!(what, What::State { server, .. } if *server == id);
+        self.trace.iter().rposition(|event| is_own(&event.what) && changes_leadership(&event.what))
+    }
+
     /// The last index of a server's log when the period begins.
     pub(super) fn first_log_end(&self, id: NodeId) -> LogIndex {
         let end = self.trace[..self.first].iter().rev().find_map(|event| match &event.what {
@@ -231,6 +252,11 @@ impl<'t> Period<'t> {
             |what: &What| matches!(what, What::Entries { server, durable: false, .. } if *server == id);
         self.events().iter().any(|event| is_change(&event.what))
     }
+}
+
+pub(super) fn changes_leadership(what: &What) -> bool {
+    let What::State { before: Some(before), now, .. } = what else { return false };
+    [before.role, now.role].contains(&Role::Leader) && (before.role, before.term) != (now.role, now.term)
 }
 
 /// The states that a server enters in these events.

@@ -41,8 +41,10 @@ pub(super) fn wiped_server_stays_behind(Pair { period, leader, member }: Pair<'_
     let wipes =
         [Action::Wipe(member.id), Action::Mistake { server: member.id, mistake: WrongStart::EmptyDisk }];
     let did = |event: &Event, it: &Action| matches!(&event.what, What::Done { action, .. } if action == it);
+    // A leader that was elected later has no progress from before the wipe.
+    let term = period.since(period.last_change_of_office(leader.id).unwrap_or_default());
     // After a corrected operator error, the server has its own disk again.
-    let mut latest = period.trace.iter().rev().take_while(|event| !did(event, &Action::Correct(member.id)));
+    let mut latest = term.events().iter().rev().take_while(|event| !did(event, &Action::Correct(member.id)));
     let was_wiped = latest.any(|event| wipes.iter().any(|wipe| did(event, wipe)));
     let seen = format!("{} was removed, wiped and added again, and has not caught up", member.id);
     (was_wiped && lags(period, leader, member))
@@ -143,8 +145,9 @@ pub(super) fn entries_do_not_help(pair @ Pair { period, leader, member }: Pair<'
         true => ", an entry that the leader does not have".to_owned(),
         false => format!("; the leader's log ends at {}", leader.state.last),
     };
+    let replies = if period.arrived(member.id, leader.id).is_empty() { "no replies" } else { "replies" };
     let seen = format!(
-        "leader {} sends {} {sends} and receives replies, but {}'s log is stuck at {own}{comparison}",
+        "leader {} sends {} {sends} and receives {replies}, but {}'s log is stuck at {own}{comparison}",
         leader.id, member.id, member.id
     );
     if arrived.iter().all(|message| message.known_kind() == MessageKind::Heartbeat) {

@@ -16,12 +16,15 @@ use wavetank_process::{
 };
 
 use super::{
-    Stall, changes_leadership, diagnoses as stuck,
+    Stall, diagnoses as stuck,
     period::{MAX_TIMEOUTS, Period, acknowledged, arrival, states},
 };
 
 /// A client sends a request again after this many replies only if they are refusals.
 const REFUSALS: usize = 3;
+
+/// A leader has aborted a transfer after this many of the shortest election timeouts.
+const TRANSFER_TIMEOUTS: u64 = 2;
 
 pub(super) fn entry_is_not_committed(period: &Period<'_>, leader: &HealthyServer) -> Option<Stall> {
     let HealthyServer { id, state, members, durable, .. } = leader;
@@ -113,9 +116,7 @@ pub(super) fn request_is_not_served(
     client: ClientId,
 ) -> Option<Stall> {
     let id = leader.id;
-    let is_own = |what: &What| matches!(what, What::State { server, .. } if *server == id);
-    let elected =
-        period.trace.iter().rposition(|event| is_own(&event.what) && changes_leadership(&event.what))?;
+    let elected = period.last_change_of_office(id)?;
     let term = period.since(elected);
 
     let request =
@@ -125,31 +126,64 @@ pub(super) fn request_is_not_served(
     let is_try = |event: &Event| arrival(event) == Some(&to_leader);
     let first_try = elected + 1 + term.events().iter().position(is_try)?;
     let waiting = period.since(first_try);
-    let is_reply = |reply: &&Message| (reply.from, reply.to) == (Endpoint::from(id), Endpoint::from(client));
-    let replies = waiting.events().iter().filter_map(arrival).filter(is_reply).count();
+    let is_reply = |reply: &Message| (reply.from, reply.to) == (Endpoint::from(id), Endpoint::from(client));
+    let replies =
+        Vec::from_iter(waiting.events().iter().filter(|event| arrival(event).is_some_and(is_reply)));
     let words = format!("`{}` from {client}", request.words);
     let last_try = period.trace.iter().rposition(is_try)?;
     let stall = |diagnosis, seen| Stall { evidence: vec![last_try], ..Stall::new(diagnosis, id, seen) };
 
-    if replies == 0 {
+    let Some(last_reply) = replies.last() else {
         let is_idle = leader.state.applied == leader.state.last.index;
+        let was_lost = waiting.events().iter().filter_map(|event| event.what.message()).any(is_reply);
         let seen = format!("leader {id} does not reply to {words}, although it has applied its entire log");
-        return (is_idle && waiting.is_long())
+        return (is_idle && !was_lost && waiting.is_long())
             .then(|| stall(stuck::REQUEST_UNANSWERED, seen).during(&waiting));
-    }
-    if replies < REFUSALS && !period.end.refused.contains(&client) {
+    };
+    if replies.len() < REFUSALS && !period.end.refused.contains(&client) {
         return None;
     }
-    let seen = format!("leader {id} rejects {words}");
+    let reason = period.reason_for_refusal(last_reply);
+    let because = reason.map(|reason| format!(". Its reason is {reason:?}")).unwrap_or_default();
+    let rejected = stall(stuck::REQUEST_REJECTED, format!("leader {id} rejects {words}{because}"));
     let Some((order, to)) = term.events().iter().rev().find_map(|event| Some((event, transfer(event)?.1)))
     else {
-        return Some(stall(stuck::REQUEST_REJECTED, seen));
+        return Some(rejected);
     };
+    if !may_refuse_for_transfer(&term, id, order, reason) {
+        return Some(rejected);
+    }
     let waited = period.trace[last_try].time.since(order.time);
-    let seen =
-        format!("{seen}, {} after being asked to transfer leadership to {to}", period.timeouts(waited));
+    let seen = format!(
+        "leader {id} rejects {words}, {} after being asked to transfer leadership to {to}{because}",
+        period.timeouts(waited)
+    );
     // A leader may refuse requests while the transfer has its time.
-    (period.timeout * 2 < waited).then(|| stall(stuck::TRANSFER_NOT_ABORTED, seen))
+    (period.timeout * TRANSFER_TIMEOUTS < waited)
+        .then(|| stall(stuck::TRANSFER_NOT_ABORTED, seen).unless("its refusals have another cause"))
+}
+
+/// Whether the last `order` for a transfer in a leader's term can be why it still refuses requests with this reason.
+fn may_refuse_for_transfer(term: &Period<'_>, leader: NodeId, order: &Event, reason: Option<&str>) -> bool {
+    let is_to_client = |reply: &Message| reply.from == leader.into() && reply.to.server().is_none();
+    let reason_in = |event: &Event| {
+        event.what.message().filter(|it| is_to_client(it)).and(term.reason_for_refusal(event))
+    };
+    let deadline = order.time + term.timeout * TRANSFER_TIMEOUTS;
+
+    let mut before_transfers = term.events().iter().take_while(|event| transfer(event).is_none());
+    let has_refused_before = reason.is_some() && before_transfers.any(|event| reason_in(event) == reason);
+
+    let is_during = |event: &&Event| Some(order.event) < event.cause && event.time < deadline;
+    let reasons_during = Vec::from_iter(term.events().iter().filter(is_during).filter_map(reason_in));
+    let has_other_reason =
+        !reasons_during.is_empty() && reason.is_some_and(|it| !reasons_during.contains(&it));
+
+    let has_resumed = term.events().iter().filter(|event| deadline < event.time).any(|event| {
+        let What::Entries { server, entries, is_own: true, .. } = &event.what else { return false };
+        *server == leader && entries.iter().any(|entry| entry.request.is_some())
+    });
+    !(has_refused_before || has_other_reason || has_resumed)
 }
 
 pub(super) fn transfer_fails(period: &Period<'_>) -> Option<Stall> {
@@ -173,6 +207,15 @@ pub(super) fn transfer_fails(period: &Period<'_>) -> Option<Stall> {
             .last()
     };
     let (told, reply) = (last_arrival(MessageKind::TimeoutNow), last_arrival(MessageKind::RequestVoteReply));
+    let was_lost = |kind| {
+        let is_wanted = |message: &Message| message.to == to.into() && message.known_kind() == kind;
+        last_arrival(kind).is_none()
+            && period.events().iter().filter_map(|it| it.what.message()).any(is_wanted)
+    };
+    // No server is at fault for that.
+    if was_lost(MessageKind::TimeoutNow) || was_lost(MessageKind::RequestVoteReply) {
+        return None;
+    }
     let stall =
         |diagnosis, culprit, seen| Stall::new(diagnosis, culprit, format!("transfer target {to} {seen}"));
     let stall = if has_role(Role::Candidate) && reply.is_some() {
