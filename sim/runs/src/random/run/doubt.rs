@@ -56,6 +56,8 @@ pub enum Inconclusive {
     UncheckedReplies,
     /// Stored explorations are incomplete, or come from different builds.
     IncompleteResults,
+    /// In a scenario, no server has campaigned, led or sent a message to another.
+    IdleRaft,
     /// The result was read from a file, which keeps only the message.
     Stored,
 }
