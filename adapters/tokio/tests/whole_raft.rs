@@ -20,6 +20,7 @@ use wavetank::{
     Amount, FaultModel,
     harness::{Failure, Harness},
 };
+use wavetank_sim::run::{Keep, OptionalStep, run_seed_of};
 use wavetank_tokio::{Network, Tokio};
 
 struct Plain;
@@ -33,6 +34,17 @@ fn single_messages_and_strict_disks() {
 #[test]
 fn the_golden_hashes_hold() {
     golden::assert_runs_recorded("tokio", &wavetank::implementation::server::<Tokio<Server<Plain>>>(), 3);
+}
+
+/// This leader waits for its disk before it shows a change, and would refuse another one until then.
+#[test]
+fn the_recovery_phase_lets_a_busy_leader_finish_one_change_before_the_next() {
+    let implementation = wavetank::implementation::server::<Tokio<Server<Plain>>>();
+    let runs = (0..20).map(|seed| run_seed_of(&implementation, seed, Keep::default()).branches);
+    let OptionalStep { completed, skipped, .. } = OptionalStep::CHANGE;
+    let attempts = runs.filter(|points| points.contains_key(completed) || points.contains_key(skipped));
+    let was_skipped = Vec::from_iter(attempts.take(3).map(|points| points.contains_key(skipped)));
+    assert_eq!(was_skipped, [false; 3]);
 }
 
 #[test]

@@ -176,7 +176,7 @@ impl SimulatedServer {
     }
 
     /// Whether the process can take an input now.
-    pub(super) fn is_ready(&self) -> bool {
+    pub fn is_ready(&self) -> bool {
         self.incarnation.as_ref().is_some_and(Incarnation::is_ready)
     }
 

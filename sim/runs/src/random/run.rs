@@ -6,6 +6,7 @@
 //! timeout ([`RECOVERY_LIMIT`]).
 
 mod overload;
+mod optional_steps;
 mod recovery;
 mod doubt;
 mod lasting;
@@ -56,8 +57,9 @@ use wavetank_engine::{
 
 pub use doubt::{Doubt, Inconclusive};
 use lasting::KeptFault;
+pub use optional_steps::OptionalStep;
 use recovery::RecoveryProgress;
-pub use recovery::STEPS_UNTIL_CLIENTS_ARE_SERVED;
+pub use recovery::{CLIENTS_REPLACED, STEPS_UNTIL_CLIENTS_ARE_SERVED, WAIT_EXPIRED};
 use wavetank_engine::limits::watchdog::WatchedRun;
 pub use wavetank_engine::{
     cluster::{Entry, Keep, Subject},
@@ -349,6 +351,8 @@ enum Stage {
     Faults,
     /// The cluster must meet this demand in time.
     Demand { demand: Demand, until: Time },
+    /// The leader has accepted a request. The checks should soon see an entry after `last` in its log.
+    Append { last: LogIndex, until: Time },
     /// Time passes. Then this demand must be met, if there is one.
     Rest { demand: Option<Demand>, until: Time },
     /// The run has ended.
@@ -472,6 +476,7 @@ impl Run {
                 }
             }
             Stage::Demand { demand, until } => (self.recovery.plan.wait)(self, demand, until),
+            Stage::Append { last, until } => self.wait_for_entry(last, until),
             Stage::Rest { until, .. } if self.is_due(until) => _ = self.cluster.step(),
             Stage::Rest { demand, .. } => {
                 demand.into_iter().for_each(|demand| self.check_demand(demand));

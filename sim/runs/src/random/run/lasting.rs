@@ -11,7 +11,7 @@ use wavetank_process::{
     raft_core::{MemberChange, NodeId, Transition},
 };
 
-use super::{Run, Stage};
+use super::{OptionalStep, Run, Stage};
 use crate::random::fault_injector::FaultCounters;
 use wavetank_engine::{
     cluster::{
@@ -257,7 +257,8 @@ impl Run {
         // A joint configuration must end without the faulty server too.
         let change = MemberChange::Remove(server);
         let demand = Demand::Membership { server, belongs: false };
-        if !self.ask_for_change(leader, Transition::JointImplicit, change) {
+        let is_accepted = self.ask_for_change(leader, Transition::JointImplicit, change);
+        if self.attempt(OptionalStep::REMOVAL, is_accepted).is_none() {
             return over;
         }
         Some(Stage::Demand { demand, until: self.after(self.limit) })

@@ -7,10 +7,10 @@ use std::{collections::BTreeSet, iter};
 
 use wavetank_process::{
     Control, RaftOptions,
-    raft_core::{ConfChange, MemberChange, NodeId, Term, Transition},
+    raft_core::{ConfChange, LogIndex, MemberChange, NodeId, Term, Transition},
 };
 
-use super::{Run, Stage, overload::OverloadWatch};
+use super::{OptionalStep, Run, Stage, overload::OverloadWatch};
 use crate::random::model::FaultKind;
 use wavetank_engine::{
     checking::members::Members,
@@ -103,6 +103,13 @@ const STEPS: [RecoveryStep; 30] = [
 /// The number of recovery steps up to and including the one that serves new clients.
 pub const STEPS_UNTIL_CLIENTS_ARE_SERVED: usize = 5;
 
+/// The coverage point for a wait of a Raft's recovery phase that has ended at its time limit. Such a wait takes
+/// more events than the rest of its run.
+pub const WAIT_EXPIRED: &str = "recovery_wait_expired";
+
+/// The coverage point for clients that were replaced early, because an election has made them fail.
+pub const CLIENTS_REPLACED: &str = "recovery_clients_replaced";
+
 /// How long a working leader must keep leading after the recovery, in multiples of the longest
 /// election timeout.
 const REST: u64 = 4;
@@ -125,8 +132,10 @@ pub(super) struct RecoveryProgress {
     pub(super) begun_steps: usize,
     /// The server that the last change of members removes, if it removes one.
     removed: Option<NodeId>,
-    /// The server that has got the last request of the operator.
+    /// The server that may still refuse the request of the present step, because it was busy.
     asked: Option<NodeId>,
+    /// The optional step that is complete once the present demand is met.
+    pub(super) attempted: Option<OptionalStep>,
     /// The leader that is being restarted.
     stopped: Option<NodeId>,
     /// The server that is to rejoin with an empty disk.
@@ -138,6 +147,8 @@ pub(super) struct RecoveryProgress {
     pub(super) losses: super::black_box::Losses,
     /// The number of elections when new clients were added. `None` once they have been added again.
     elections_at_probe: Option<u64>,
+    /// Whether the present step has replaced its clients before its deadline.
+    has_replaced_clients: bool,
     /// The last term whose leader got a command because it had appended nothing.
     last_command: Term,
     /// When the present step began.
@@ -152,12 +163,14 @@ impl RecoveryProgress {
             begun_steps: 0,
             removed: None,
             asked: None,
+            attempted: None,
             stopped: None,
             rejoining: None,
             #[cfg(feature = "services")]
             losses: Default::default(),
             has_retried: false,
             elections_at_probe: None,
+            has_replaced_clients: false,
             last_command: Term(0),
             step_began: Time::ZERO,
             overload: OverloadWatch::default(),
@@ -193,6 +206,9 @@ impl Run {
     pub(super) fn begin_next_step(&mut self) {
         self.recovery.step_began = self.cluster.now();
         self.recovery.overload = OverloadWatch::default();
+        self.recovery.asked = None;
+        self.recovery.attempted = None;
+        self.recovery.has_replaced_clients = false;
         while let Some(begin) = self.recovery.plan.steps.get(self.recovery.begun_steps) {
             self.recovery.begun_steps += 1;
             if let Some(stage) = begin(self) {
@@ -207,7 +223,31 @@ impl Run {
     /// demand is over, checks the demand, or gives the cluster a second chance.
     fn wait_for(&mut self, demand: Demand, until: Time) {
         let is_void = demand != Demand::Answers && self.injector.operator.has_given_up_joint(&self.cluster);
-        if is_void || self.cluster.meets(demand) {
+        if is_void {
+            return self.begin_next_step();
+        }
+        if self.cluster.meets(demand) {
+            if let Some(step) = self.recovery.attempted {
+                self.cluster.count(step.completed);
+            }
+            return self.begin_next_step();
+        }
+        if self.notices_refusal() {
+            self.recovery.removed = None;
+            return self.skip_step();
+        }
+        if demand == Demand::Service && self.has_lost_clients_to_election() {
+            self.cluster.count(CLIENTS_REPLACED);
+            self.recovery.has_replaced_clients = true;
+            self.recovery.step_began = self.cluster.now();
+            self.stage = self.add_new_clients();
+            return;
+        }
+        // Without membership changes, no wait would replace that member.
+        if demand == Demand::Settlement
+            && !self.injector.operator.members_change()
+            && self.keeps_lost_member()
+        {
             return self.begin_next_step();
         }
         if self.is_due(until) {
@@ -221,15 +261,8 @@ impl Run {
             _ = self.injector.step(&mut self.cluster);
             return;
         }
-        let was_refused =
-            self.recovery.asked.is_some_and(|id| self.cluster.server(id).last_refusal().is_some());
+        self.cluster.count(WAIT_EXPIRED);
         match demand {
-            // A leader that was busy has refused only later.
-            Demand::Leadership(_) if was_refused => self.begin_next_step(),
-            Demand::Membership { .. } if was_refused => {
-                self.recovery.removed = None;
-                self.begin_next_step();
-            }
             // The change may have been lost when its leader was deposed. But a retry would mask a member that
             // is stuck since the change took effect.
             Demand::Membership { server, belongs }
@@ -249,7 +282,7 @@ impl Run {
                 self.probe(until);
                 self.stage = Stage::Demand { demand, until };
             }
-            Demand::Settlement if self.keeps_lost_member() => self.begin_next_step(),
+            Demand::Settlement if self.keeps_lost_member() => self.skip_step(),
             // This may be only a warning, and then the run goes on.
             Demand::Replies(_) => {
                 _ = self.cluster.apply(Action::Claim(demand));
@@ -261,7 +294,47 @@ impl Run {
         }
     }
 
-    /// Whether a leader was elected since new clients were added for the first time. Later calls
+    /// Runs the next event, or begins to wait for agreement once the leader shows an entry after `last`. Until then,
+    /// the members seem to agree on its old log. An implementation may also accept a request and append nothing.
+    pub(super) fn wait_for_entry(&mut self, last: LogIndex, until: Time) {
+        let leader = self.cluster.leading_server().and_then(|leader| leader.observation);
+        let is_unchanged = leader.is_some_and(|leader| leader.last.index <= last);
+        if is_unchanged && !self.notices_refusal() && self.is_due(until) {
+            _ = self.injector.step(&mut self.cluster);
+        } else {
+            self.recovery.asked = None;
+            self.stage = Stage::Demand { demand: Demand::Agreement, until: self.after(self.limit) };
+        }
+    }
+
+    /// Whether a leader that was busy has just refused the request of the present step.
+    fn notices_refusal(&mut self) -> bool {
+        let Some(server) = self.recovery.asked.map(|id| self.cluster.server(id)) else { return false };
+        let has_refused = server.last_refusal().is_some();
+        // A server that can take an input has handled all earlier ones. Later refusals concern other requests.
+        if has_refused || server.is_ready() {
+            self.recovery.asked = None;
+        }
+        has_refused
+    }
+
+    /// Continues without the present step.
+    fn skip_step(&mut self) {
+        if let Some(step) = self.recovery.attempted {
+            self.cluster.count(step.skipped);
+        }
+        self.begin_next_step();
+    }
+
+    /// Whether a client that does not retry has failed, and an election explains that. The rest of the wait could
+    /// change nothing. This is `true` at most once in a step.
+    fn has_lost_clients_to_election(&self) -> bool {
+        !self.recovery.has_replaced_clients
+            && self.recovery.elections_at_probe.is_some_and(|before| before < self.cluster.elections())
+            && Demands::of(&self.cluster).has_failed_client()
+    }
+
+    /// Whether a leader was elected since new clients were added. Later calls in this step
     /// return `false`.
     fn was_deposed_since_probe(&mut self) -> bool {
         let before = self.recovery.elections_at_probe.take();
@@ -335,6 +408,7 @@ impl Run {
         let is_whole = self.cluster.member_switched_off().is_none() && self.lasting.is_none();
         let changes = is_whole && 0 < self.options.faults.changes;
         let until = until.max(self.after(self.limit));
+        self.recovery.attempted = must_replace.then_some(OptionalStep::REPLACEMENT);
         (must_replace || changes).then_some(Stage::Demand { demand: Demand::Settlement, until })
     }
 
@@ -347,6 +421,10 @@ impl Run {
         if self.lasting.is_some() {
             _ = self.cluster.apply(Action::StopClients);
         }
+        Some(self.add_new_clients())
+    }
+
+    fn add_new_clients(&mut self) -> Stage {
         let until = self.after(self.limit);
         // A stale leader can still lose requests, so the election that has replaced it counts as a later one.
         let leaders = self.cluster.ids().filter(|id| self.cluster.believes_to_lead(*id)).count();
@@ -354,7 +432,7 @@ impl Run {
         let elections = self.cluster.elections().saturating_sub(u64::from(has_stale_leader));
         self.recovery.elections_at_probe = Some(elections);
         self.probe(until);
-        Some(Stage::Demand { demand: Demand::Service, until })
+        Stage::Demand { demand: Demand::Service, until }
     }
 
     fn keep_leader(&mut self) -> Option<Stage> {
@@ -398,9 +476,11 @@ impl Run {
     /// Asks for a change of members without effect, if this run has changes of members. Such a
     /// change must not block the next one.
     fn change_nothing(&mut self) -> Option<Stage> {
-        let leader = self.cluster.leading_server().filter(|_| self.injector.operator.members_change())?.id;
-        // The leader may refuse the change.
-        _ = self.ask_for_change(leader, Transition::Automatic, MemberChange::AddVoter(leader));
+        let leader = self.cluster.leading_server().filter(|_| self.injector.operator.members_change())?;
+        let (leader, last) = (leader.id, leader.observation?.last.index);
+        if self.ask_for_change(leader, Transition::Automatic, MemberChange::AddVoter(leader)) {
+            return Some(Stage::Append { last, until: self.cluster.now() + self.cluster.election_timeout() });
+        }
         Some(Stage::Demand { demand: Demand::Agreement, until: self.after(self.limit) })
     }
 
@@ -426,9 +506,8 @@ impl Run {
         _ = self.cluster.apply(Action::Start(server));
         let demand = Demand::Membership { server, belongs };
         // An implementation may accept only other changes, such as those of learners.
-        if !self.ask_for_change(leader, Transition::Automatic, change) {
-            return None;
-        }
+        let is_accepted = self.ask_for_change(leader, Transition::Automatic, change);
+        self.attempt(OptionalStep::CHANGE, is_accepted)?;
         self.recovery.removed = (!belongs).then_some(server);
         Some(Stage::Demand { demand, until: self.after(self.limit) })
     }
@@ -441,13 +520,27 @@ impl Run {
         change: MemberChange,
     ) -> bool {
         let change = ConfChange { transition, changes: vec![change], ..ConfChange::default() };
-        let control = Control::Change(change.clone());
-        self.recovery.asked = Some(server);
-        let is_accepted = self.cluster.apply(Action::Order { server, control }) == Ok(Effect::Done);
+        let is_accepted = self.ask(server, Control::Change(change.clone()));
         if is_accepted {
             self.injector.operator.note_joining(&change, &self.cluster);
         }
         is_accepted
+    }
+
+    /// Returns whether the server has accepted the request. If it is busy, it may [still refuse](Self::notices_refusal).
+    fn ask(&mut self, server: NodeId, control: Control) -> bool {
+        let is_accepted = self.cluster.apply(Action::Order { server, control }) == Ok(Effect::Done);
+        self.recovery.asked = is_accepted.then_some(server);
+        is_accepted
+    }
+
+    /// Begins an optional step if its request was accepted. Otherwise counts it as skipped, and returns `None`.
+    pub(super) fn attempt(&mut self, step: OptionalStep, is_accepted: bool) -> Option<()> {
+        self.recovery.attempted = is_accepted.then_some(step);
+        if !is_accepted {
+            self.cluster.count(step.skipped);
+        }
+        is_accepted.then_some(())
     }
 
     /// Waits until all consequences of a removal are durable.
@@ -539,11 +632,9 @@ impl Run {
         self.switch_off_removed();
         let leader = self.cluster.leading_server().filter(|_| 0 < self.options.faults.transfers)?;
         let to = self.cluster.ids().rfind(|id| *id != leader.id && leader.members().votes(*id))?;
-        let order = Action::Order { server: leader.id, control: Control::Transfer(to) };
-        self.recovery.asked = Some(leader.id);
-        let effect = self.cluster.apply(order).ok()?;
-        let stage = Stage::Demand { demand: Demand::Leadership(to), until: self.after(1) };
-        (effect == Effect::Done).then_some(stage)
+        let is_accepted = self.ask(leader.id, Control::Transfer(to));
+        self.attempt(OptionalStep::TRANSFER, is_accepted)?;
+        Some(Stage::Demand { demand: Demand::Leadership(to), until: self.after(1) })
     }
 
     /// Switches the leader off until the end of the run, or begins a lasting fault. If the others are a

@@ -6,7 +6,7 @@
 
 use wavetank_process::raft_core::{MemberChange, NodeId, Transition};
 
-use super::{Run, Stage};
+use super::{OptionalStep, Run, Stage};
 use wavetank_engine::{
     cluster::{
         REJOINED_EMPTY,
@@ -56,7 +56,11 @@ impl Run {
         self.switch_off_removed();
         let is_wiped = self.cluster.meets(Demand::Membership { server, belongs: false })
             && self.cluster.apply(Action::Wipe(server)).is_ok();
-        Some(if is_wiped { self.change_and_rest(MemberChange::AddVoter(server)) } else { Stage::Over })
+        Some(if is_wiped {
+            self.change_and_rest(MemberChange::AddVoter(server))
+        } else {
+            self.end_without_rejoin()
+        })
     }
 
     /// Releases the old replies, and starts the server.
@@ -64,7 +68,7 @@ impl Run {
         let server = self.recovery.rejoining?;
         // The addition may have been lost with its leader.
         if !self.cluster.latest_members().contains(server) {
-            return Some(Stage::Over);
+            return Some(self.end_without_rejoin());
         }
         self.cluster.interceptor_mut().get_or_insert_default().lift(&sent_by(server));
         let held = self.cluster.network().in_flight().filter(|message| message.held);
@@ -72,6 +76,7 @@ impl Run {
         // A violation may have ended the run in the meantime.
         self.cluster.apply_possible(releases.into_iter().chain([Action::Start(server)]));
         self.cluster.count(REJOINED_EMPTY);
+        self.recovery.attempted = Some(OptionalStep::REJOIN);
         Some(Stage::Demand { demand: Demand::Agreement, until: self.after(self.limit) })
     }
 
@@ -81,8 +86,15 @@ impl Run {
 
     /// Asks the leader for a change, and gives it time.
     fn change_and_rest(&mut self, change: MemberChange) -> Stage {
-        let Some(leader) = self.cluster.leading_server().map(|leader| leader.id) else { return Stage::Over };
-        let is_accepted = self.ask_for_change(leader, Transition::Automatic, change);
-        if is_accepted { Stage::Rest { demand: None, until: self.after(CHANGE) } } else { Stage::Over }
+        let leader = self.cluster.leading_server().map(|leader| leader.id);
+        if leader.is_some_and(|leader| self.ask_for_change(leader, Transition::Automatic, change)) {
+            return Stage::Rest { demand: None, until: self.after(CHANGE) };
+        }
+        self.end_without_rejoin()
+    }
+
+    fn end_without_rejoin(&mut self) -> Stage {
+        self.cluster.count(OptionalStep::REJOIN.skipped);
+        Stage::Over
     }
 }
