@@ -22,6 +22,7 @@ parts_for_path() {
         adapters/loader/* | quality/binaries/* | wavetank/embedded/service/*) echo more-tests binaries ;;
         adapters/service/* | adapters/linux/* | quality/linux/*) echo more-tests go binaries ;;
         wavetank/tests/servers/*) echo go binaries ;;
+        adapters/cores/*) echo more-tests tokio go binaries ;;
         adapters/tokio/* | quality/tonic/*) echo more-tests tokio ;;
         quality/compat/*) echo more-tests old-files ;;
         quality/doctests/* | quality/mutants/*) echo more-tests ;;

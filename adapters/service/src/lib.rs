@@ -12,7 +12,6 @@
 #![expect(missing_docs, reason = "the crate is internal, and obvious names need none")]
 
 mod parts;
-mod cores;
 mod costs;
 pub mod coverage;
 mod debugger;

@@ -5,6 +5,7 @@ mod calls;
 
 use std::{collections::BTreeMap, fmt::Display, mem, rc::Rc, time::Duration};
 
+use wavetank_cores::Pin;
 use wavetank_process::{
     Abort, Boot, Context, Control, CrashCause, CrashInfo, HaltReason, Input, Label, LastError, LocalTime,
     Observation, Output, Process, Service, ServiceProcess, Threads,
@@ -23,7 +24,6 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::{
     assertions,
-    cores::Pin,
     costs::Cost,
     linux::Linux,
     log::{Log, time_to_exit},

@@ -170,9 +170,10 @@ replace! {
         Some(0)
     }
 
-    /// A simulated server has one processor, so that it has the same threads on every computer.
+    /// A simulated server has one processor, so that it has the same threads on every computer. So has
+    /// its code while the checks call it, whether or not the simulator's thread has found a core to be pinned to.
     fn sched_getaffinity(process: libc::pid_t, size: usize, processors: *mut libc::cpu_set_t) -> c_int {
-        system::now().filter(|_| 0 < size)?;
+        system::clock().filter(|_| 0 < size)?;
         // SAFETY: the caller owns a set of this size.
         let bits = unsafe { slice::from_raw_parts_mut(processors.cast::<u8>(), size) };
         bits.fill(0);

@@ -4,11 +4,13 @@ use std::{
     cell::{Cell, RefCell},
     collections::{BTreeMap, BTreeSet},
     io, mem, panic,
+    rc::Rc,
     sync::{Arc, OnceLock},
     time::Duration,
 };
 
 use tokio::runtime::{Builder, Runtime};
+use wavetank_cores::Pin;
 use wavetank_process::{
     Boot, Context, Declaration, Description, FollowerProgress, HaltReason, Input, Label, LastingFault,
     LocalTime, Observation, Output, Process, Refusal, Role, Semantics, Server, Setup, branches, message,
@@ -50,6 +52,8 @@ pub struct Tokio<A: Application> {
     progress: Progress,
     /// What was refused to the application while it was observed. Only an input can end the run.
     refused: Cell<Option<Fatal>>,
+    /// Keeps the simulator on the core that the server's threads have inherited from it.
+    pin: Option<Rc<Pin>>,
 }
 
 enum Phase<A: Application> {
@@ -115,6 +119,7 @@ impl<A: Application> Tokio<A> {
         if A::BLOCKS_IN_PLACE && !cfg!(all(target_os = "linux", target_env = "gnu")) {
             Fatal::Unsupported("calls `block_in_place`. This needs Linux with glibc".to_owned()).report();
         }
+        self.pin = Pin::of_thread();
         let host = Host::start(seed, flavor::<A>(), Arc::clone(&parts));
         #[cfg(feature = "tonic")]
         host.attach(&parts.grpc);
@@ -357,6 +362,7 @@ impl<A: Application> Server for Tokio<A> {
             open_requests: OpenRequests::default(),
             progress: Progress::start(),
             refused: Cell::default(),
+            pin: None,
         }
     }
 

@@ -14,10 +14,7 @@ use wavetank_loader::protocol::{self, Inbox, Order, Report};
 use wavetank_pipe::Subprocess;
 use wavetank_process::{CrashCause, CrashInfo};
 
-use crate::{
-    cores,
-    running::{Ended, crashed, ended, start_process},
-};
+use crate::running::{Ended, crashed, ended, start_process};
 
 /// A loader needs little memory, and to clear huge pages would take most of the time of its start.
 const ENVIRONMENT: [(&str, &str); 2] = [("MIMALLOC_ALLOW_THP", "0"), ("MIMALLOC_ARENA_RESERVE", "32MiB")];
@@ -90,7 +87,7 @@ impl Link {
         let Report::Copied(child) = self.receive()? else { unreachable!() };
         let child = child.and_then(|id| Pid::from_raw(id.cast_signed()));
         let child = child.ok_or_else(|| lost_copy(io::Error::other("it cannot be started")))?;
-        cores::attract(child);
+        wavetank_cores::attract(child.as_raw_nonzero());
         let mut copy = Self::new(Peer::Copied(child, input, BufReader::new(output)));
         copy.inbox.bytes = recording.to_vec();
         copy.is_replaying = true;
