@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 
 use crate::{
     hash::Interner,
-    specification::{Effect, Specification, View},
+    specification::{Effect, Specification, View, narrowed},
 };
 
 /// An error returned when a hint is incorrect.
@@ -179,7 +179,8 @@ impl<'s, S: Specification> World<'s, S> {
     /// The next states after an input with this answer.
     fn nexts(&self, state: &S::State, input: &S::Input, answer: &S::Output) -> Vec<S::State> {
         let outcomes = self.spec.apply(state, input).into_iter();
-        outcomes.filter(|(output, _)| self.spec.agrees(output, answer)).map(|(_, next)| next).collect()
+        let agreeing = outcomes.filter(|(output, _)| self.spec.agrees(output, answer));
+        agreeing.map(|(_, next)| narrowed(self.spec, next, Some(answer))).collect()
     }
 
     fn test_answer(&self, state: &S::State, input: &S::Input, answer: &S::Output) -> Result<(), WrongHint> {

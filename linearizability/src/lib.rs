@@ -62,6 +62,8 @@
 //! - *Unknown* means that the [`Budget`] ran out, or that the two searches [contradicted each
 //!   other](UnknownReason::Contradiction).
 //!
+//! A history whose reads all failed is linearizable too. [`is_vacuous`] recognises such histories.
+//!
 //! The verdict is the same on every machine and with any number of threads. This is because the
 //! budget is measured in nodes and bytes rather than seconds, hashing uses no random seed, and a
 //! search is never shared between threads.
@@ -111,6 +113,7 @@ mod collection;
 pub mod specification;
 pub mod specifications;
 pub mod verdict;
+mod vacuity;
 mod states;
 pub mod oracle;
 #[cfg(feature = "json-lines")]
@@ -146,6 +149,7 @@ pub use history::{
 };
 pub use online::{Online, Progress};
 pub use specification::{Effect, Keys, Outcomes, Specification, View};
+pub use vacuity::is_vacuous;
 pub use verdict::{Budget, Confirmation, Cost, Precision, Report, Story, UnknownReason, Verdict, Violation};
 pub use witness::{WitnessError, verify_witness};
 

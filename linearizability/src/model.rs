@@ -177,13 +177,16 @@ impl<S: Specification, V: BorrowMut<Values<S>>> Rules for Specified<'_, S, V> {
         let (spec, values) = (self.spec, self.values.borrow_mut());
         let (input, output) = values.classes.value(class);
         let (mut all, mut agreeing) = (0_u64, Vec::new());
+        let mut is_narrowed = false;
         for (foretold, next) in spec.apply(values.states.value(state), input) {
             all += 1;
             if output.as_ref().is_none_or(|output| spec.agrees(&foretold, output)) {
-                agreeing.push(next);
+                let narrower = output.as_ref().and_then(|output| spec.narrow(&next, output));
+                is_narrowed |= narrower.is_some();
+                agreeing.push(narrower.unwrap_or(next));
             }
         }
-        let is_choosy = !agreeing.is_empty() && (agreeing.len() as u64) < all;
+        let is_choosy = is_narrowed || !agreeing.is_empty() && (agreeing.len() as u64) < all;
         let mut states = Vec::with_capacity(agreeing.len());
         for next in agreeing {
             states.push(values.state(spec, next));

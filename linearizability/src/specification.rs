@@ -1,6 +1,7 @@
 //! Specifications, which define the semantics of operations.
 //!
-//! The semantics are defined entirely by [`apply`](Specification::apply). The other methods are
+//! The semantics are defined by [`apply`](Specification::apply), and by the two methods that compare
+//! its results with a recorded response. The other methods are
 //! *hints*, which describe properties of `apply` that speed up checking. An incorrect hint can
 //! cause a wrong verdict. The default implementations make no claims. Use
 //! [`hints::test`](crate::hints::test) to test your hints; all specifications in this crate pass
@@ -48,6 +49,16 @@ pub trait Specification: Sync {
     /// recorded response that has less detail may match several.
     fn agrees(&self, foretold: &Self::Output, observed: &Self::Output) -> bool {
         foretold == observed
+    }
+
+    /// Returns a more precise form of a state that [`apply`](Self::apply) has returned, if the recorded
+    /// response reveals more about it.
+    ///
+    /// An operation may have too many responses to list, such as every token above a bound. `apply` then
+    /// returns one response that [agrees](Self::agrees) with them all, and a state that allows whatever may
+    /// follow any of them.
+    fn narrow(&self, _next: &Self::State, _observed: &Self::Output) -> Option<Self::State> {
+        None
     }
 
     /// Hint: applies an operation like [`apply`](Self::apply), but without copying the state, and
@@ -146,6 +157,11 @@ pub trait Specification: Sync {
     fn show_state(&self, state: &Self::State) -> String {
         words(state)
     }
+}
+
+/// The state after an operation, with all that its answer reveals.
+pub(crate) fn narrowed<S: Specification>(spec: &S, next: S::State, answer: Option<&S::Output>) -> S::State {
+    answer.and_then(|answer| spec.narrow(&next, answer)).unwrap_or(next)
 }
 
 /// The bytes of an element that are not in the element itself. It is unknown what a type owns, so

@@ -5,7 +5,7 @@
 use crate::{
     hash::Interner,
     history::Operation,
-    specification::{Effect, OperationOf, Specification},
+    specification::{Effect, OperationOf, Specification, narrowed},
 };
 
 /// An attempt copies a state. It counts once more for each time that the state has this many bytes.
@@ -134,6 +134,7 @@ impl<S: Specification> States for StatesOf<'_, S> {
                 None => next != self.current,
             };
             if is_possible {
+                let next = narrowed(self.spec, next, answer);
                 let known = self.states.values().len();
                 let bytes = self.spec.state_bytes(&next);
                 let state = self.number(next);

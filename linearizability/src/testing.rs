@@ -9,7 +9,7 @@ use rand_xoshiro::{
 
 use crate::{
     history::{ClientId, History, OperationId},
-    specification::{Keys, Specification},
+    specification::{Keys, Specification, narrowed},
 };
 
 /// Numbers that follow from a seed.
@@ -109,7 +109,7 @@ impl<'w, W: Workload> Store<'w, W> {
             return None;
         }
         let (output, next) = random.pick(&outcomes).clone();
-        *state = next;
+        *state = narrowed(self.workload, next, Some(&output));
         Some(output)
     }
 }

@@ -6,7 +6,7 @@ use crate::{
     hash::Interner,
     history::{Ending, EventNumber, Operation, OperationId},
     sort,
-    specification::{HistoryOf, Keys, Specification},
+    specification::{HistoryOf, Keys, Specification, narrowed},
 };
 
 /// An error returned when an order fails to prove that a history is linearizable.
@@ -116,6 +116,7 @@ impl<'s, S: Specification> Replay<'s, S> {
         let outcomes = states.iter().flat_map(|state| self.spec.apply(state, &operation.input));
         self.next.clear();
         for (output, state) in outcomes {
+            let state = narrowed(self.spec, state, answer);
             if agrees(&output) && !self.next.contains(&state) {
                 self.next.push(state);
             }

@@ -17,7 +17,7 @@
 //!
 //! | function | object | value |
 //! |---|---|---|
-//! | `:read`, `:write`, `:cas` | registers | a number, a string, `true` or `false`; `nil` for a register that was never written |
+//! | `:read`, `:write`, `:cas` | registers | a number, a string, a keyword, `true` or `false`; `nil` for a register that was never written |
 //! | `:get`, `:put`, `:append` | strings | a string; a missing key reads as the empty string, unless some `:get` returns `nil` |
 //! | `:acquire`, `:release` | locks | |
 //! | `:add`, `:remove`, `:contains`, `:read` | sets | an element; for `:read`, all elements |
@@ -582,7 +582,7 @@ mod tests {
     #[test]
     fn errors_name_the_line_the_text_and_what_was_expected() {
         let command = "`:read nil`, `:write V`, `:cas [V V]`, `:get nil`, `:put \"V\"` or `:append \"V\"`";
-        let number = "a value that is a number or a string";
+        let number = "a value that is a number, a string or a keyword";
         let open = "this event to end an open operation of the same process";
         let fields = "process, type, function and value";
         let cases = [
@@ -598,7 +598,7 @@ mod tests {
             ("1 :ok :read nil", open),
             ("7 :ok :write 1", open),
             ("7 :ok :read [1 2]", open),
-            ("7 :ok :read :timed-out", number),
+            ("7 :ok :read {:timed :out}", number),
             ("7 :ok :read", fields),
             ("7 :done :read 1", "`:invoke`, `:ok`, `:fail` or `:info`"),
             ("8 :ok :write 2", "the values that the operation was invoked with"),

@@ -15,18 +15,13 @@ use crate::{
 /// By how much the times of a correct recording may contradict its order, in nanoseconds. A client
 /// may take the time, and then wait until others have written their events.
 const USUAL_DISORDER_NS: u64 = 110_000_000;
-/// In a shorter recording, less is unusual: this part of its length, if it is more than the clocks
-/// of its clients are likely to differ.
-const UNUSUAL_PART: u64 = 4;
-/// See [`UNUSUAL_PART`], in nanoseconds.
-const CLOCKS_DIFFER_NS: u64 = 10_000_000;
 
 /// The way in which the events of a recording are ordered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Order {
     /// The events are in file order.
     File,
-    /// The events are in file order, but their timestamps suggest a different order.
+    /// The events are in file order, but their timestamps contradict that order.
     DoubtfulFile,
     /// The events were sorted by timestamp, because the file lists them in a different order.
     Time,
@@ -39,8 +34,6 @@ pub(super) struct Times {
     by_event: Vec<(u64, u8)>,
     /// How long before an earlier event in the file an event happened, at most.
     pub(super) disorder_ns: u64,
-    /// The time from the earliest event to the latest one.
-    length_ns: u64,
 }
 
 /// Returns the client, the kind and the recorded time of each event.
@@ -90,9 +83,7 @@ impl Times {
             }
             by_event.push((time, turn));
         }
-        let times = by_event.iter().map(|(time, _)| *time);
-        let length_ns = times.clone().max().unwrap_or_default() - times.min().unwrap_or_default();
-        Some(Self { by_event, disorder_ns, length_ns })
+        Some(Self { by_event, disorder_ns })
     }
 
     /// Times for any history. A request without a timestamp is as early as the other timestamps of
@@ -111,7 +102,7 @@ impl Times {
             untimed: Vec<usize>,
         }
         let (mut by_event, mut disorder_ns) = (Vec::<(u64, u8)>::new(), 0);
-        let (mut earliest, mut latest) = (u64::MAX, 0);
+        let mut latest = 0;
         let mut clocks = Lookup::<ClientId, Clock>::default();
         for (client, kind, told) in events {
             let clock = clocks.entry(client).or_default();
@@ -122,7 +113,7 @@ impl Times {
             if let Some(time) = known {
                 clock.reading = time;
                 clock.untimed.drain(..).for_each(|place| by_event[place].0 = time);
-                (earliest, latest) = (time.min(earliest), time.max(latest));
+                latest = time.max(latest);
                 disorder_ns = disorder_ns.max(latest - time);
             }
             // Simultaneous operations overlap.
@@ -133,13 +124,12 @@ impl Times {
                 by_event.push((known.unwrap_or(u64::MAX), 1));
             }
         }
-        Self { by_event, disorder_ns, length_ns: latest.saturating_sub(earliest) }
+        Self { by_event, disorder_ns }
     }
 
-    /// Whether the file seems to have the events in another order than that in which they happened.
+    /// Whether the timestamps contradict the order of the file.
     pub(super) fn order(&self) -> Order {
-        let usual = (self.length_ns / UNUSUAL_PART).clamp(CLOCKS_DIFFER_NS, USUAL_DISORDER_NS);
-        if usual < self.disorder_ns { Order::DoubtfulFile } else { Order::File }
+        if 0 < self.disorder_ns { Order::DoubtfulFile } else { Order::File }
     }
 
     /// Sorts the events of the history by time.

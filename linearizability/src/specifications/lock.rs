@@ -2,8 +2,8 @@
 //!
 //! A client that acquires a lock holds it until it releases the lock or the lease expires. A lease
 //! can expire at any time without any client noticing immediately, so this specification is
-//! nondeterministic. Each lease has a fencing token that is one greater than that of the previous
-//! lease. A resource can use the token to reject a client whose lease has expired.
+//! nondeterministic. Each lease has a fencing token that is greater than that of the previous
+//! lease, by any amount. A resource can use the token to reject a client whose lease has expired.
 
 use std::{fmt::Debug, hash::Hash, marker::PhantomData};
 
@@ -68,8 +68,8 @@ impl<K> Input<K> {
 /// The state of a lock.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Lock {
-    /// The token of the most recent lease, or zero if no lease was ever granted.
-    pub last_token: u64,
+    /// The token of the most recent lease, or `None` if no lease was ever granted.
+    pub last_token: Option<u64>,
     /// Whether the most recent lease may still be valid.
     pub state: LeaseState,
 }
@@ -82,6 +82,8 @@ pub enum LeaseState {
     Over,
     /// The lease is either still valid or has expired without any client noticing.
     MayGoOn,
+    /// The same, but no response has shown the token. It is at least [`Lock::last_token`].
+    MayGoOnUnseen,
 }
 
 /// A specification of locks with leases. All locks are initially free.
@@ -113,31 +115,47 @@ impl<K: Clone + Ord + Hash + Debug + Send + Sync> Specification for Locks<K> {
     }
 
     fn apply(&self, lock: &Lock, input: &Input<K>) -> Outcomes<Output, Lock> {
-        let Lock { last_token, state } = *lock;
-        let over = Lock { last_token, state: LeaseState::Over };
-        let holds = |token: u64| state == LeaseState::MayGoOn && token == last_token;
-        match input {
-            Input::Acquire(_) => {
-                let token = last_token + 1;
-                let next = Lock { last_token: token, state: LeaseState::MayGoOn };
-                match state {
-                    LeaseState::Over => Outcomes::one(Output::Acquired { token }, next),
-                    LeaseState::MayGoOn => {
-                        Outcomes::several(vec![(Output::Refused, *lock), (Output::Acquired { token }, next)])
-                    }
-                }
+        let (token, success, state) = match *input {
+            Input::Acquire(_) => return lock.acquire(),
+            Input::Renew { token, .. } => (token, Output::Renewed, LeaseState::MayGoOn),
+            Input::Release { token, .. } => (token, Output::Released, LeaseState::Over),
+        };
+        let last_token = Some(token);
+        let after_expiry = match lock.state {
+            LeaseState::MayGoOn if lock.last_token == last_token => {
+                Lock { last_token, state: LeaseState::Over }
             }
-            Input::Renew { key: _, token } if holds(*token) => {
-                Outcomes::several(vec![(Output::Renewed, *lock), (Output::Expired, over)])
-            }
-            Input::Release { key: _, token } if holds(*token) => {
-                Outcomes::several(vec![(Output::Released, over), (Output::Expired, over)])
-            }
-            Input::Renew { .. } | Input::Release { .. } => Outcomes::one(Output::Expired, *lock),
+            // The lease may have another token, and then it goes on.
+            LeaseState::MayGoOnUnseen if lock.last_token <= last_token => *lock,
+            _ => return Outcomes::one(Output::Expired, *lock),
+        };
+        Outcomes::several(vec![(success, Lock { last_token, state }), (Output::Expired, after_expiry)])
+    }
+
+    fn agrees(&self, foretold: &Output, observed: &Output) -> bool {
+        match (foretold, observed) {
+            (Output::Acquired { token: least }, Output::Acquired { token }) => least <= token,
+            _ => foretold == observed,
         }
     }
 
+    fn narrow(&self, _next: &Lock, observed: &Output) -> Option<Lock> {
+        let Output::Acquired { token } = *observed else { return None };
+        Some(Lock { last_token: Some(token), state: LeaseState::MayGoOn })
+    }
+
     fn is_pure(&self, _input: &Input<K>, output: &Output) -> bool {
-        matches!(output, Output::Refused | Output::Renewed)
+        *output == Output::Refused
+    }
+}
+
+impl Lock {
+    /// The least token that a new lease can have stands for all greater ones.
+    fn acquire(self) -> Outcomes<Output, Self> {
+        let refusal = (self.state != LeaseState::Over).then_some((Output::Refused, self));
+        let least = self.last_token.map_or(Some(0), |last| last.checked_add(1));
+        let next = Self { last_token: least, state: LeaseState::MayGoOnUnseen };
+        let grant = least.map(|token| (Output::Acquired { token }, next));
+        Outcomes::several(refusal.into_iter().chain(grant).collect())
     }
 }

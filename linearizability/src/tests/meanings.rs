@@ -154,17 +154,17 @@ fn a_lease_ends_once_any_client_sees_it_expire_and_tokens_increase() {
         Input, LeaseState, Lock, Locks,
         Output::{Acquired, Expired, Refused, Released, Renewed},
     };
-    let lock = |last_token, state| Lock { last_token, state };
+    let lock = |last_token, state| Lock { last_token: Some(last_token), state };
     let (never, held, over) = (Lock::default(), lock(2, LeaseState::MayGoOn), lock(2, LeaseState::Over));
-    let next = lock(3, LeaseState::MayGoOn);
+    let next = lock(3, LeaseState::MayGoOnUnseen);
     let (acquire, renew, release) = (
         Input::Acquire(()),
         |token| Input::Renew { key: (), token },
         |token| Input::Release { key: (), token },
     );
-    let first = Acquired { token: 1 };
+    let first = Acquired { token: 0 };
     let expected = [
-        (never, acquire.clone(), vec![(first, lock(1, LeaseState::MayGoOn))]),
+        (never, acquire.clone(), vec![(first, lock(0, LeaseState::MayGoOnUnseen))]),
         (held, acquire.clone(), vec![(Refused, held), (Acquired { token: 3 }, next)]),
         (over, acquire, vec![(Acquired { token: 3 }, next)]),
         // The lease may have expired, and then it stays expired.
@@ -177,6 +177,11 @@ fn a_lease_ends_once_any_client_sees_it_expire_and_tokens_increase() {
         (held, release(1), vec![(Expired, held)]),
         (held, renew(3), vec![(Expired, held)]),
         (never, release(0), vec![(Expired, never)]),
+        // A lease whose response was lost may have any token that is great enough.
+        (next, renew(7), vec![(Renewed, lock(7, LeaseState::MayGoOn)), (Expired, next)]),
+        (next, release(3), vec![(Released, lock(3, LeaseState::Over)), (Expired, next)]),
+        (next, renew(2), vec![(Expired, next)]),
+        (lock(u64::MAX, LeaseState::Over), Input::Acquire(()), vec![]),
     ];
     for (state, input, outcomes) in expected {
         let told = Locks::default().apply(&state, &input).into_vec();

@@ -41,8 +41,8 @@ mod text;
 mod taken;
 mod repeats;
 mod recorded;
-mod otherwise;
 mod doubt;
+mod otherwise;
 mod checked;
 
 /// Check whether recorded histories are linearizable
@@ -50,8 +50,8 @@ mod checked;
 /// A history is linearizable if a single copy of the store could have returned the same responses,
 /// with each operation taking effect at some point between its request and its response. If the
 /// history is not linearizable, this command shows the first response that no ordering of the
-/// operations can explain. A history without a violation is inconclusive if no operation succeeded,
-/// if its end is cut off, or if its timestamps show a violation.
+/// operations can explain. A history without a violation is inconclusive if no response depends on
+/// another operation, if its end is cut off, or if its timestamps show a violation.
 #[derive(Debug, Args)]
 #[command(after_help = concat!(
     "Examples:\n",
@@ -276,12 +276,12 @@ impl Task<'_> {
             let judge =
                 |taken: &Taken, nodes| Some(read(taken).ok()?.judge(budget(nodes), &self.is_late).verdict);
             let doubt = match report.verdict {
-                Verdict::Linearizable { .. } => Doubt::find(&recorded.summary(), || {
-                    judge(&Taken { by_known_times: true, ..taken.clone() }, nodes)
-                }),
+                Verdict::Linearizable { .. } => {
+                    Doubt::find(recorded, || judge(&Taken { by_known_times: true, ..taken.clone() }, nodes))
+                }
                 Verdict::Violation(_) | Verdict::Unknown { .. } => None,
             };
-            let otherwise = Otherwise::find(&taken, recorded, &report.verdict, |taken| {
+            let otherwise = Otherwise::find(&taken, recorded, &report.verdict, doubt, |taken| {
                 judge(taken, nodes.min(MAX_NODES))
             });
             (report, doubt, otherwise)

@@ -39,11 +39,11 @@ fn histories_of_jepsen_are_read_whatever_they_look_like() {
                INFO [2017-03-30 15:28:17,427] jepsen worker 2 - jepsen.util 0 :ok :read 7\n";
     let log = file("register.log", log);
     wavetank(&["check", &log]).exited(1).says(", Jepsen, 1 operation");
-    wavetank(&["check", &log, "--initial", "7"]).exited(0);
+    wavetank(&["check", &log, "--initial", "7"]).exited(3);
     wavetank(&["check", &log, "--format", "json-lines"]).exited(2).complains("line 1: ");
     let edn = "[#jepsen.history.Op{:process 0, :type :invoke, :f :get, :key \"5\", :value nil}\n\
                #jepsen.history.Op{:process 0, :type :ok, :f :get, :key \"5\", :value \"\"}]\n";
-    wavetank(&["check", &file("history.edn", edn)]).exited(0).says(", Jepsen, 1 operation");
+    wavetank(&["check", &file("history.edn", edn)]).exited(3).says(", Jepsen, 1 operation");
     let told = wavetank(&["check", &file("history", "what is this")]).exited(2);
     told.complains("cannot detect the format").complains("--format jepsen or json-lines");
 }
@@ -57,7 +57,7 @@ fn a_verdict_that_rests_on_how_a_file_is_read_says_so() {
         .says("initially holds `0`, the verdict is linearizable. Check with: --initial 0");
     let negative = file("negative.txt", &read.replace(":ok :read 0", ":ok :read -3"));
     wavetank(&["check", &negative]).exited(1).says("the verdict is linearizable. Check with: --initial -3");
-    wavetank(&["check", &negative, "--initial", "-3"]).exited(0);
+    wavetank(&["check", &negative, "--initial", "-3"]).exited(3);
     let quoted = file("quoted.txt", &read.replace(":ok :read 0", ":ok :read \"a b\""));
     let told = wavetank(&["check", &quoted, "--json"]).exited(1).last_json();
     assert_eq!(told["otherwise"]["options"], serde_json::json!(["--initial", "\"a b\""]));
@@ -66,7 +66,7 @@ fn a_verdict_that_rests_on_how_a_file_is_read_says_so() {
     wavetank(&["check", &unknown])
         .exited(1)
         .says("the verdict is linearizable. Check with: --initial 0 --nil-unknown");
-    wavetank(&["check", &unknown, "--initial", "0", "--nil-unknown"]).exited(0);
+    wavetank(&["check", &unknown, "--initial", "0", "--nil-unknown"]).exited(3);
     let compared = file("compared.txt", "0 :invoke :cas [nil 2]\n0 :fail :cas [nil 2]\nhello\n0 :invoke :re");
     let told = wavetank(&["check", &compared, "--verbose"]).exited(3);
     told.says("there is a violation at event 2. Check with: --strict-cas")
@@ -140,8 +140,8 @@ fn a_log_is_read_whatever_else_it_says() {
 #[test]
 fn check_takes_a_specification_and_a_search_limit() {
     let read = file("read.txt", "3 :invoke :read nil\n3 :ok :read []\n");
-    wavetank(&["check", &read]).exited(2).complains("a value that is a number or a string");
-    wavetank(&["check", &read, "--model", "set", "--until", "1h"]).exited(0);
+    wavetank(&["check", &read]).exited(2).complains("a value that is a number, a string or a keyword");
+    wavetank(&["check", &read, "--model", "set", "--until", "1h"]).exited(3);
     let answer = "{\"event\":\"invoke\",\"op\":1,\"client\":1,\"input\":{\"add\":\"4\"}}\n\
                   {\"event\":\"complete\",\"op\":1,\"output\":\"present\"}\n";
     let misfit = "line 2: expected an output that matches the type of this operation";
@@ -347,7 +347,7 @@ fn a_file_that_is_not_a_history_is_refused_with_the_reason() {
     fs::create_dir_all(path("store/latest")).expect("a folder can be made");
     wavetank(&["check", &path("store")]).exited(2).complains("no history found in");
     file("store/latest/history.txt", "0 :INVOKE :READ nil\n0 :OK :READ nil\n");
-    wavetank(&["check", &path("store/latest")]).exited(0).says("1 operation");
+    wavetank(&["check", &path("store/latest")]).exited(3).says("1 operation");
     for (name, text, cause) in [
         ("empty.csv", " \n", "empty.csv is empty"),
         ("results.edn", "{:perf {:valid? true}, :valid? false}\n", "this file contains checker results"),
@@ -370,10 +370,10 @@ fn a_collection_that_reads_as_nil_is_empty() {
     ] {
         let lost = file(&format!("nil-{name}.txt"), &text);
         wavetank(&["check", &lost]).exited(1).says("the verdict is linearizable. Check with: --nil-unknown");
-        wavetank(&["check", &lost, "--nil-unknown"]).exited(0);
+        wavetank(&["check", &lost, "--nil-unknown"]).exited(3);
     }
     let empty = answered("read", "nil", "nil") + &answered("add", "1", "1");
-    wavetank(&["check", &file("nil-at-first.txt", &empty)]).exited(0);
+    wavetank(&["check", &file("nil-at-first.txt", &empty)]).exited(3);
     let drained = file("nil-drain.txt", &(answered("enqueue", "1", "1") + &answered("drain", "nil", "nil")));
     wavetank(&["check", &drained]).exited(1).says("found queue empty while it still contained `1`");
     wavetank(&["check", &drained, "--nil-unknown"]).exited(2).complains("may have removed any number");
@@ -514,9 +514,12 @@ fn a_history_without_a_successful_operation_is_inconclusive() {
     let line = wavetank(&["check", &vacuous, "--json"]).exited(3).last_json();
     assert_eq!((&line["verdict"], &line["nothing_checked"]), (&"unknown".into(), &true.into()));
 
-    let answered = file("not-vacuous.txt", &failed.replace(":fail", ":ok"));
+    let answered = file(
+        "not-vacuous.txt",
+        &failed.replace(":info\t:read\tnil", ":ok\t:read\t1").replace(":fail", ":ok"),
+    );
     let line = wavetank(&["check", &answered, "--json"]).exited(0).last_json();
-    assert_eq!((&line["completed_operations"], &line["nothing_checked"]), (&1.into(), &false.into()));
+    assert_eq!((&line["completed_operations"], &line["nothing_checked"]), (&2.into(), &false.into()));
     assert_eq!(line.get("remarks"), None);
 }
 
@@ -599,6 +602,103 @@ fn timestamps_count_even_if_others_are_missing_or_go_back() {
 fn a_failed_cas_need_not_have_compared() {
     let text = answered("write", "4", "4") + "0 :invoke :cas [4 6]\n0 :fail :cas [4 6]\n";
     let refused = file("refused-cas.txt", &text);
-    wavetank(&["check", &refused]).exited(0).says("Check with: --strict-cas");
+    wavetank(&["check", &refused]).exited(3).says("Check with: --strict-cas");
     wavetank(&["check", &refused, "--strict-cas"]).exited(1);
+}
+
+/// JSON lines of operations that do not overlap. Each ends with an output, or with `fail` or `abandon`.
+fn in_turn(operations: &[(&str, &str)]) -> String {
+    let lines = (1..).zip(operations).map(|(op, (input, end))| {
+        let end = match *end {
+            "fail" | "abandon" => format!(r#""event":"{end}""#),
+            output => format!(r#""event":"complete","output":{output}"#),
+        };
+        format!(
+            "{{\"event\":\"invoke\",\"op\":{op},\"client\":{op},\"input\":{input}}}\n{{\"op\":{op},{end}}}\n"
+        )
+    });
+    lines.collect()
+}
+
+#[test]
+fn a_history_needs_an_answer_that_depends_on_another_operation() {
+    let (put, get) = (r#"{"put":{"key":"x","value":"1"}}"#, r#"{"get":{"key":"x"}}"#);
+    let (written, nothing, one) = (r#""written""#, r#"{"value":null}"#, r#"{"value":"1"}"#);
+    let (delete, get_both) = (r#"{"delete":{"key":"x"}}"#, r#"{"get_all":{"keys":["y","x"]}}"#);
+    let append = (r#"{"append":{"key":"x","value":"1"}}"#, r#""appended""#);
+    let (done, elements) = (r#""done""#, r#""elements""#);
+    let (add, remove) = ((r#"{"add":"1"}"#, done), (r#"{"remove":"1"}"#, done));
+    let (enqueue, dequeue) = ((r#"{"enqueue":["q","1"]}"#, r#""enqueued""#), r#"{"dequeue":"q"}"#);
+    let (acquire, release) = (r#"{"acquire":"l"}"#, r#"{"release":"l"}"#);
+    let lease = (acquire, r#"{"acquired":{"token":1}}"#);
+    let cases: &[(&[(&str, &str)], i32)] = &[
+        (&[(put, written), (put, written), append, (delete, written), (get, "abandon")], 3),
+        (&[(put, "fail"), (get, nothing)], 3),
+        (&[(put, "abandon"), (get, nothing)], 3),
+        (&[(get, nothing), (put, written)], 3),
+        (&[(put, written), (r#"{"get":{"key":"y"}}"#, nothing)], 3),
+        (&[(delete, written), (get, nothing)], 3),
+        (&[(put, "abandon"), (get, one)], 0),
+        (&[(put, written), (delete, written), (get, nothing)], 0),
+        (&[(put, written), (delete, written), (get_both, r#"{"values":{}}"#)], 0),
+        (&[add, remove, add, (elements, "abandon")], 3),
+        (&[add, (r#"{"contains":"2"}"#, r#""absent""#)], 3),
+        (&[add, remove, (elements, r#"{"elements":[]}"#)], 0),
+        (&[(dequeue, r#""empty""#), enqueue, enqueue, (dequeue, "fail")], 3),
+        (&[enqueue, (dequeue, r#"{"dequeued":"1"}"#)], 0),
+        (&[(acquire, done), (release, "abandon")], 3),
+        (&[(acquire, done), (release, done)], 0),
+        (&[lease, (acquire, "fail")], 3),
+        (&[lease, (acquire, r#"{"acquired":{"token":2}}"#)], 0),
+    ];
+    for (operations, code) in cases {
+        let told = wavetank(&["check", &file("depends.jsonl", &in_turn(operations)), "--json"]);
+        let expected = (Some(*code), (*code == 3).into());
+        assert_eq!((told.code, told.last_json()["nothing_checked"].clone()), expected, "{operations:?}");
+    }
+}
+
+#[test]
+fn the_tokens_of_leases_only_have_to_increase() {
+    let acquire = r#"{"acquire":"l"}"#;
+    let [zero, low, high] = [0, 17, 23].map(|token| format!(r#"{{"acquired":{{"token":{token}}}}}"#));
+    let renew_low = (r#"{"renew":{"key":"l","token":17}}"#, r#""renewed""#);
+    let renew_high = (r#"{"renew":{"key":"l","token":23}}"#, r#""renewed""#);
+    let cases: &[(&[(&str, &str)], i32)] = &[
+        (&[(acquire, &zero), (acquire, &low), renew_low, (acquire, &high)], 0),
+        (&[(acquire, &low), (acquire, "abandon"), renew_high], 0),
+        (&[(acquire, &high), (acquire, &low)], 1),
+        (&[(acquire, &low), (acquire, &low)], 1),
+        (&[(acquire, &low), renew_high], 1),
+        (&[(acquire, &low), (acquire, &high), renew_low], 1),
+        (&[(acquire, "abandon"), renew_high, (acquire, &low)], 1),
+    ];
+    for (operations, code) in cases {
+        let told = wavetank(&["check", &file("tokens.jsonl", &in_turn(operations))]);
+        assert_eq!(told.code, Some(*code), "{operations:?}: {told:?}");
+    }
+}
+
+#[test]
+fn timestamps_that_show_a_violation_count_however_close_they_are() {
+    let lines = history("null");
+    let lines = Vec::from_iter(lines.lines());
+    // The write is read as well, so that only the timestamps stand against a pass.
+    let later =
+        lines[2..].join("\n").replace(":2,", ":3,").replace("_ns\":", "_ns\":1").replace("null", "\"1\"");
+    let text = [lines[2], lines[3], lines[0], lines[1], &later, ""].join("\n");
+    wavetank(&["check", &file("close.jsonl", &text)]).exited(3).says("show a violation").says(": --by-time");
+}
+
+#[test]
+fn a_register_may_hold_a_keyword() {
+    let begin = answered("read", "nil", ":nil") + &answered("cas", "[:nil :on]", "[:nil :on]");
+    let check = |found: &str, options: &[&str]| {
+        let keywords = file("keywords.txt", &(begin.clone() + &answered("read", "nil", found)));
+        wavetank(&[&["check", &keywords], options].concat())
+    };
+    check(":on", &[]).exited(1).says("the verdict is linearizable. Check with: --initial :nil");
+    for (found, code) in [(":on", 0), (":nil", 1), ("\":on\"", 1)] {
+        check(found, &["--initial", ":nil"]).exited(code);
+    }
 }

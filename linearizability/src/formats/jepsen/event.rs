@@ -162,7 +162,7 @@ pub(super) fn pair<'v, 'a>(value: &'v Value<'a>) -> Option<(&'v Value<'a>, &'v V
 }
 
 /// The name of a value. Equal values have the same name, although numbers may be written as `1`,
-/// `+1`, `1N` and `1.0`. `None` if a register cannot have this value.
+/// `+1`, `1N` and `1.0`. `None` for keywords and collections.
 pub(super) fn content(value: &Value<'_>) -> Option<String> {
     match value {
         Value::Text(text) => Some(format!("{text:?}")),

@@ -55,7 +55,11 @@ fn command(event: &JepsenEvent<'_>) -> Result<Command, ReadProblem> {
 /// The value of a key. In a register, the number 1 and the string "1" are different values.
 fn held(event: &JepsenEvent<'_>, value: &Value<'_>) -> Result<String, ReadProblem> {
     if matches!(&*event.function, "read" | "write" | "cas") {
-        return content(value).ok_or_else(|| ReadProblem::expected("a value that is a number or a string"));
+        if let Value::Keyword(keyword) = value {
+            return Ok(format!(":{keyword}"));
+        }
+        let problem = || ReadProblem::expected("a value that is a number, a string or a keyword");
+        return content(value).ok_or_else(problem);
     }
     match value {
         Value::Text(text) => Ok(text.clone()),

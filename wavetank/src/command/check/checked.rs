@@ -119,7 +119,7 @@ impl CheckedHistory<'_> {
             .with("lines", contents.lines)
             .with("events", events)
             .with("completed_operations", completed)
-            .with("nothing_checked", self.doubt == Some(Doubt::NoAnswer))
+            .with("nothing_checked", matches!(self.doubt, Some(Doubt::NoAnswer | Doubt::Vacuous)))
             .with("left_out", &contents.left_out)
             .with_any("otherwise", self.otherwise.as_ref())
             .with_any("remarks", Some(remarks).filter(|remarks| !remarks.is_empty()));

@@ -11,12 +11,13 @@ use linearizability::{
     formats::{CUT_OFF, Order, UNCLOSED},
 };
 
-use super::recorded::Summary;
+use super::recorded::Recorded;
 
 /// Why a linearizable history is inconclusive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Doubt {
     NoAnswer,
+    Vacuous,
     CutOff { line: u64 },
     ViolationByTime,
     UnknownByTime,
@@ -25,9 +26,10 @@ pub(super) enum Doubt {
 impl Doubt {
     /// Returns the first doubt. `judge_by_time` gives the verdict of the events in timestamp order.
     pub(super) fn find(
-        summary: &Summary<'_>,
+        recorded: &dyn Recorded,
         judge_by_time: impl FnOnce() -> Option<Verdict>,
     ) -> Option<Self> {
+        let summary = recorded.summary();
         if summary.completed == 0 {
             return Some(Self::NoAnswer);
         }
@@ -35,15 +37,15 @@ impl Doubt {
         if let Some(end) = left_out.find(|left_out| [CUT_OFF, UNCLOSED].contains(&left_out.what)) {
             return Some(Self::CutOff { line: end.first_line });
         }
-        // Correct recordings have small contradictions too, because the clocks of their clients differ.
-        if summary.order != Order::DoubtfulFile {
-            return None;
+        // The clocks of clients differ, so a contradiction only matters if it changes the verdict.
+        if summary.order == Order::DoubtfulFile {
+            match judge_by_time() {
+                Some(Verdict::Linearizable { .. }) => (),
+                Some(Verdict::Violation(_)) => return Some(Self::ViolationByTime),
+                Some(Verdict::Unknown { .. }) | None => return Some(Self::UnknownByTime),
+            }
         }
-        match judge_by_time() {
-            Some(Verdict::Linearizable { .. }) => None,
-            Some(Verdict::Violation(_)) => Some(Self::ViolationByTime),
-            Some(Verdict::Unknown { .. }) | None => Some(Self::UnknownByTime),
-        }
+        recorded.is_vacuous().then_some(Self::Vacuous)
     }
 
     /// What to do next.
@@ -51,6 +53,9 @@ impl Doubt {
         match self {
             Self::NoAnswer => {
                 "check that the clients reach the servers, and that the test records their responses"
+            }
+            Self::Vacuous => {
+                "read each key after a write of it has succeeded, for example once all faults are healed"
             }
             Self::CutOff { .. } => {
                 "record the history to its end. To check only the complete events, repair the file's end"
@@ -68,6 +73,9 @@ impl fmt::Display for Doubt {
         let disorder = "the timestamps contradict the order of the lines";
         match self {
             Self::NoAnswer => write!(f, "nothing was checked, because no operation succeeded"),
+            Self::Vacuous => {
+                write!(f, "nothing was checked, because no response depends on an earlier write")
+            }
             Self::CutOff { line } => {
                 write!(f, "the file is cut off in line {line}, so responses may be missing")
             }

@@ -7,7 +7,7 @@ use std::fmt;
 use linearizability::{Verdict, formats::Order};
 use serde::Serialize;
 
-use super::{super::shell::quoted, recorded::Recorded, taken::Taken};
+use super::{super::shell::quoted, doubt::Doubt, recorded::Recorded, taken::Taken};
 
 /// A verdict that differs from the printed one.
 #[derive(Debug, Serialize)]
@@ -48,6 +48,7 @@ impl Otherwise {
         taken: &Taken,
         recorded: &dyn Recorded,
         verdict: &Verdict,
+        doubt: Option<Doubt>,
         judge: impl Fn(&Taken) -> Option<Verdict>,
     ) -> Option<Self> {
         let recording = recorded.summary();
@@ -88,10 +89,8 @@ impl Otherwise {
                 Some(violation.first_bad.0)
             }
         };
-        // Small contradictions are usual, and those who trust the order of the file are right. So they
-        // only matter if they can explain a violation.
-        let is_doubtful = recording.order == Order::DoubtfulFile;
-        if is_doubtful || first_bad.is_some() && recording.order == Order::File && 0 < recording.disorder_ns {
+        let may_explain_violation = first_bad.is_some() && recording.order == Order::DoubtfulFile;
+        if may_explain_violation || doubt == Some(Doubt::ViolationByTime) {
             add(&["--by-time"], "the events happened in timestamp order", &|way| way.by_time = true);
         }
         // An initial value is only a guess. It also explains a read that stands above its write.

@@ -10,7 +10,7 @@ use linearizability::{
         jepsen::{self, Recording},
         json_lines,
     },
-    html, key_value, of_strings,
+    html, is_vacuous, key_value, of_strings,
     specifications::{
         etcd::Etcd,
         key_value::{Command, KeyValue, Reply},
@@ -25,6 +25,9 @@ pub(super) trait Recorded {
     fn summary(&self) -> Summary<'_>;
 
     fn judge(&self, budget: Budget, stop: &AtomicBool) -> Report;
+
+    /// See [`is_vacuous`].
+    fn is_vacuous(&self) -> bool;
 
     /// The HTML report. With a `doubt`, its verdict is unknown.
     fn page(&self, title: &str, doubt: Option<&str>, remarks: &[String], report: &Report) -> String;
@@ -49,7 +52,6 @@ pub(super) struct Summary<'a> {
     pub(super) contents: &'a Contents,
     pub(super) names: &'a BTreeMap<ClientId, String>,
     pub(super) order: Order,
-    pub(super) disorder_ns: u64,
     pub(super) unexplained_cas: u64,
     pub(super) nil_reads: u64,
     pub(super) mixes_quotes: bool,
@@ -152,7 +154,6 @@ impl<S: Specification> Recorded for Typed<S> {
             contents: &recording.contents,
             names: &recording.names,
             order: recording.order,
-            disorder_ns: recording.disorder_ns,
             unexplained_cas: recording.unexplained_cas,
             nil_reads: recording.nil_reads,
             mixes_quotes: recording.mixes_quotes,
@@ -161,6 +162,10 @@ impl<S: Specification> Recorded for Typed<S> {
 
     fn judge(&self, budget: Budget, stop: &AtomicBool) -> Report {
         (self.checker)(&self.specification, &self.recording.history, budget, stop)
+    }
+
+    fn is_vacuous(&self) -> bool {
+        is_vacuous(&self.specification, &self.recording.history)
     }
 
     fn page(&self, title: &str, doubt: Option<&str>, remarks: &[String], report: &Report) -> String {
