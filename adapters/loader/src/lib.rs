@@ -8,12 +8,15 @@
 //!
 //! Analysing an executable is slow, so the results are cached in an [`Image`], in the simulator's process.
 //!
+//! [`opens`] uses the same parts of Linux for ordinary programs, to find out which files they read.
+//!
 //! Only the `wavetank` command uses this crate, and its interface may change in any version.
 
 #![expect(missing_docs, reason = "the interface is internal, and most fields need only their names")]
 
 pub mod mounts;
 pub mod protocol;
+pub mod opens;
 mod image;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod guest;

@@ -38,7 +38,8 @@ pub use piped::Piped;
 // For the simulator and its command.
 pub use program::{
     ANSWER_SECONDS, FirstItem, HostProcess, Subprocess, command_line, end_programs, inspect_answerers,
-    is_any_running, plain_words, set_first_items, start_as, take_loaded_code, watch_loaded_code,
+    is_any_running, plain_words, set_first_items, set_launcher, start_as, take_loaded_code,
+    watch_loaded_code,
 };
 pub use trial::cannot_start;
 pub use trial::service_version;

@@ -1,12 +1,13 @@
 //! Identifies the build that a result belongs to: wavetank itself, and every file that the runs read.
 //!
 //! What a command line or a service file names is known before the first run, and makes up the digest. So do the
-//! modules and libraries that a program [imports] at its start, if its results are stored. A program, a binary and its client also
+//! modules, libraries and other [inputs] that a program [imports] at its start, if its results are stored. A program, a binary and its client also
 //! open other files, which depend on the run. These are listed as they become known, and two results are of one build
 //! if they agree on all files that both have read. A mounted folder may be too large to read whole, and may contain
 //! the results themselves.
 
 mod native;
+mod inputs;
 mod imports;
 mod named;
 mod running;
@@ -15,6 +16,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     env, fs,
     io::{self, Read as _},
+    os::unix::fs::MetadataExt as _,
     path::{Path, PathBuf},
 };
 
@@ -27,7 +29,7 @@ use serde::Serialize;
 use wavetank_process::StateHasher;
 
 use super::{binaries, mistake::Mistake};
-pub(super) use running::{PendingBuild, RunningBuild, unknown_code, unknown_file};
+pub(super) use running::{PendingBuild, RunningBuild, note, unknown_code, unknown_file};
 
 /// How many digits of a digest name a build in reports.
 const SHOWN_DIGITS: usize = 12;
@@ -59,6 +61,13 @@ fn digest_of_file(path: &Path) -> io::Result<u128> {
         part.clear();
     }
     Ok(digest)
+}
+
+type ChangeTime = (i64, i64);
+
+/// Unlike the time of modification, this cannot be set, and a rename updates it too.
+fn change_time(path: &Path) -> io::Result<ChangeTime> {
+    fs::metadata(path).map(|file| (file.ctime(), file.ctime_nsec()))
 }
 
 fn words_of(program: &str) -> Vec<String> {

@@ -331,6 +331,9 @@ impl Observer for Terminal<'_> {
         let (report, reached) = coverage::collect(run);
         let report = report?;
         locked(&self.new_code).add(seed, reached);
+        if let Some(journal) = &self.watch.journal {
+            journal.note_run(seed, report.hash);
+        }
         if self.diagnosed_seeds.contains(&seed) {
             self.diagnose(seed, &report);
         }

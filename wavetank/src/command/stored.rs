@@ -7,6 +7,7 @@
 //! After a gap, its failures are kept as [ahead](Runs::ahead) of the other runs. A run that the host has ended is no
 //! failure, and a later block may replace it.
 
+mod sample;
 pub(super) mod writer;
 pub(super) mod merged;
 #[cfg(test)]
@@ -27,6 +28,7 @@ use wavetank_sim::{
 
 use super::{build::Build, journal, mistake::Mistake, rules::RuleFlags};
 use crate::search::seeds::Runs;
+use sample::Sample;
 
 /// The name of the file in its folder.
 const FILE: &str = "explored.jsonl";
@@ -62,6 +64,9 @@ pub(super) struct Task {
 pub(super) struct Status {
     /// Whether the exploration has a time limit, and has not reached it. Earlier versions did not record this.
     has_time_left: bool,
+    /// Whether the exploration has yet to write its concluding line. The trials of features come after the last seed,
+    /// and may raise doubts. Earlier versions did not record this.
+    awaits_conclusion: bool,
     /// See [`Runs::unfinished`].
     unfinished: Vec<(u64, Duration)>,
     /// The texts of the lacks that make the exploration inconclusive.
@@ -93,6 +98,8 @@ struct Block {
     /// The new results of such seeds of earlier blocks, with one summary for each.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     repeated: Vec<Summary>,
+    #[serde(default, skip_serializing_if = "Sample::is_empty")]
+    sample: Sample,
     /// The code that no earlier block of this folder has reached.
     #[serde(default, skip_serializing_if = "Coverage::is_empty")]
     code: Coverage,
@@ -147,7 +154,8 @@ pub(super) struct Stored {
     /// Whether a block before the last line is missing.
     has_gap: bool,
     /// A late seed, and the hash that its run must have again.
-    sample: Option<(u64, Fingerprint)>,
+    late_run: Option<(u64, Fingerprint)>,
+    sample: Sample,
 }
 
 impl Task {
@@ -191,7 +199,7 @@ impl Stored {
     fn add(&mut self, mut block: Block) -> Result<(), String> {
         block.recognise_ended_runs();
         let has_results = block.has_results();
-        let Block { task, build, files, wall, summary, ahead, repeated, code, status, .. } = block;
+        let Block { task, build, files, wall, summary, ahead, repeated, sample, code, status, .. } = block;
         match &self.task {
             Some(earlier) if !self.builds.is_empty() => earlier.check_alike(&task)?,
             // An attempt without results does not bind the folder.
@@ -205,6 +213,7 @@ impl Stored {
         self.keep_ahead(ahead);
         repeated.into_iter().for_each(|again| self.repeat(again));
         if summary.first_seed == self.next_seed {
+            self.sample.merge(sample);
             self.append(summary, wall);
         } else {
             // It is behind a damaged line. Or it is a repetition, since versions without a lock could run side by side.
@@ -235,9 +244,9 @@ impl Stored {
     fn append(&mut self, summary: Summary, wall: Duration) {
         let is_first_ended = summary.ended_by_host().any(|outcome| outcome.seed == summary.first_seed);
         if summary.failed.iter().any(|outcome| outcome.check() == Some(names::DETERMINISM)) {
-            self.sample = None;
+            (self.late_run, self.sample) = (None, Sample::default());
         } else if 0 < summary.runs() && !is_first_ended {
-            self.sample = Some((summary.first_seed, summary.first_hash));
+            self.late_run = Some((summary.first_seed, summary.first_hash));
         }
         self.next_seed = self.next_seed.saturating_add(summary.runs());
         self.runs.ahead = self.runs.ahead.split_off(&self.next_seed);

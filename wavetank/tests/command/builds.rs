@@ -29,7 +29,8 @@ fn assert_build_has(sandbox: &Sandbox, program: &str, files: &[&str]) {
     }
     sandbox.write("unrelated.py", "");
     sandbox.write("unrelated.js", "");
-    assert!(!explore(sandbox, program, "night").exited(0).stderr.contains("note:"));
+    let resumed = explore(sandbox, program, "night").exited(0);
+    assert_eq!(resumed.complains("took over 1 result").stderr.matches("note:").count(), 1, "{resumed:?}");
 }
 
 #[test]
@@ -50,6 +51,38 @@ fn python_modules_count_wherever_and_whenever_they_are_imported() {
     // This one hides the other, which is unchanged.
     sandbox.write("consensus.py", &(sandbox.read("lib/consensus.py") + "# Mine.\n"));
     explore(&sandbox, program, "night").exited(2).complains("its behavior may differ");
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+#[ignore = "needs python3"]
+fn the_files_that_any_process_reads_count_unless_the_program_writes_them() {
+    let sandbox = Sandbox::with_python("read-files");
+    fs::create_dir(sandbox.0.join("conf")).unwrap();
+    let inputs = ["of-wrapper.txt", "conf/late.json", "conf/in-folder.json", "unchanged.db"];
+    for name in inputs.into_iter().chain(["counter.txt", "replaced.txt"]) {
+        sandbox.write(name, "");
+    }
+    let reads = "open('conf/late.json').close(); open('unchanged.db', 'r+').close(); \
+                 os.close(os.open('in-folder.json', os.O_RDONLY, dir_fd=conf))";
+    let in_runs = format!("{READS}    if 'start' not in event and 'stop' not in event: {reads}\n");
+    let start = "import os
+conf = os.open('conf', os.O_RDONLY)
+open('counter.txt', 'a').write(open('counter.txt').read()[:1] + '.')
+open(f'{os.getpid()}.tmp', 'w').write(open('replaced.txt').read() + '.')
+os.rename(f'{os.getpid()}.tmp', 'replaced.txt')
+servers = {}
+";
+    let raft = sandbox.raft("raft.py", &[(READS, &in_runs), ("\nservers = {}\n", &format!("\n{start}"))]);
+    sandbox.write(
+        "start.sh",
+        &format!("text=$(cat of-wrapper.txt)\n[ ! -e extra ] || . ./extra\nexec {raft}\n"),
+    );
+    assert_build_has(&sandbox, "sh ./start.sh", &inputs);
+
+    // No stored result has read this file.
+    sandbox.write("extra", "# Mine.\n");
+    explore(&sandbox, "sh ./start.sh", "night").exited(2).complains("its behavior may differ");
 }
 
 #[test]

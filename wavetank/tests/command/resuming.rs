@@ -46,7 +46,7 @@ fn a_killed_exploration_goes_on_where_it_was_and_shards_add_up() {
     assert_eq!(summary(&shard("1/2", &one))["seeds"], 37);
     let text = fs::read_to_string(&journal).expect("a journal");
     assert!(
-        text.starts_with(&begun) && lines < 2 && text.lines().count() == 2,
+        text.starts_with(&begun) && lines < 2 && text.lines().count() == 3,
         "{lines} lines, and then {text}"
     );
     assert_eq!(summary(&shard("2/2", &two))["seeds"], 38);
@@ -61,7 +61,7 @@ fn a_killed_exploration_goes_on_where_it_was_and_shards_add_up() {
         .exited(2)
         .complains("the seeds in this folder overlap with another folder");
     wavetank(&shard("2/2", &one)).exited(2).complains("these results are for different seeds");
-    let last: Value = serde_json::from_str(text.lines().last().expect("a line")).expect("JSON");
+    let last: Value = serde_json::from_str(text.lines().nth(1).expect("a line")).expect("JSON");
     let changed = text.replace(last["summary"]["first_hash"].as_str().expect("a text"), "1");
     fs::write(&journal, changed).expect("it can be written");
     wavetank(&shard("1/2", &one)).exited(2).complains("the code has changed");
@@ -105,7 +105,7 @@ fn a_damaged_block_is_run_again_and_hides_no_failure_behind_it() {
         damage(intact.clone(), line);
         let merged = sandbox.wavetank(&["merge", "night"]).exited(3);
         merged.says(&format!("{kept} of 70 seeds"));
-        assert_eq!(merged.stderr.contains(&format!("line {} of", line + 1)), line < 2, "{merged:?}");
+        merged.complains(&format!("line {} of", line + 1));
         assert_eq!(hash(), expected);
         sandbox.wavetank(&["merge", "night"]).exited(0);
     }
@@ -179,6 +179,37 @@ fn a_merge_has_the_doubts_of_the_search_with_and_without_the_implementation() {
             .write("night/explored.jsonl", &journal.replace(r#""doubts":[]"#, r#""doubts":["too little"]"#));
         sandbox.wavetank(&["merge", "night"]).exited(3).says("too little");
     }
+}
+
+#[test]
+fn a_folder_without_its_concluding_line_is_inconclusive_until_it_is_resumed() {
+    let sandbox = Sandbox::new("unconcluded");
+    let explore = ["explore", "--seeds=2", "--without=all", "--output=night"];
+    sandbox.wavetank(&explore).exited(0);
+    let journal = sandbox.read("night/explored.jsonl");
+    let (results, _conclusion) = journal.trim_end().rsplit_once('\n').expect("two lines");
+    sandbox.write("night/explored.jsonl", &format!("{results}\n"));
+    sandbox.wavetank(&["merge", "night"]).exited(3).says("night has run its seeds, but has no verdict yet");
+    sandbox.wavetank(&explore).exited(0).complains("took over 2 results from night, and repeated 2");
+    sandbox.wavetank(&["merge", "night"]).exited(0);
+}
+
+#[test]
+fn a_resumed_search_repeats_a_bounded_sample_of_all_its_runs() {
+    let sandbox = Sandbox::new("sample");
+    let explore = ["explore", "--seeds=20", "--without=all", "--output=night"];
+    assert!(!sandbox.wavetank(&explore).exited(0).stderr.contains("took over"));
+    let journal = sandbox.read("night/explored.jsonl");
+    let block: Value = serde_json::from_str(journal.lines().next().expect("a line")).expect("JSON");
+    let sample = block["sample"].as_object().expect("hashes with their seeds");
+    let later = Vec::from_iter(sample.iter().filter(|(_, seed)| **seed != 0));
+    assert_eq!(sample.len(), 7);
+    let announced = format!("took over 20 results from night, and repeated {}", later.len() + 1);
+    sandbox.wavetank(&explore).exited(0).complains(&announced);
+
+    let (hash, seed) = later.last().expect("a seed");
+    sandbox.write("night/explored.jsonl", &journal.replace(*hash, "1"));
+    sandbox.wavetank(&explore).exited(2).complains(&format!("seed {seed} now produces a different run"));
 }
 
 #[test]

@@ -20,6 +20,7 @@ use rustix::{
 };
 
 use super::{
+    launcher::launch,
     loaded::note_loaded_code,
     processes::HostProcess,
     variables::first_items,
@@ -141,8 +142,9 @@ fn spawn(line: &str, environment: Option<&[(&str, &str)]>, group: Pid) -> io::Re
             .process_group(group.as_raw_nonzero().get())
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .spawn()
+            .stderr(Stdio::piped());
+        // Only a service has an environment of its own, and its files are simulated.
+        if environment.is_some() { command.spawn() } else { launch(command) }
     };
     let Some(words) = plain_words(line) else {
         return spawn(SHELL, &["-c".to_owned(), script(line)]);

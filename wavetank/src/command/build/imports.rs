@@ -2,7 +2,8 @@
 //!
 //! A program may append their paths to the file that `WAVETANK_CODE_FILES` names. For Python and Node.js, a module
 //! that the interpreter loads first keeps a second list. So imports count wherever they come from and whenever they
-//! happen, and other files in the same folders do not. Linux shows the executables, libraries and jars of any process.
+//! happen, and other files in the same folders do not. Linux shows the executables, libraries and jars of any process,
+//! and the other [inputs](super::inputs) that it reads.
 //!
 //! That list makes the code known only if the process that answers has loaded the module. This is the innermost
 //! process that has the program's standard output open. Finding it needs Linux. On other systems, any process of the
@@ -14,7 +15,7 @@ use std::{
     ffi::OsStr,
     fs::{self, File},
     io::{self, Read as _},
-    os::unix::{ffi::OsStrExt as _, fs::MetadataExt as _},
+    os::unix::ffi::OsStrExt as _,
     path::{Path, PathBuf},
 };
 
@@ -25,7 +26,8 @@ use wavetank_pipe::{
 };
 
 use super::{
-    digest_of_file,
+    ChangeTime, change_time, digest_of_file,
+    inputs::Inputs,
     native::{self, Compiled},
 };
 use crate::command::mistake::Mistake;
@@ -49,7 +51,7 @@ pub(super) type Hashes = BTreeMap<String, u64>;
 
 /// While this exists, programs report their code.
 pub(super) struct Imports {
-    _folder: TempDir,
+    folder: TempDir,
     /// When the watch began, by the clock of files.
     start: ChangeTime,
     /// What programs list by themselves.
@@ -58,6 +60,8 @@ pub(super) struct Imports {
     modules: List,
     /// The executables, libraries and jars so far, each with the time of the version that was hashed.
     native: BTreeMap<PathBuf, Option<ChangeTime>>,
+    /// `None` unless the other files that programs read are watched.
+    inputs: Option<Inputs>,
     /// `None` until the list is read for the first time.
     loaded: Option<Hashes>,
 }
@@ -69,15 +73,8 @@ struct List {
     unread: Vec<u8>,
 }
 
-type ChangeTime = (i64, i64);
-
 pub(super) fn hash_of(path: impl AsRef<Path>) -> Option<u64> {
     digest_of_file(path.as_ref()).ok().map(|digest| digest as u64)
-}
-
-/// Unlike the time of modification, this cannot be set, and a rename updates it too.
-fn change_time(path: &Path) -> io::Result<ChangeTime> {
-    fs::metadata(path).map(|file| (file.ctime(), file.ctime_nsec()))
 }
 
 impl Imports {
@@ -104,7 +101,7 @@ impl Imports {
             first("NODE_OPTIONS", format!("--require \"{}\"", for_node.display()), Some(' ')),
         ]);
         watch_loaded_code(true);
-        Ok(Self { _folder: folder, start, listed, modules, native: BTreeMap::new(), loaded: None })
+        Ok(Self { folder, start, listed, modules, native: BTreeMap::new(), inputs: None, loaded: None })
     }
 
     /// Whether all the code of a program is reported. This starts the program once more.
@@ -132,6 +129,12 @@ impl Imports {
         let [listed_now, modules_now] = lengths();
         let is_known = if cfg!(target_os = "linux") { is_answerer_known } else { modules < modules_now };
         is_known || listed < listed_now
+    }
+
+    /// Also reports the other files that these programs read from now on. Returns whether that is possible.
+    pub(super) fn watch_inputs(&mut self, programs: &[&str]) -> bool {
+        self.inputs = Inputs::watch(programs, self.start, 0 < self.listed.length());
+        self.inputs.is_some()
     }
 
     /// Whether a file is as it was before any program started.
@@ -168,6 +171,8 @@ impl Imports {
         let here = env::current_dir().unwrap_or_default();
         let mut paths = self.new_native_code(is_first_call);
         paths.extend(self.listed.new_paths().into_iter().chain(self.modules.new_paths()));
+        let inputs = self.inputs.as_mut().map(Inputs::take).unwrap_or_default();
+        paths.extend(inputs.into_iter().filter(|path| !path.starts_with(self.folder.path())));
         for path in paths {
             // Another machine may have the same project in another folder.
             let name = path.strip_prefix(&here).unwrap_or(&path).to_string_lossy().into_owned();

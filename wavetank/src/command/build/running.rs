@@ -5,6 +5,7 @@
 use std::{collections::BTreeSet, io::Write as _, mem, path::Path};
 
 use linearizability::printable::printable;
+use wavetank_pipe::service_version;
 use wavetank_sim::cluster::implementation::UPGRADED_TO;
 
 use super::{
@@ -33,6 +34,8 @@ pub(in crate::command) struct RunningBuild {
     pub(in crate::command) build: Build,
     /// A program whose code may be in files that wavetank does not know.
     opaque: Option<String>,
+    /// Whether a program may read files other than its code without wavetank noticing.
+    pub(in crate::command) has_unseen_inputs: bool,
     /// The files in options such as `--config=FILE` as they were at the start, until the first block lists them.
     of_options: Hashes,
     /// A file that runs have read in two versions.
@@ -80,15 +83,19 @@ impl RunningBuild {
         let PendingBuild { mut imports, of_options, .. } = pending;
         let named = NamedFile::all_of(programs);
         let mut build = Build::of(programs)?;
-        let mut versions = programs.iter().flat_map(|name| name.split(UPGRADED_TO));
-        let opaque =
-            versions.find(|name| !is_built_in_or_binary(name) && !imports.covers(name)).map(str::to_owned);
+        let versions = programs.iter().flat_map(|name| name.split(UPGRADED_TO));
+        let mut external = Vec::from_iter(versions.filter(|name| !is_built_in_or_binary(name)));
+        let opaque = external.iter().find(|name| !imports.covers(name)).map(|name| (*name).to_owned());
+        // The files of a service are simulated.
+        external.retain(|name| opaque.is_none() && service_version(name).is_none());
+        let has_unseen_inputs = !external.is_empty() && !imports.watch_inputs(&external);
         // Only the contents count, so the digest also shows if a module comes from another place.
         let is_named = |hash: u64| named.iter().any(|file| file.hash == hash);
         for hash in BTreeSet::from_iter(imports.loaded().values().filter(|hash| !is_named(**hash))) {
             build.digest = digest(format!("{}{hash:x}", build.digest).as_bytes());
         }
-        Ok(Self { programs: programs.to_vec(), imports, named, build, opaque, of_options, edited: None })
+        let programs = programs.to_vec();
+        Ok(Self { programs, imports, named, build, opaque, has_unseen_inputs, of_options, edited: None })
     }
 
     /// Continues stored results.
@@ -177,7 +184,7 @@ impl RunningBuild {
     }
 }
 
-fn note(text: &str) {
+pub(in crate::command) fn note(text: &str) {
     _ = writeln!(anstream::stderr(), "note: {}", printable(text));
 }
 

@@ -33,6 +33,8 @@ pub(in crate::command) struct Merged {
     pub(in crate::command) has_early_failures: bool,
     /// The folders in which nothing is stored yet.
     empty: Vec<PathBuf>,
+    /// Those whose exploration has run all its seeds, but has no verdict.
+    unconcluded: Vec<PathBuf>,
     /// The consecutive seeds of each folder.
     seeds: Vec<Range<u64>>,
 }
@@ -101,6 +103,9 @@ impl Merged {
                 self.builds.push((build, folder.to_owned()));
             }
         }
+        if status.awaits_conclusion && !runs.is_interrupted {
+            self.unconcluded.push(folder.to_owned());
+        }
         self.seeds.push(task.seeds.0..next_seed);
         self.statuses.push(status);
         self.tasks.push(task);
@@ -123,10 +128,17 @@ impl Merged {
         self.seeds.iter().cloned().flatten().nth(runs.div_ceil(2) as usize).unwrap_or(u64::MAX)
     }
 
-    /// Says which folders have no results, and which shards have no folder.
+    /// Says which folders have no results or no verdict, and which shards have no folder.
     pub(in crate::command) fn missing_results(&self) -> Vec<String> {
         let mut texts = Vec::from_iter(self.empty.iter().map(|folder| {
             format!("{} has no results yet. Wait for its exploration, or run it again", folder.display())
+        }));
+        texts.extend(self.unconcluded.iter().map(|folder| {
+            format!(
+                "the exploration in {} has run its seeds, but has no verdict yet. Wait for it, or run it again to \
+                 resume it",
+                folder.display()
+            )
         }));
         if let Some((number, of)) = self.missing_shard() {
             texts.push(format!(

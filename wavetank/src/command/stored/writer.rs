@@ -2,11 +2,18 @@
 //!
 //! Invariant: the folder has a result before the user sees it. That holds for each new failure, and for the verdict.
 
-use std::{collections::BTreeSet, mem, path::Path, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    mem,
+    path::Path,
+    sync::{Mutex, PoisonError},
+    time::Duration,
+};
 
+use rayon::prelude::*;
 use wavetank_service::coverage::Coverage;
 use wavetank_sim::{
-    cluster::Keep,
+    cluster::{Keep, event::Fingerprint},
     limits::cutoff::Cutoff,
     random::{explore::Summary, run::Inconclusive},
 };
@@ -14,10 +21,11 @@ use wavetank_sim::{
 use super::{Block, FILE, Status, Stored, Task, edit_during_exploration};
 use crate::{
     command::{
-        build::RunningBuild,
+        build::{RunningBuild, note},
         implementations,
         journal::{Journal, problem},
         mistake::Mistake,
+        render::count,
     },
     evidence::{Missing, Topic, Weight},
     search::{
@@ -42,10 +50,14 @@ pub(in crate::command) struct ExplorationJournal {
     ahead: BTreeSet<u64>,
     /// What the last line says, if it is of an exploration like this one.
     written_status: Option<Status>,
+    /// The hashes of the runs of the present batch, by seed.
+    hashes: Mutex<BTreeMap<u64, Fingerprint>>,
+    /// How many stored runs were repeated at the start.
+    repeated_runs: u64,
 }
 
 impl ExplorationJournal {
-    /// Opens the file in a folder, and creates both if necessary. Returns the results so far. One seed of them is
+    /// Opens the file in a folder, and creates both if necessary. Returns the results so far. A sample of them is
     /// repeated, unless the cutoff comes first.
     ///
     /// # Errors
@@ -75,22 +87,15 @@ impl ExplorationJournal {
             stored = Stored { next_seed: task.seeds.0, ..Stored::default() };
         }
         check_same(&stored, &task, &mut build).map_err(|why| problem(folder, &why))?;
-        // The build does not cover everything, such as the environment and the interpreter.
-        let has_changed = |(seed, hash)| {
-            let run = cutoff.apply(|| tested.run(seed, Keep::default()));
-            run.is_some_and(|run| run.hash != hash && !run.verdict.is_ended_by_host())
-        };
-        if stored.sample.is_some_and(has_changed) {
-            let why = "the code has changed, so these seeds now produce different runs: pass a different \
-                       folder to --output";
-            return Err(problem(folder, why));
-        }
+        let repeated_runs = repeat_sample(&stored, tested, cutoff).map_err(|why| problem(folder, &why))?;
         build.announce_obstacle();
         let is_alike = stored.task.as_ref().is_some_and(|last| last.is_timed == task.is_timed);
         let journal = Self {
             file,
             next: Block { task, build: build.build.digest.clone(), ..Block::default() },
             build,
+            hashes: Mutex::default(),
+            repeated_runs,
             next_seed: stored.next_seed,
             ahead: stored.runs.ahead.keys().copied().collect(),
             written_status: (is_alike && !stored.has_gap).then(|| stored.status.clone()),
@@ -98,8 +103,41 @@ impl ExplorationJournal {
         Ok((journal, stored))
     }
 
+    /// Says how many results of earlier processes the verdict will rest on.
+    pub(in crate::command) fn announce_resumed(&self, folder: &Path, stored: &Runs) {
+        let results = stored.summary.runs();
+        if results == 0 {
+            return;
+        }
+        note(&format!(
+            "took over {} from {}, and repeated {} of them to check that the runs are unchanged",
+            count(results, "result"),
+            folder.display(),
+            self.repeated_runs,
+        ));
+        if self.build.has_unseen_inputs {
+            note(
+                "wavetank cannot see here which files the implementation reads apart from its code. If one has \
+                 changed, use a new folder",
+            );
+        }
+    }
+
+    /// Remembers the hash of a run, which may become part of the sample.
+    pub(in crate::command) fn note_run(&self, seed: u64, hash: Fingerprint) {
+        self.hashes.lock().unwrap_or_else(PoisonError::into_inner).insert(seed, hash);
+    }
+
     /// Adds the results of the next seeds, or of an earlier one that the host had ended. The next block will have them.
     pub(in crate::command) fn add(&mut self, summary: &Summary, code: Coverage, wall: Duration) {
+        let hashes = mem::take(self.hashes.get_mut().unwrap_or_else(PoisonError::into_inner));
+        // The seeds after one that was cut off are not in the summary.
+        let seeds = summary.first_seed..summary.first_seed.saturating_add(summary.runs());
+        let has_passed =
+            |seed: u64| summary.failed.iter().chain(&summary.inconclusive).all(|other| other.seed != seed);
+        for (seed, hash) in hashes.range(seeds).filter(|(seed, _)| has_passed(**seed)) {
+            self.next.sample.add(*seed, *hash);
+        }
         self.next.ended_by_host.extend(summary.ended_by_host().map(|outcome| outcome.seed));
         if 0 < summary.runs() && summary.first_seed < self.next_seed {
             self.next.repeated.push(summary.clone());
@@ -130,7 +168,11 @@ impl ExplorationJournal {
             return Ok(());
         }
         self.next.files = self.build.new_files();
-        self.write(Status { has_time_left: self.next.task.is_timed, ..Status::default() })
+        self.write(Status {
+            has_time_left: self.next.task.is_timed,
+            awaits_conclusion: true,
+            ..Status::default()
+        })
     }
 
     /// Adds what only the build shows to the findings, and writes how the exploration has ended.
@@ -147,6 +189,7 @@ impl ExplorationJournal {
         };
         let status = Status {
             has_time_left: self.next.task.is_timed && runs.is_interrupted,
+            awaits_conclusion: false,
             unfinished: runs.unfinished.clone(),
             doubts: objections(Weight::Doubt),
             refused_features: objections(Weight::Failure),
@@ -168,6 +211,25 @@ impl ExplorationJournal {
         self.file.write(&block)?;
         self.written_status = Some(block.status);
         Ok(())
+    }
+}
+
+/// Repeats some stored runs, and returns how many have ended before the cutoff.
+fn repeat_sample(stored: &Stored, tested: &Tested, cutoff: &Cutoff) -> Result<u64, String> {
+    let mut hashes = stored.sample.hashes();
+    // This run may have failed, so a folder without a passing run has one too.
+    hashes.extend(stored.late_run.map(|(seed, hash)| (seed, hash.to_string())));
+    let repeat = |(seed, hash): (&u64, &String)| {
+        let run = cutoff.apply(|| tested.run(*seed, Keep::default()));
+        let run = run.filter(|run| !run.verdict.is_ended_by_host())?;
+        Some((*seed, run.hash.to_string() == *hash))
+    };
+    let repeated: Vec<_> = hashes.par_iter().filter_map(repeat).collect();
+    match repeated.iter().find(|(_, is_same)| !is_same) {
+        Some((seed, _)) => Err(format!(
+            "the code has changed, so seed {seed} now produces a different run: pass a different folder to --output"
+        )),
+        None => Ok(repeated.len() as u64),
     }
 }
 
