@@ -75,6 +75,8 @@ pub enum Bug {
     UnsyncedRename,
     /// The service declares that the sync of a file makes its rename durable.
     ClaimsDurableRenames,
+    /// The service was built without the hooks for its Raft library, which did not fit.
+    MisfitHooks,
 }
 
 /// Returns a service of three servers with these bugs.
@@ -101,6 +103,7 @@ impl BlackBox for Hidden {
             requests: Some([Get, Put, Delete, Append].into_iter().chain(status).collect()),
             lost_disks: self.bugs.contains(&Bug::ClaimsLostDisks),
             durable_renames: self.bugs.contains(&Bug::ClaimsDurableRenames),
+            missing_hooks: self.bugs.contains(&Bug::MisfitHooks).then(|| "the hooks do not fit".to_owned()),
             retries: true,
             snapshot_logs: vec!["took a snapshot".to_owned()],
             restore_logs: vec!["restored a snapshot".to_owned()],

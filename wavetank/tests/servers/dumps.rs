@@ -29,7 +29,9 @@ fn a_dump_has_the_files_of_its_moment_and_changes_no_hash() {
     assert_eq!(notes.read("dump/n1/log.txt").matches("always logged").count(), 2);
     assert_eq!(notes.read("dump/calls.jsonl").lines().count(), 2);
     assert_contains(&notes.read("dump/n1/stacks.txt"), &["[select (no cases), 2.9", "main.main\n"]);
-    output_of(&mut notes.command(&["check", "dump/history.jsonl"]));
+    // Writes alone prove nothing.
+    let checked = Report::new(notes.command(&["check", "--json", "dump/history.jsonl"]).output().unwrap());
+    assert_eq!(checked.exits(3).summary()["completed_operations"], 2);
     let rename =
         played.lines.iter().find(|line| line["operation"] == "rename").unwrap()["event"].as_u64().unwrap();
     for (event, name, other) in [(rename - 1, "new", "x"), (rename, "x", "new")] {

@@ -41,6 +41,19 @@ fn a_test_fails_if_one_kind_of_request_never_succeeds() {
 }
 
 #[test]
+fn nothing_passes_with_hooks_that_do_not_fit() {
+    let harness = || Harness::implementation(black_box::with(&[Bug::MisfitHooks])).quiet();
+    let words = ["Raft's rules are not checked, because the hooks do not fit", "-raft-facts=false"];
+    assert_says(&harness().seeds(0..2).try_run().unwrap_err().to_string(), &words);
+
+    let scenario = tempfile::Builder::new().suffix(".ron").tempfile().unwrap();
+    let steps = r#"run_for("5s"), put(key: "x", value: "1"), run_for("1s")"#;
+    fs::write(&scenario, format!("Scenario(story: \"A write.\", script: [{steps}])")).unwrap();
+    let play = std::panic::AssertUnwindSafe(|| drop(harness().play(scenario.path())));
+    assert_says(std::panic::catch_unwind(play).unwrap_err().downcast_ref::<String>().unwrap(), &words);
+}
+
+#[test]
 fn a_member_that_has_joined_gets_ordinary_requests() {
     assert_says(&violations(Bug::AddedServerPanics)[0].message, &["a new member got a write"]);
 }

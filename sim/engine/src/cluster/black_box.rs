@@ -127,6 +127,9 @@ impl View for BlackBoxView {
     }
 
     fn observe(&self, activity: Activity<'_>, server: &mut SimulatedServer, world: &mut World) {
+        if matches!(activity, Activity::Created) {
+            facts::doubt_missing_hooks(self.service, world);
+        }
         observe::observe(self.service, activity, server, world);
     }
 

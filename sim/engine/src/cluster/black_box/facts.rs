@@ -67,6 +67,16 @@ pub(super) fn take(
     world.service.facts.groups.insert(name, group);
 }
 
+/// A build checks Raft's rules unless its user has turned that off, so a pass must not do without them.
+pub(super) fn doubt_missing_hooks(service: &Service, world: &mut World) {
+    let Some(reason) = &service.missing_hooks else { return };
+    let text = format!(
+        "Raft's rules are not checked, because {reason}. To test the service without them, build with \
+         -raft-facts=false"
+    );
+    findings::note_lack(Lack::doubt(text), world);
+}
+
 /// From now on, it is unknown to which group a fact belongs.
 fn stop_checking(reason: &str, world: &mut World) {
     world.service.facts.are_ambiguous = true;
