@@ -40,6 +40,7 @@ use wavetank_sim::{
 
 use crate::{
     costs::{Costs, workloads},
+    evidence::features,
     exam::{Answer, catalogue::Question},
     known::Gate,
     minimize::Effort,
@@ -131,6 +132,7 @@ impl Builds {
         });
         results.unrepeatable =
             in_exam.or_else(|| interrupt.apply(|| self.find_unrepeatable(&results)).flatten());
+        results.unused_values = features::about_values(&found.evidence).map(str::to_owned).collect();
         results.lacks_questions = found.asked.is_hopeless;
         results.is_cut_off = interrupt.is_due() || results.amount.seeds < wanted_seeds;
         results

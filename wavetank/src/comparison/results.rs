@@ -93,6 +93,8 @@ pub(crate) struct Results {
     pub(crate) costs: Option<Vec<CostChange>>,
     /// The workloads of the profile that neither build completes.
     pub(super) unmeasured: Vec<String>,
+    /// Describes the values of settings that the questions and the seeds have left out.
+    pub(super) unused_values: Vec<String>,
     pub(crate) unrepeatable: Option<Unrepeatable>,
     /// Whether the exam has ended early.
     pub(crate) lacks_questions: bool,
@@ -233,6 +235,14 @@ impl Results {
                 "The costs of these workloads were not compared, since neither build completes them: {workloads}."
             );
             evidence.lacks(Topic::Run, "workloads", Reason::NotReached, Lack::listed(why));
+        }
+        for values in &self.unused_values {
+            evidence.lacks(
+                Topic::Feature,
+                "settings",
+                Reason::NotReached,
+                Lack::listed(format!("Not compared: {values}.")),
+            );
         }
         let mut doubt =
             |topic, name: &str, why: &str| evidence.lacks(topic, name, Reason::Other, Lack::doubt(why));

@@ -152,6 +152,13 @@ pub(super) fn warn_of_undrawn_values(summary: &Summary, tested: &Tested, evidenc
     }
 }
 
+/// What a record says about the values of settings that were not used.
+pub(crate) fn about_values(evidence: &Evidence) -> impl Iterator<Item = &str> {
+    let lacks =
+        evidence.missing().filter(|missing| missing.topic == Topic::Feature && missing.name == SETTINGS);
+    lacks.map(|missing| missing.lack.text.as_str())
+}
+
 /// The values of a Raft's settings that a job has not used, each as `name=value`.
 fn values_except(tested: &Tested, is_used: impl Fn(&String, &String) -> bool) -> Vec<String> {
     if !tested.has_varying_settings() {

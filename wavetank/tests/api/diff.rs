@@ -33,6 +33,18 @@ fn a_bug_is_shown_with_its_failures_first() {
     );
 }
 
+#[test]
+fn a_comparison_names_the_values_of_settings_that_it_has_left_out() {
+    let harness = |bug| {
+        let program = whole::program(Variant { design: Design::Paper, bug });
+        Harness::implementation(program).setting("learners_first", [false, true])
+    };
+    let report = harness(None).quiet().seeds(0..1).try_diff(&harness(Some(Bug::NeverCommits))).unwrap_err();
+    let words = Vec::from_iter(report.to_string().split_whitespace().map(str::to_owned)).join(" ");
+    assert!(words.contains("Not compared: the questions with learners_first=true"), "{words}");
+    assert!(words.contains("no run has chosen these settings: learners_first="), "{words}");
+}
+
 #[derive(Clone, Debug)]
 enum Message<const VERSION: u8> {
     Ping,
