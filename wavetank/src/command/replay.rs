@@ -3,7 +3,7 @@
 use std::{path::PathBuf, time::Duration};
 
 use crate::{
-    evidence::{Topic, features},
+    evidence::{Evidence, Topic, features},
     files::{
         generated,
         page::{self, Drawing},
@@ -130,7 +130,10 @@ pub(super) fn replay(arguments: &Arguments, output: &mut Output) -> Result<Exit,
     let saved = arguments.save.as_ref().map(save);
     let history = report.history.as_deref().unwrap_or_default();
     let written = arguments.history.as_ref().map(|path| files::write(OutputKind::History, path, history));
-    let verdict = target.confirmed(verdict_of(&target, &report, difference.as_ref()));
+    let mut verdict = target.confirmed(verdict_of(&target, &report, difference.as_ref()));
+    if let Some(scenario) = target.scenario() {
+        verdict = Evidence::of_trace(scenario, &target.tested, &verdict, &report.trace).confirm(verdict);
+    }
     let mut evidence = target.evidence(&verdict);
     if target.seed().is_some() && verdict == Verdict::Pass {
         features::claim_operations(report.operations.completed, &target.tested, &mut evidence);

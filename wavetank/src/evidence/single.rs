@@ -1,8 +1,13 @@
 //! Records the jobs that are no searches, which consist of single runs.
 
-use wavetank_sim::random::{
-    run::{Inconclusive, Verdict},
-    trial::Feature,
+mod idle;
+
+use wavetank_sim::{
+    cluster::event::Event,
+    random::{
+        run::{Inconclusive, Verdict},
+        trial::Feature,
+    },
 };
 
 use super::{Evidence, JobVerdict, Lack, Reason, Topic, features};
@@ -48,6 +53,27 @@ impl Evidence {
                     &mut evidence,
                 );
             }
+        }
+        evidence
+    }
+
+    /// The record of a scenario that was played with this trace. It does not pass if a step has missed its aim, or if
+    /// the Raft has done nothing.
+    pub(crate) fn of_trace(scenario: &Scenario, tested: &Tested, verdict: &Verdict, trace: &[Event]) -> Self {
+        let mut evidence = Self::of_aims(scenario, verdict, trace);
+        if *verdict == Verdict::Pass
+            && let Some(doubt) = idle::idle_raft(scenario, tested, trace)
+        {
+            evidence.doubts(Topic::Run, scenario.path(), doubt);
+        }
+        evidence
+    }
+
+    /// The same if the Raft may do nothing. This needs no trial.
+    pub(crate) fn of_aims(scenario: &Scenario, verdict: &Verdict, trace: &[Event]) -> Self {
+        let mut evidence = Self::of_run(scenario.path(), verdict, 1);
+        if let Some(doubt) = idle::missed_preemption(scenario, trace) {
+            evidence.doubts(Topic::Run, scenario.path(), doubt);
         }
         evidence
     }
