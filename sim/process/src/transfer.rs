@@ -83,6 +83,16 @@ impl Pace {
         let scaled = |pretended: u64| self.chunk_bytes.saturating_mul(snapshot_len) / pretended.max(1);
         self.pretended_bytes.map_or(self.chunk_bytes, scaled).max(1)
     }
+
+    /// When a chunk that is sent `now` is overdue.
+    ///
+    /// A chunk has at least one real byte. If that stands for several chunks of the pretended size, it gets the time
+    /// of all of them. Otherwise its repetitions would fill the link.
+    fn repeat_at(self, now: LocalTime, snapshot_len: u64) -> LocalTime {
+        let pretended_per_byte = self.pretended_bytes.unwrap_or(0) / snapshot_len.max(1);
+        let chunks = pretended_per_byte.div_ceil(self.chunk_bytes.max(1)).max(1);
+        now.after(self.repeat_after.saturating_mul(chunks))
+    }
 }
 
 impl Outgoing {
@@ -96,6 +106,7 @@ impl Outgoing {
         pace: Pace,
     ) -> Bytes {
         let SnapshotSend { to, last, message } = send;
+        let repeat_at = pace.repeat_at(now, snapshot.len() as u64);
         let transfer = Transfer {
             last,
             message,
@@ -103,7 +114,7 @@ impl Outgoing {
             snapshot,
             received: 0,
             rewind_to: None,
-            repeat_at: now.after(pace.repeat_after),
+            repeat_at,
             silent_repetitions: 0,
         };
         let first = transfer.chunk(pace);
@@ -126,7 +137,7 @@ impl Outgoing {
             Received::Before(offset) if transfer.received < offset && offset <= transfer.len() => {
                 transfer.received = offset;
                 transfer.rewind_to = None;
-                transfer.repeat_at = now.after(pace.repeat_after);
+                transfer.repeat_at = pace.repeat_at(now, transfer.len());
                 // A receiver that has everything replies again when its implementation has got the
                 // message.
                 if offset < transfer.len() { Progress::Next(transfer.chunk(pace)) } else { Progress::Wait }
@@ -150,7 +161,7 @@ impl Outgoing {
                 return false;
             }
             transfer.silent_repetitions += 1;
-            transfer.repeat_at = now.after(pace.repeat_after);
+            transfer.repeat_at = pace.repeat_at(now, transfer.len());
             transfer.received = transfer.rewind_to.take().unwrap_or(transfer.received);
             overdue.push(Overdue::Repeat(to, transfer.chunk(pace)));
             true
