@@ -77,6 +77,11 @@ impl Cluster {
         self.clients.len()
     }
 
+    /// How many of the clients were added to [send](ClientOptions::interval) the requests of another one.
+    pub fn senders(&self) -> usize {
+        self.clients.iter().map(|simulated| simulated.senders.len()).sum()
+    }
+
     /// The position of a client.
     pub fn find_client(&self, client: ClientId) -> Result<usize, Impossible> {
         let place = usize::try_from(client.0).ok().and_then(|number| number.checked_sub(1));

@@ -54,7 +54,9 @@ impl Player {
     }
 
     pub(super) fn start_load(&mut self, clients: u64, pause: Option<Span>, reads: bool) -> Played {
-        let room = MAX_NAMED.saturating_sub(self.cluster.clients() as u64);
+        // The number of senders depends on timing, which must not decide whether a script is valid.
+        let requested = self.cluster.clients() - self.cluster.senders();
+        let room = MAX_NAMED.saturating_sub(requested as u64);
         possible(
             (1..=room).contains(&clients),
             "expected at least 1 new client, and at most 9 clients in all",
