@@ -248,6 +248,7 @@ const QUESTIONS: &[QuestionFile] = questions! {
         "follower-appends-a-command"
         "acknowledgement-covers-the-whole-log"
         "window-keeps-its-last-message"
+        "long-backlog-never-arrives"
         "lost-message-never-repeated"
         "lost-reply-never-made-up-for"
         "late-reply-sets-progress-back";

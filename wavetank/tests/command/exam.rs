@@ -107,7 +107,7 @@ fn a_pass_has_a_line_for_each_chapter_unless_it_is_verbose() {
     let told = wavetank(&["exam", "--until", "0"]).exited(0);
     assert_narrow(&told);
     assert!(told.stdout.lines().count() <= 20, "{}", told.stdout);
-    told.says("\n  passed         the basics: 2 passed\n").says("\npassed: 254 questions: ");
+    told.says("\n  passed         the basics: 2 passed\n").says("\npassed: 255 questions: ");
     let verbose = wavetank(&["exam", "--only", "no-write", "--verbose"]).exited(0);
     assert!(!verbose.stdout.contains("(not reached: "), "{verbose:?}");
     verbose.says("\nthe basics\n  passed         A leader commits a write and replies to the client\n");
@@ -155,7 +155,7 @@ fn a_failed_question_comes_after_random_runs_that_pass() {
     assert_narrow(&told);
     told.says(" random runs: ").says("\nFAILED  timer-not-reset-by-a-vote: ");
     told.says("`expect(role(n2, follower))` failed: n2 is a candidate\n");
-    assert!(ending(&told).starts_with("FAILED: 254 questions: "), "{told:?}");
+    assert!(ending(&told).starts_with("FAILED: 255 questions: "), "{told:?}");
 }
 
 #[test]
@@ -173,7 +173,7 @@ fn a_failure_of_random_runs_comes_last_if_no_question_fails() {
     let has_run = |seeds| told.stdout.contains(&format!(" of {seeds} seeds failed; "));
     assert!((1..=64).any(has_run), "{told:?}");
     told.says("\n  FAILED         random runs: ").says(" violates Panic\n").says("AssertionError");
-    assert!(ending(&told).contains(" seeds failed; 254 questions: "), "{told:?}");
+    assert!(ending(&told).contains(" seeds failed; 255 questions: "), "{told:?}");
     assert!(ending(&told).contains("\nto see the full trace: wavetank run found/"), "{told:?}");
 }
 
