@@ -7,11 +7,18 @@
 //! has the figures with their limits. A [meter] looks at the cluster between the steps, so the engine counts nothing
 //! for this, and other runs do not get slower.
 //!
+//! Like a question of the exam, a workload has preconditions, and is adapted to the design of the Raft.
+//!
 //! Invariant: a figure that was not observed says so, and is never shown as 0.
 
 pub(crate) mod workloads;
 mod amount;
 mod commands;
+mod reading;
+mod requests;
+mod laggard;
+mod notes;
+mod measured;
 mod meter;
 mod figure;
 mod measurement;
@@ -23,7 +30,13 @@ use serde::Serialize;
 use wavetank_process::waiting;
 use wavetank_sim::cluster::{event::Event, implementation::Capability};
 
-use crate::{files::scenario::Scenario, tested::Tested, warning::Warning};
+use crate::{
+    evidence::{Evidence, features},
+    figures::count,
+    files::{mistake::Mistake, scenario::Scenario},
+    tested::Tested,
+    warning::Warning,
+};
 use measurement::{Gap, Measurement};
 
 /// What an implementation costs in each workload. [`Harness::costs`](crate::Harness::costs) returns this.
@@ -34,11 +47,17 @@ use measurement::{Gap, Measurement};
 pub struct Costs {
     workloads: Vec<Measurement>,
     warnings: Vec<Warning>,
-    /// The findings that break an enforced rule.
+    /// The findings that break a rule which fails or is enforced.
     enforced: Vec<String>,
     /// The figures of enforced rules that were not observed.
     #[serde(skip)]
     unchecked: Vec<String>,
+    /// The name of what was measured.
+    #[serde(skip)]
+    implementation: String,
+    /// The values of its settings that the workloads leave out.
+    #[serde(skip)]
+    other_settings: Evidence,
 }
 
 /// Gets the trace of a workload: that of its first run, or of the one that has not passed.
@@ -73,7 +92,15 @@ impl Costs {
             }
             measurements.push(measurement);
         }
-        Self::judged(measurements, tested)
+        Self::judged(measurements, other_settings(tested, workloads), tested)
+    }
+
+    /// The first error in a workload's file. A fixed workload has none, but may not fit the implementation.
+    pub(crate) fn mistake(&self) -> Option<&Mistake> {
+        self.workloads.iter().find_map(|workload| match &workload.gap {
+            Some(Gap::Impossible(mistake)) => Some(&**mistake),
+            _ => None,
+        })
     }
 
     /// Returns a figure by its names in the table, such as `("steady-writes", "copies of an entry")`. Returns `None`
@@ -88,4 +115,17 @@ impl Costs {
     pub fn warnings(&self) -> Vec<&str> {
         self.warnings.iter().map(Warning::rule).collect()
     }
+}
+
+fn other_settings(tested: &Tested, workloads: &[Scenario]) -> Evidence {
+    let mut evidence = Evidence::default();
+    let cases = Vec::from_iter(workloads.iter().flat_map(Scenario::cases));
+    for alike in cases.chunk_by(|one, next| one.cluster().settings == next.cluster().settings) {
+        let subject = match alike {
+            [only] => only.name_of_case(),
+            _ => count(alike.len() as u64, "workload"),
+        };
+        features::list_other_values(&subject, &alike[0].cluster().settings, tested, &mut evidence);
+    }
+    evidence
 }

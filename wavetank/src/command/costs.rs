@@ -1,8 +1,12 @@
 //! `wavetank costs`: prints the [profile](crate::costs) of an implementation.
 
-use std::path::PathBuf;
+use std::{
+    collections::BTreeSet,
+    path::{Path, PathBuf},
+};
 
 use clap::{Args, builder::PossibleValuesParser};
+use linearizability::printable::revealed;
 use serde::Serialize;
 use wavetank_sim::cluster::event::Event;
 
@@ -10,17 +14,22 @@ use super::{
     exit::{Exit, exit_codes},
     files::{self, OutputKind},
     findings::escaped,
-    implementations,
+    implementations::{self, Unstarted},
     input::Named,
     invocation,
     mistake::Mistake,
     output::Output,
     shell::quoted,
+    target,
     trace::TracePrinter,
 };
 use crate::{
     costs::{Costs, ShowTrace, workloads},
-    files::{io::MAX_RUN_BYTES, output::SUMMARY_MARK, scenario},
+    files::{
+        io::MAX_RUN_BYTES,
+        output::SUMMARY_MARK,
+        scenario::{self, Scenario},
+    },
 };
 
 /// Measure the time, messages and disk operations that a Raft needs
@@ -77,8 +86,9 @@ pub(super) fn costs(arguments: &Arguments, output: &mut Output) -> Result<Exit, 
         scenario::parse_script(&path.display().to_string(), &text).map_err(Mistake::Scenario)
     };
     let own = paths.iter().map(load).collect::<Result<Vec<_>, _>>()?;
+    let name = implementation.given().map_or_else(|| named_in(&own), |name| Ok(name.to_owned()))?;
     let workloads = if own.is_empty() { workloads::named(only) } else { own };
-    let tested = &implementations::tested(&implementation.or_usual())?;
+    let tested = &implementations::tested(&name)?;
     if let Some(obstacle) = Costs::obstacle(tested) {
         return Err(Mistake::with_advice(obstacle, "measure the library that it uses instead"));
     }
@@ -86,6 +96,9 @@ pub(super) fn costs(arguments: &Arguments, output: &mut Output) -> Result<Exit, 
     let printer = TracePrinter::new(*trace, *json);
     let mut print = |events: &[Event]| printer.finish(events, output);
     let costs = &Costs::measure(tested, &workloads, trace.then_some::<ShowTrace<'_>>(&mut print));
+    if let Some(mistake) = costs.mistake().filter(|_| !paths.is_empty()) {
+        return Err(Mistake::Scenario(mistake.clone()));
+    }
     if *json {
         output.json(&JsonLine { verdict: costs.verdict().name(), implementation: tested.name(), costs });
     } else {
@@ -107,6 +120,28 @@ pub(super) fn costs(arguments: &Arguments, output: &mut Output) -> Result<Exit, 
     }
     let write = |path: &PathBuf| files::write(OutputKind::Summary, path, &in_markdown(tested.name(), costs));
     Ok(output.written(costs.verdict().into(), markdown.as_ref().map(write)))
+}
+
+/// The implementation that these scenarios name, or else the default one.
+fn named_in(scenarios: &[Scenario]) -> Result<String, Mistake> {
+    let known = implementations::known();
+    let mut names = BTreeSet::new();
+    for scenario in scenarios {
+        let name = target::named_by(scenario, &known).map_or_else(implementations::usual, str::to_owned);
+        let path = scenario.path();
+        known.admit(Path::new(path), &name).map_err(|Unstarted { problem, advice }| {
+            Mistake::with_advice(format!("{path}: {}", revealed(&problem)), advice)
+        })?;
+        names.insert(name);
+    }
+    if 1 < names.len() {
+        let names = Vec::from_iter(names).join(", ");
+        return Err(Mistake::with_advice(
+            format!("the scenarios are for different implementations: {names}"),
+            "measure them separately, or select one with --implementation",
+        ));
+    }
+    Ok(names.pop_first().unwrap_or_else(implementations::usual))
 }
 
 fn in_markdown(implementation: &str, costs: &Costs) -> String {

@@ -378,7 +378,7 @@ impl Target {
 
 /// The implementation that a scenario names. Earlier versions wrote it into a comment and never read it
 /// again, so their files are played even if it is not there.
-fn named_by<'s>(scenario: &'s Scenario, known: &Implementations) -> Option<&'s str> {
+pub(super) fn named_by<'s>(scenario: &'s Scenario, known: &Implementations) -> Option<&'s str> {
     let (name, path) = (scenario.implementation()?, scenario.path());
     if scenario.is_named_by_comment() && !known.can_play(Path::new(path), name) {
         let notice = format!("{path} was found with {name}, but will run on {}", implementations::usual());

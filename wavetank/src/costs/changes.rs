@@ -37,9 +37,8 @@ impl Costs {
 
     /// The workloads that neither build completes. Their figures could not be compared.
     pub(crate) fn undecided_with<'a>(&'a self, other: &Self) -> Vec<&'a str> {
-        let is_undecided = |gaps: [&Option<Gap>; 2]| {
-            gaps.iter().all(|gap| matches!(gap, Some(Gap::Undecided(_) | Gap::Failed { .. })))
-        };
+        let is_undecided =
+            |gaps: [&Option<Gap>; 2]| gaps.iter().all(|gap| gap.as_ref().is_some_and(Gap::prevents_pass));
         let pairs = self.workloads.iter().zip(&other.workloads);
         pairs
             .filter(|(one, other)| is_undecided([&one.gap, &other.gap]))
@@ -59,10 +58,10 @@ fn changes(old: &Measurement, new: &Measurement) -> Vec<CostChange> {
     if statuses[0] != statuses[1] {
         return vec![change(None, statuses.map(str::to_owned))];
     }
-    let figures = old.figures.iter().zip(&new.figures).filter(|(old, new)| match (old.value, new.value) {
-        (Value::Measured(old), Value::Measured(new)) => new.has_changed_from(old),
+    let figures = old.figures.iter().zip(&new.figures).filter(|(old, new)| match (&old.value, &new.value) {
+        (Value::Measured(old), Value::Measured(new)) => new.has_changed_from(*old),
         (Value::Unseen(_), Value::Unseen(_)) => false,
-        (old, new) => old != new,
+        (old, new) => old.to_string() != new.to_string(),
     });
     figures
         .map(|(old, new)| change(Some(old.name.clone()), [old, new].map(|it| it.value.to_string())))

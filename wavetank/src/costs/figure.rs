@@ -5,7 +5,10 @@ use std::fmt;
 use serde::{Serialize, Serializer, ser::SerializeMap as _};
 use wavetank_sim::checking::rules::{self, Rule};
 
-use super::{amount::Amount, meter::Reading};
+use super::{
+    amount::Amount,
+    reading::{Lag, Reading},
+};
 use crate::files::scenario::costs::{Measure, PlannedFigure};
 
 #[derive(Clone, Debug, Serialize)]
@@ -28,19 +31,21 @@ fn by_name<S: Serializer>(rule: &Option<&Rule>, serializer: S) -> Result<S::Ok, 
     rule.map(|rule| rule.name).serialize(serializer)
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Value {
     Measured(Amount),
-    /// In at least one run, a follower has not caught up.
-    Never,
-    /// In at least one run, it was still catching up when the wait ended.
-    Late,
+    /// In at least one run, a follower was still behind when the wait ended.
+    Behind(Lag),
     /// The reason why at least one run does not show it.
-    Unseen(&'static str),
+    Unseen(String),
 }
 
-/// The ratio of the sums, or else the first reading that is no ratio.
+/// The ratio of the sums. If a reading is no ratio: the worst lag, or else the first reason.
 fn sum(readings: &[Reading]) -> Reading {
+    let lag = |reading: &Reading| if let Reading::Behind(lag) = reading { Some(*lag) } else { None };
+    if let Some(worst) = readings.iter().filter_map(lag).max() {
+        return Reading::Behind(worst);
+    }
     let (mut dividends, mut divisors) = (0, 0);
     for reading in readings {
         let Reading::Ratio(dividend, divisor) = reading else { return *reading };
@@ -51,17 +56,8 @@ fn sum(readings: &[Reading]) -> Reading {
 }
 
 impl Value {
-    fn of(reading: Reading) -> Self {
-        match reading {
-            Reading::Ratio(dividend, divisor) => Self::Measured(Amount::of_ratio(dividend, divisor)),
-            Reading::Never => Self::Never,
-            Reading::Late => Self::Late,
-            Reading::Unseen(reason) => Self::Unseen(reason),
-        }
-    }
-
-    pub(super) fn amount(self) -> Option<Amount> {
-        if let Self::Measured(amount) = self { Some(amount) } else { None }
+    pub(super) fn amount(&self) -> Option<Amount> {
+        if let Self::Measured(amount) = self { Some(*amount) } else { None }
     }
 }
 
@@ -69,8 +65,8 @@ impl fmt::Display for Value {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Measured(amount) => amount.fmt(f),
-            Self::Never => f.write_str("never"),
-            Self::Late => f.write_str("too slow"),
+            Self::Behind(Lag::Slow) => f.write_str("too slow"),
+            Self::Behind(Lag::UnderLoad | Lag::Stuck) => f.write_str("never"),
             Self::Unseen(_) => f.write_str("not observed"),
         }
     }
@@ -83,8 +79,7 @@ impl Serialize for Value {
         fields.serialize_entry("value", &self.amount())?;
         match self {
             Self::Measured(_) => (),
-            Self::Never => fields.serialize_entry("reason", "never")?,
-            Self::Late => fields.serialize_entry("reason", "too slow")?,
+            Self::Behind(_) => fields.serialize_entry("reason", &self.to_string())?,
             Self::Unseen(reason) => fields.serialize_entry("reason", reason)?,
         }
         fields.end()
@@ -92,19 +87,30 @@ impl Serialize for Value {
 }
 
 impl Figure {
-    pub(super) fn of(PlannedFigure { measure, minimum, limit }: PlannedFigure, readings: &[Reading]) -> Self {
-        let total = sum(readings);
-        let value = Value::of(total);
+    /// `unmet` describes a precondition that one of the runs has not met. That makes a workload cheaper, so it takes
+    /// back a value within its limit, but hides none that breaks a rule.
+    pub(super) fn of(planned: PlannedFigure, readings: &[Reading], unmet: Option<&str>) -> Self {
+        let PlannedFigure { measure, minimum, limit } = planned;
         let limit = limit.map(Amount::from);
         let rule = rule_of_limit(measure);
-        // The rounded value could be on the other side of the limit.
-        let breaks = match total {
+        let (value, breaks) = match sum(readings) {
             Reading::Ratio(dividend, divisor) => {
-                limit.filter(|limit| limit.is_below(dividend, divisor)).map(|_| rule)
+                let is_exceeded = limit.is_some_and(|limit| limit.is_below(dividend, divisor));
+                (Value::Measured(Amount::of_ratio(dividend, divisor, limit)), is_exceeded.then_some(rule))
             }
-            Reading::Never => Some(rules::CATCH_UP_COMPLETES),
-            Reading::Late => Some(rule),
-            Reading::Unseen(_) => None,
+            Reading::Behind(lag) => {
+                let broken = match lag {
+                    Lag::Slow => rule,
+                    Lag::UnderLoad => rules::CATCH_UP_COMPLETES,
+                    Lag::Stuck => rules::IDLE_CATCH_UP,
+                };
+                (Value::Behind(lag), Some(broken))
+            }
+            Reading::Unseen(reason) => (Value::Unseen(reason.to_owned()), None),
+        };
+        let value = match unmet {
+            Some(unmet) if breaks.is_none() => Value::Unseen(unmet.to_owned()),
+            _ => value,
         };
         let unchecked = (limit.is_some() && matches!(value, Value::Unseen(_))).then_some(rule);
         Self {
@@ -119,9 +125,10 @@ impl Figure {
 
     /// What a reader must know about the value, if anything.
     pub(super) fn remark(&self) -> Option<String> {
-        match (self.value, self.limit.filter(|_| self.breaks.is_some())) {
-            (Value::Unseen(reason), _) => Some(reason.to_owned()),
-            (Value::Never | Value::Late, _) => Some("still behind when the wait ends".to_owned()),
+        match (&self.value, self.limit.filter(|_| self.breaks.is_some())) {
+            (Value::Unseen(reason), _) => Some(reason.clone()),
+            (Value::Behind(Lag::Stuck), _) => Some("stays behind even without load or faults".to_owned()),
+            (Value::Behind(_), _) => Some("still behind when the wait ends".to_owned()),
             (Value::Measured(_), limit) => limit.map(|limit| format!("above the limit of {limit}")),
         }
     }

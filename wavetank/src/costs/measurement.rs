@@ -2,7 +2,7 @@
 
 use std::cell::RefCell;
 
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 use wavetank_sim::{
     checking::checks::RuleWarning,
     cluster::{Keep, event::Event},
@@ -12,13 +12,15 @@ use wavetank_sim::{
 
 use super::{
     figure::Figure,
-    meter::{Meter, Reading, Readings},
+    meter::Meter,
+    reading::{Readings, Unreadable},
 };
 use crate::{
     evidence::{Evidence, features},
+    exam::promotions,
     files::{
-        mistake::Mistake,
-        scenario::{Scenario, Scripted, costs::Measure},
+        mistake::{Cause, Mistake},
+        scenario::{Scenario, Scripted, costs::CostPlan},
     },
     play,
     tested::Tested,
@@ -30,6 +32,9 @@ pub(super) struct Measurement {
     pub(super) workload: String,
     /// It is empty if there is a gap.
     pub(super) figures: Vec<Figure>,
+    /// The first precondition that a run has not met.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) not_reached: Option<String>,
     #[serde(flatten)]
     pub(super) gap: Option<Gap>,
     /// The first warning of each rule that the checks have given.
@@ -46,6 +51,9 @@ pub(super) enum Gap {
     /// A run has no verdict, or has not got to the end of its script.
     #[serde(rename = "inconclusive")]
     Undecided(String),
+    /// A step cannot be taken, or the implementation lacks a setting that the file names.
+    #[serde(rename = "inconclusive", serialize_with = "as_line")]
+    Impossible(Box<Mistake>),
     /// A run has violated a check.
     Failed { check: String, message: String },
 }
@@ -55,19 +63,28 @@ impl Gap {
     pub(super) fn status(&self) -> &'static str {
         match self {
             Self::Unsupported(_) => "not supported",
-            Self::Undecided(_) => "inconclusive",
+            Self::Undecided(_) | Self::Impossible(_) => "inconclusive",
             Self::Failed { .. } => "failed",
         }
     }
 
-    fn of_mistake(mistake: &Mistake) -> Self {
-        Self::Undecided(format!("line {}: `{}`: {}", mistake.line(), mistake.text(), mistake.expected()))
+    pub(super) fn prevents_pass(&self) -> bool {
+        !matches!(self, Self::Unsupported(_))
     }
+}
+
+pub(super) fn in_a_line(mistake: &Mistake) -> String {
+    format!("line {}: `{}`: {}: {}", mistake.line(), mistake.text(), mistake.problem(), mistake.expected())
+}
+
+fn as_line<S: Serializer>(mistake: &Mistake, serializer: S) -> Result<S::Ok, S::Error> {
+    in_a_line(mistake).serialize(serializer)
 }
 
 impl Measurement {
     pub(super) fn without_figures(scenario: &Scenario, gap: Gap) -> Self {
-        Self { workload: scenario.name_of_case(), figures: Vec::new(), gap: Some(gap), warnings: Vec::new() }
+        let workload = scenario.name_of_case();
+        Self { workload, figures: Vec::new(), not_reached: None, gap: Some(gap), warnings: Vec::new() }
     }
 
     /// Runs a workload. If it `keeps_trace`, also returns that of its first run, or of the one with the gap.
@@ -75,27 +92,31 @@ impl Measurement {
         if let Some(gap) = gap_before_running(tested, scenario) {
             return (Self::without_figures(scenario, gap), Vec::new());
         }
-        let plan = scenario.cost_plan();
-        let measures = Vec::from_iter(plan.figures.iter().map(|figure| figure.measure));
-        let mut runs = Runs { tested, measures: &measures, keeps_trace, warnings: Vec::new() };
+        // In the last form, a new server still catches up where the workload adds it, which may be what is measured.
+        let Some(scenario) = &promotions::forms(scenario, tested).pop() else {
+            let gap = Gap::Unsupported("it needs voters that were no learners first".to_owned());
+            return (Self::without_figures(scenario, gap), Vec::new());
+        };
+        let plan = &scenario.cost_plan();
+        let mut runs = Runs { tested, plan, keeps_trace, warnings: Vec::new() };
         let mut first_trace = None;
         let mut all_readings = Vec::new();
         for run in 0..plan.runs {
-            let (readings, trace) = match scenario.measured_run(run) {
-                Ok(shifted) => runs.play(&shifted),
-                Err(mistake) => (Err(Gap::of_mistake(&mistake)), Vec::new()),
-            };
+            let (readings, trace) = runs.play(&scenario.measured_run(run));
             match readings {
                 Ok(readings) => all_readings.push(readings),
                 Err(gap) => return (Self::without_figures(scenario, gap), trace),
             }
             first_trace.get_or_insert(trace);
         }
-        let figures = plan.figures.iter().enumerate().map(|(position, planned)| {
-            Figure::of(*planned, &Vec::from_iter(all_readings.iter().map(|readings| readings[position])))
-        });
+        let not_reached = all_readings.iter().find_map(|readings| readings.unmet.clone());
+        let figure = |(position, planned): (usize, &_)| {
+            let of_runs = Vec::from_iter(all_readings.iter().map(|readings| readings.values[position]));
+            Figure::of(*planned, &of_runs, not_reached.as_deref())
+        };
+        let figures = plan.figures.iter().enumerate().map(figure).collect();
         let workload = scenario.name_of_case();
-        let measurement = Self { workload, figures: figures.collect(), gap: None, warnings: runs.warnings };
+        let measurement = Self { workload, figures, not_reached, gap: None, warnings: runs.warnings };
         (measurement, first_trace.unwrap_or_default())
     }
 }
@@ -108,11 +129,15 @@ fn gap_before_running(tested: &Tested, scenario: &Scenario) -> Option<Gap> {
     if !setup.allows(voters) {
         return unsupported(&format!("a cluster of {voters}"));
     }
+    if 0 < scenario.cluster().learners && !tested.program.declaration().knows_learners() {
+        return unsupported("learners");
+    }
     if setup.lacks_persistence && scenario.steps().any(|step| matches!(step, Step::Restart(_))) {
         return unsupported("restarts");
     }
+    let profile = tested.profile_with(&scenario.cluster().settings);
     for feature in [Feature::Snapshots, Feature::MembershipChanges, Feature::LeadershipTransfers] {
-        if features::is_requested_in(scenario, feature) && tested.lacks(feature) {
+        if features::is_requested_in(scenario, feature) && profile.lacks(feature) {
             return unsupported(&feature.to_string());
         }
     }
@@ -125,38 +150,44 @@ fn gap_before_running(tested: &Tested, scenario: &Scenario) -> Option<Gap> {
 /// What the runs of a workload share.
 struct Runs<'a> {
     tested: &'a Tested,
-    measures: &'a [Measure],
+    plan: &'a CostPlan,
     keeps_trace: bool,
     warnings: Vec<RuleWarning>,
 }
 
 impl Runs<'_> {
-    fn play(&mut self, scenario: &Scenario) -> (Result<Vec<Reading>, Gap>, Vec<Event>) {
-        let meter = RefCell::new(Meter::new(scenario, self.measures));
+    fn play(&mut self, scenario: &Scenario) -> (Result<Readings, Gap>, Vec<Event>) {
+        let meter = RefCell::new(Meter::new(scenario, self.plan));
         let take = |player: &mut Player, position, scripted: &Scripted| {
             meter.borrow_mut().take(player, position, &scripted.step)
         };
-        let keep = Keep { trace: self.keeps_trace, ..Keep::default() };
+        // Only a trace shows whether the scenario's own preconditions are met.
+        let keep = Keep { trace: self.keeps_trace || !scenario.preconditions.is_empty(), ..Keep::default() };
         let (outcome, tally) = play::play_taking(scenario, self.tested.subject(), keep.into(), &take);
         for warning in tally.warnings.all() {
             if self.warnings.iter().all(|earlier| earlier.rule != warning.rule) {
                 self.warnings.push(warning.clone());
             }
         }
-        let readings = match (outcome.verdict, meter.into_inner().readings) {
-            (Err(mistake), _) => Err(Gap::of_mistake(&mistake)),
+        let meter = meter.into_inner();
+        let readings = match (outcome.verdict, meter.readings) {
+            (Err(mistake), _) if meter.has_timed_out => Err(Gap::Undecided(in_a_line(&mistake))),
+            (Err(mistake), _) if mistake.cause == Cause::Refusal => {
+                Err(Gap::Unsupported(mistake.expected().to_owned()))
+            }
+            (Err(mistake), _) => Err(Gap::Impossible(Box::new(mistake))),
             (Ok(Verdict::Fail(violation)), _) => {
                 Err(Gap::Failed { message: violation.finding().to_owned(), check: violation.check })
             }
             (Ok(Verdict::Inconclusive(doubt)), _) => Err(Gap::Undecided(doubt.message)),
             (Ok(Verdict::Pass), None) => Err(Gap::Undecided("it has no steps".to_owned())),
-            (Ok(Verdict::Pass), Some(Readings::Unserved(kind))) => {
+            (Ok(Verdict::Pass), Some(Err(Unreadable::Unserved(kind)))) => {
                 Err(Gap::Undecided(format!("no {kind} was answered")))
             }
-            (Ok(Verdict::Pass), Some(Readings::NoSnapshot)) => {
-                Err(Gap::Unsupported("it needs a message of the kind InstallSnapshot".to_owned()))
+            (Ok(Verdict::Pass), Some(Err(Unreadable::Needs(need)))) => {
+                Err(Gap::Unsupported(format!("it needs {need}")))
             }
-            (Ok(Verdict::Pass), Some(Readings::All(readings))) => Ok(readings),
+            (Ok(Verdict::Pass), Some(Ok(readings))) => Ok(readings),
         };
         (readings, outcome.trace)
     }

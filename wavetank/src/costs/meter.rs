@@ -1,166 +1,90 @@
-//! Reads the measures of one run from its cluster.
-//!
-//! The meter takes the steps of the script, and notes a few values between them. Everything else follows from the
-//! messages, all of which a scenario's cluster keeps.
+//! Takes the steps of one run, notes a few values between them, and reads the measures after the last one.
 
-use std::{cell::LazyCell, collections::BTreeMap};
+use std::collections::BTreeMap;
 
-use wavetank_process::{Outcome, RequestId, Role, raft_core::NodeId};
+use wavetank_process::raft_core::NodeId;
 use wavetank_sim::{
-    cluster::{Cluster, Packet, Parcel},
-    environment::{
-        network::{Endpoint, Filter, InFlight, Size},
-        time::{Span, Time},
-    },
+    cluster::event::What,
     script::{Failure, Played, Player, Step},
 };
 
-use super::commands::Commands;
+use super::{
+    laggard,
+    measured::Measured,
+    notes::{Notes, Wait},
+    reading::{Lag, Reading, Readings, Unreadable},
+};
 use crate::{
     files::scenario::{
         Scenario,
-        costs::{Measure, Numbered},
+        costs::{CostPlan, Measure, Numbered},
     },
     play,
 };
 
-/// A load counts as served if at least this share of its requests has got a response.
-const SERVED_PERCENT: usize = 90;
-
-/// Stands in for the size of a snapshot when its parts are counted.
-const WHOLE_SNAPSHOT: u64 = 1 << 20;
-
-/// A measure in one run.
-#[derive(Clone, Copy, Debug)]
-pub(super) enum Reading {
-    /// A sum, and what it is to be divided by, which is not 0.
-    Ratio(u128, u128),
-    /// A follower has not caught up, although the cluster has served its clients.
-    Never,
-    /// Without a load, a follower was still catching up when the wait ended.
-    Late,
-    /// The reason why the run does not show this measure.
-    Unseen(&'static str),
-}
-
-impl Reading {
-    fn count(count: u64) -> Self {
-        Self::Ratio(count.into(), 1)
-    }
-
-    fn milliseconds(total: Span, times: usize) -> Self {
-        Self::Ratio(total.0.into(), u128::from(Span::from_millis(1).0) * times as u128)
-    }
-
-    fn per(count: u64, divisor: u64, if_zero: &'static str) -> Self {
-        if divisor == 0 { Self::Unseen(if_zero) } else { Self::Ratio(count.into(), divisor.into()) }
-    }
-}
-
-/// What a run has shown.
-pub(super) enum Readings {
-    /// One for each measure, in their order.
-    All(Vec<Reading>),
-    /// Clients have sent reads or writes, and none of these has got a response.
-    Unserved(&'static str),
-    /// A follower has caught up without a message of the size that snapshots pretend to have.
-    NoSnapshot,
-}
-
-/// The state of a cluster between two steps.
-#[derive(Clone, Default)]
-struct Mark {
-    time: Time,
-    /// How many messages have been sent.
-    messages: usize,
-    disk_operations: u64,
-    /// The highest term so far.
-    term: u64,
-    /// The highest term that a server leads now.
-    led_term: Option<u64>,
-    /// The highest commit index of each server so far. It is kept while a server is down.
-    commits: BTreeMap<NodeId, u64>,
-}
-
-impl Mark {
-    fn advance(&mut self, cluster: &Cluster) {
-        self.time = cluster.now();
-        self.messages = cluster.messages().len();
-        self.disk_operations = cluster.disk_requests();
-        self.led_term = None;
-        for (server, shown) in cluster.ids().filter_map(|server| Some((server, cluster.shown(server)?))) {
-            self.term = self.term.max(shown.term.0);
-            self.led_term = self.led_term.max((shown.role == Role::Leader).then_some(shown.term.0));
-            let commit = self.commits.entry(server).or_default();
-            *commit = shown.commit.0.max(*commit);
-        }
-    }
-}
-
-/// A step that has waited for a server to catch up.
-#[derive(Clone, Copy)]
-struct Wait {
-    began: Time,
-    /// `None` if the step has timed out.
-    ended: Option<Time>,
-}
-
 /// See the [module documentation](self).
 pub(super) struct Meter<'a> {
     scenario: &'a Scenario,
-    measures: &'a [Measure],
-    start: Mark,
-    latest: Mark,
-    /// The waits by the position of their step.
-    waits: BTreeMap<usize, Wait>,
+    plan: &'a CostPlan,
+    notes: Notes,
+    /// Whether a wait has timed out and ended the run. That is no error in the script.
+    pub(super) has_timed_out: bool,
     /// It is set after the last step.
-    pub(super) readings: Option<Readings>,
+    pub(super) readings: Option<Result<Readings, Unreadable>>,
 }
 
 impl<'a> Meter<'a> {
-    pub(super) fn new(scenario: &'a Scenario, measures: &'a [Measure]) -> Self {
-        let (start, latest) = Default::default();
-        Self { scenario, measures, start, latest, waits: BTreeMap::new(), readings: None }
+    pub(super) fn new(scenario: &'a Scenario, plan: &'a CostPlan) -> Self {
+        Self { scenario, plan, notes: Notes::default(), has_timed_out: false, readings: None }
     }
 
     /// Takes the step at this position of the script.
     pub(super) fn take(&mut self, player: &mut Player, position: usize, step: &Step) -> Played {
-        self.latest.advance(player.cluster());
+        self.notes.latest.advance(player.cluster());
         if position == self.scenario.first_measured() {
-            self.start = self.latest.clone();
+            self.notes.start = self.notes.latest.clone();
         }
-        let began = self.latest.time;
+        let (began, first_message) = (self.notes.latest.time, self.notes.latest.messages);
         let played = play::take_step(player, step);
-        self.latest.advance(player.cluster());
+        self.notes.latest.advance(player.cluster());
+        if step.all().into_iter().any(skips_latency) {
+            self.notes.shortcuts.push(first_message..self.notes.latest.messages);
+        }
 
-        let played = match played {
-            Ok(()) | Err(Failure::Expectation(_)) if self.is_catch_up(position) => {
-                self.waits
-                    .insert(position, Wait { began, ended: played.is_ok().then_some(self.latest.time) });
+        let played = match (played, self.awaited_at(position)) {
+            (played @ (Ok(()) | Err(Failure::Expectation(_))), Some(server)) => {
+                let ended = played.is_ok().then_some(self.notes.latest.time);
+                self.notes.waits.insert(server, Wait { began, ended });
                 Ok(())
             }
             // A slow Raft breaks no invariant, but the rest of the script would measure something else.
-            Err(Failure::Expectation(instead)) if matches!(step, Step::RunUntil { .. }) => {
+            (Err(Failure::Expectation(instead)), None) if matches!(step, Step::RunUntil { .. }) => {
+                self.has_timed_out = true;
                 Err(instead.into())
             }
-            played => played,
+            (played, _) => played,
         };
-        if position + 1 == self.scenario.script.len() {
-            self.readings = Some(self.read(player.cluster()));
+        if played.is_ok() && position + 1 == self.scenario.script.len() {
+            self.readings = Some(self.finish(player));
         }
         played
     }
 
-    fn is_catch_up(&self, position: usize) -> bool {
-        self.measures.iter().any(|measure| {
-            matches!(*measure, Measure::CatchUp(Numbered(server)) if self.scenario.wait_for(server) == Some(position))
+    /// The server whose catch-up is measured by the step at this position.
+    fn awaited_at(&self, position: usize) -> Option<NodeId> {
+        self.plan.figures.iter().find_map(|figure| match figure.measure {
+            Measure::CatchUp(Numbered(server)) if self.scenario.wait_for(server) == Some(position) => {
+                Some(server)
+            }
+            _ => None,
         })
     }
 
     /// The reason why the run shows no measure at all, if there is one.
     fn why_unseen(&self) -> Option<&'static str> {
+        let Notes { start, latest, .. } = &self.notes;
         let steps = &self.scenario.script[self.scenario.first_measured()..];
-        let is_empty = self.latest.time == self.start.time && self.latest.messages == self.start.messages;
+        let is_empty = latest.time == start.time && latest.messages == start.messages;
         if steps.iter().any(|scripted| scripted.step == Step::Recover) {
             Some("`recover` runs after the measurement, so use `run_until` instead")
         } else {
@@ -168,174 +92,51 @@ impl<'a> Meter<'a> {
         }
     }
 
-    fn read(&self, cluster: &Cluster) -> Readings {
+    fn finish(&self, player: &mut Player) -> Result<Readings, Unreadable> {
         if let Some(reason) = self.why_unseen() {
-            return Readings::All(vec![Reading::Unseen(reason); self.measures.len()]);
+            return Ok(Readings {
+                values: vec![Reading::Unseen(reason); self.plan.figures.len()],
+                unmet: None,
+            });
         }
-        let messages = &cluster.messages()[self.start.messages..];
-        let measured = Measured { meter: self, cluster, messages, requests: requests_in(messages, cluster) };
-        for (is_read, kind) in [(false, "write"), (true, "read")] {
-            let mut requests = measured.requests.iter().filter(|it| it.is_read == is_read).peekable();
-            if requests.peek().is_some() && requests.all(|request| request.answered.is_none()) {
-                return Readings::Unserved(kind);
+        list_undelivered(player);
+        let mut readings = Measured::new(self.plan, &self.notes, player.cluster()).readings()?;
+        // This continues the run, which would change the other measures, and the situation of `then`.
+        let may_continue = self.scenario.then.is_empty();
+        for (figure, reading) in self.plan.figures.iter().zip(&mut readings.values) {
+            let Measure::CatchUp(Numbered(server)) = figure.measure else { continue };
+            let is_behind = self.notes.waits.get(&server).is_some_and(|wait| wait.ended.is_none());
+            if is_behind && may_continue && laggard::is_stuck(player, server) {
+                *reading = Reading::Behind(Lag::Stuck);
             }
         }
-        let has_caught_up = !self.waits.is_empty() && self.waits.values().all(|wait| wait.ended.is_some());
-        let has_pretended_size = cluster.options().raft.snapshots.pretended_bytes.is_some();
-        if has_caught_up && has_pretended_size && measured.snapshot_bytes() == 0 {
-            return Readings::NoSnapshot;
-        }
-        let commands = LazyCell::new(|| Commands::of(cluster.messages()));
-        Readings::All(self.measures.iter().map(|measure| measured.read(*measure, &|| &commands)).collect())
+        Ok(readings)
     }
 }
 
-/// A client's request, with all its attempts.
-struct Request {
-    is_read: bool,
-    /// When its first attempt reached a server.
-    arrived: Time,
-    /// When its response left a server.
-    answered: Option<Time>,
+/// Whether the step delivers messages before they are due.
+fn skips_latency(step: &Step) -> bool {
+    matches!(
+        step,
+        Step::Deliver(_)
+            | Step::Redeliver(_)
+            | Step::Settle
+            | Step::SettleAmong(_)
+            | Step::RunAmong { .. }
+            | Step::Elect { .. }
+    )
 }
 
-/// The requests that these messages contain.
-fn requests_in(messages: &[InFlight<Packet>], cluster: &Cluster) -> Vec<Request> {
-    let mut requests = BTreeMap::<RequestId, Request>::new();
-    for message in messages {
-        match &message.payload.parcel {
-            Parcel::Request { id, bytes } => {
-                let is_read = cluster.recorder().is_read(bytes);
-                requests.entry(*id).or_insert(Request { is_read, arrived: message.due, answered: None });
-            }
-            Parcel::Reply { id, outcome: Outcome::Done(_) } => {
-                if let Some(request) = requests.get_mut(id) {
-                    request.answered.get_or_insert(message.sent);
-                }
-            }
-            Parcel::Reply { .. } | Parcel::Peer(_) | Parcel::Typed(_) => (),
+/// A figure counts a message when it is sent, but a trace only shows it when it arrives or is lost.
+fn list_undelivered(player: &mut Player) {
+    let mut counts = BTreeMap::<_, u64>::new();
+    for message in player.cluster().network().in_flight() {
+        if let Some((from, to)) = message.from.server().zip(message.to.server()) {
+            *counts.entry((from, to, message.payload.kind())).or_default() += 1;
         }
     }
-    requests.into_values().collect()
-}
-
-/// The time between two moments. A step such as `deliver` lets a message arrive before it is due, so the first may
-/// be the later one.
-fn between(start: Time, end: Time) -> Span {
-    end.max(start) - start
-}
-
-/// The measured part of a run that has ended.
-struct Measured<'a> {
-    meter: &'a Meter<'a>,
-    cluster: &'a Cluster,
-    messages: &'a [InFlight<Packet>],
-    requests: Vec<Request>,
-}
-
-impl Measured<'_> {
-    fn read<'c>(&self, measure: Measure, commands: &dyn Fn() -> &'c Commands) -> Reading {
-        let Meter { start, latest, .. } = self.meter;
-        let time = latest.time - start.time;
-        let disk_operations = latest.disk_operations - start.disk_operations;
-        let per_request = |count| Reading::per(count, self.requests.len() as u64, "no request was sent");
-        match measure {
-            Measure::Failover if latest.term == start.term => Reading::Unseen("no election was held"),
-            Measure::Time | Measure::Failover => Reading::milliseconds(time, 1),
-            Measure::WriteLatency => self.latency(false).unwrap_or(Reading::Unseen("no write was sent")),
-            Measure::ReadLatency => self.latency(true).unwrap_or(Reading::Unseen("no read was sent")),
-            Measure::CatchUp(Numbered(server)) => self.catch_up(server),
-            Measure::Messages => Reading::count(self.sent(|_| true)),
-            Measure::MessagesWith(Numbered(server)) => {
-                Reading::count(self.sent(|ends| ends.contains(&server)))
-            }
-            Measure::MessagesPerRequest => per_request(self.sent(|_| true)),
-            Measure::MessagesPerHeartbeat => {
-                let heartbeat = self.cluster.options().heartbeat_interval();
-                Reading::per(self.sent(|_| true).saturating_mul(heartbeat.0), time.0, "no time has passed")
-            }
-            Measure::Copies => {
-                let follows =
-                    |server: &NodeId| self.cluster.shown(*server).is_some_and(|it| it.role != Role::Leader);
-                self.copies(&Vec::from_iter(self.cluster.ids().filter(follows)), commands())
-            }
-            Measure::CopiesTo(Numbered(server)) => self.copies(&[server], commands()),
-            Measure::Snapshots => match self.snapshot_bytes() {
-                0 => Reading::Unseen("no message was a snapshot"),
-                bytes => Reading::Ratio(bytes.into(), WHOLE_SNAPSHOT.into()),
-            },
-            Measure::DiskOperations => Reading::count(disk_operations),
-            Measure::DiskOperationsPerRequest => per_request(disk_operations),
-            Measure::NewTerms => Reading::count(latest.term - start.term),
-            Measure::DeposedLeaders if start.led_term.is_none() => Reading::Unseen("there was no leader"),
-            Measure::DeposedLeaders => Reading::count((latest.led_term != start.led_term).into()),
-        }
-    }
-
-    /// The mean latency of the reads or of the writes. `None` if there are none.
-    fn latency(&self, of_reads: bool) -> Option<Reading> {
-        let requests = self.requests.iter().filter(|request| request.is_read == of_reads);
-        let latency = |it: &Request| between(it.arrived, it.answered.unwrap_or(self.meter.latest.time));
-        let total = requests.clone().map(latency).reduce(|sum, latency| sum + latency)?;
-        Some(Reading::milliseconds(total, requests.count()))
-    }
-
-    fn catch_up(&self, server: NodeId) -> Reading {
-        let wait = self.meter.scenario.wait_for(server).and_then(|position| self.meter.waits.get(&position));
-        let Some(&Wait { began, ended }) = wait else { return Reading::Unseen("no step has waited for it") };
-        let Some(ended) = ended else {
-            let answered = self.requests.iter().filter(|request| request.answered.is_some()).count();
-            let is_served = SERVED_PERCENT * self.requests.len() <= 100 * answered;
-            let is_advancing = self.meter.start.commits.get(&server) < self.meter.latest.commits.get(&server);
-            return match is_served {
-                true if self.requests.is_empty() && is_advancing => Reading::Late,
-                true => Reading::Never,
-                false => Reading::Unseen("the cluster has not served its load"),
-            };
-        };
-        // The wait for the next heartbeat is chance, and does not count. A longer one is the leader's back-off.
-        let next_heartbeat = began + self.cluster.options().heartbeat_interval();
-        let is_contact = |message: &&InFlight<Packet>| {
-            message.to == server.into() && message.from.server().is_some() && began <= message.due
-        };
-        match self.cluster.messages().iter().find(is_contact).filter(|_| began < ended) {
-            Some(first) => Reading::milliseconds(between(first.sent.min(next_heartbeat), ended), 1),
-            None => Reading::Unseen("it was not behind"),
-        }
-    }
-
-    /// The number of messages on the links between servers for which `is_meant` holds.
-    fn sent(&self, is_meant: impl Fn([NodeId; 2]) -> bool) -> u64 {
-        let counts = self.cluster.network().interceptor.as_ref().expect("a script counts its messages");
-        let links = self.cluster.ids().flat_map(|from| self.cluster.ids().map(move |to| [from, to]));
-        let filter =
-            |[from, to]: [NodeId; 2]| Filter { kind: None, from: Some(from.into()), to: Some(to.into()) };
-        links.filter(|ends| is_meant(*ends)).map(|ends| counts.sent(&filter(ends))).sum()
-    }
-
-    fn copies(&self, receivers: &[NodeId], commands: &Commands) -> Reading {
-        let gained = |server: &NodeId| {
-            let last = self.cluster.shown(*server).map_or(0, |shown| shown.last.index.0);
-            last.saturating_sub(self.meter.start.commits.get(server).copied().unwrap_or(0))
-        };
-        let is_counted = |message: &&InFlight<Packet>| {
-            matches!(message.to, Endpoint::Server(to) if receivers.contains(&to))
-                && !message.payload.known_kind().has_snapshot()
-        };
-        let copies = self.messages.iter().filter(is_counted).map(|it| commands.count_in(&it.payload)).sum();
-        match (copies, receivers.iter().map(gained).sum()) {
-            (0, 1..) => Reading::Unseen("no command was recognised in a message"),
-            (copies, gained) => Reading::per(copies, gained, "no entry was replicated"),
-        }
-    }
-
-    /// The bytes of snapshots in all messages, if each snapshot had [`WHOLE_SNAPSHOT`] bytes.
-    fn snapshot_bytes(&self) -> u64 {
-        let snapshots = self.messages.iter().filter(|message| message.payload.known_kind().has_snapshot());
-        let bytes = |message: &InFlight<Packet>| match message.payload.size(Some(WHOLE_SNAPSHOT)) {
-            Size::Snapshot(bytes) => bytes,
-            Size::Message(_) => 0,
-        };
-        snapshots.map(bytes).sum()
+    for ((from, to, kind), count) in counts {
+        let words = format!("Still in flight when the measurement ends: {count} {kind} from {from} to {to}.");
+        player.heading(What::Remark { words });
     }
 }

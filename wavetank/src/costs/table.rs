@@ -27,7 +27,7 @@ impl Costs {
             if let Some(gap) = gap {
                 let remark = match gap {
                     Gap::Unsupported(why) => why.clone(),
-                    Gap::Undecided(_) => String::new(),
+                    Gap::Undecided(_) | Gap::Impossible(_) => String::new(),
                     Gap::Failed { check, .. } => format!("it violates {check}"),
                 };
                 add(String::new(), gap.status().to_owned(), String::new(), remark);

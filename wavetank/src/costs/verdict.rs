@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use wavetank_sim::checking::rules::{Consequence, Stance};
+use wavetank_sim::checking::rules::{Consequence, Level, Stance};
 
 use super::{
     Costs,
     figure::Value,
-    measurement::{Gap, Measurement},
+    measurement::{Gap, Measurement, in_a_line},
+    reading::Lag,
 };
 use crate::{
     evidence::{Evidence, JobVerdict, Lack, Reason, Topic},
@@ -22,7 +23,7 @@ const MAX_MESSAGE: usize = 400;
 
 impl Costs {
     /// Applies the rules that the implementation allows and enforces.
-    pub(super) fn judged(workloads: Vec<Measurement>, tested: &Tested) -> Self {
+    pub(super) fn judged(workloads: Vec<Measurement>, other_settings: Evidence, tested: &Tested) -> Self {
         let declared = tested.program.declaration();
         let mut warned = BTreeMap::<&str, Vec<String>>::new();
         let mut enforced = Vec::new();
@@ -44,6 +45,9 @@ impl Costs {
                 // No such rule depends on a feature.
                 match stance(rule).consequence(|_| None) {
                     Consequence::Warning => warned.entry(rule.name).or_default().push(finding),
+                    Consequence::Failure if rule.level == Level::Fails => {
+                        enforced.push(format!("{finding}, which breaks the rule {}", rule.name));
+                    }
                     Consequence::Failure => {
                         enforced.push(format!("{finding}, and the rule {} is enforced", rule.name));
                     }
@@ -53,19 +57,32 @@ impl Costs {
         }
         let warning =
             |(rule, findings): (&&str, &Vec<String>)| Warning::of_costs(rule, findings, &*tested.program);
-        Self { warnings: warned.iter().filter_map(warning).collect(), workloads, enforced, unchecked }
+        let warnings = warned.iter().filter_map(warning).collect();
+        Self {
+            workloads,
+            warnings,
+            enforced,
+            unchecked,
+            implementation: tested.name().to_owned(),
+            other_settings,
+        }
     }
 
     fn evidence(&self) -> Evidence {
-        let mut evidence = Evidence::default();
+        let mut evidence = self.other_settings.clone();
         evidence.claim(Topic::Run);
-        for Measurement { workload, figures, gap, .. } in &self.workloads {
+        for Measurement { workload, figures, gap, not_reached, .. } in &self.workloads {
             let observed = figures.iter().filter(|figure| !matches!(figure.value, Value::Unseen(_)));
             evidence.saw(Topic::Run, workload, observed.count() as u64);
-            let (reason, lack) = match gap {
-                Some(Gap::Unsupported(why)) => (Reason::Refused, Lack::listed(format!("{workload}: {why}"))),
-                Some(Gap::Undecided(why)) => (Reason::NotReached, Lack::doubt(format!("{workload}: {why}"))),
-                Some(Gap::Failed { .. }) | None => continue,
+            let because = |why: &str| format!("{workload}: {why}");
+            let (reason, lack) = match (gap, not_reached) {
+                (Some(Gap::Unsupported(why)), _) => (Reason::Refused, Lack::listed(because(why))),
+                (Some(Gap::Undecided(why)), _) => (Reason::NotReached, Lack::doubt(because(why))),
+                (Some(Gap::Impossible(mistake)), _) => {
+                    (Reason::NotReached, Lack::doubt(because(&in_a_line(mistake))))
+                }
+                (None, Some(why)) => (Reason::NotReached, Lack::listed(because(why))),
+                (Some(Gap::Failed { .. }), _) | (None, None) => continue,
             };
             evidence.lacks(Topic::Run, workload, reason, lack);
         }
@@ -84,8 +101,14 @@ impl Costs {
         self.evidence().verdict(self.has_failed())
     }
 
+    /// The warnings, the workloads whose preconditions were not met, and the settings that were left out.
     pub(crate) fn warning_lines(&self) -> Vec<Line> {
-        self.warnings.iter().flat_map(Warning::lines).collect()
+        let not_reached =
+            |it: &Measurement| Some(format!("not reached: {}: {}", it.workload, it.not_reached.as_ref()?));
+        let untested =
+            self.workloads.iter().filter_map(not_reached).chain(self.other_settings.untested_lines());
+        let untested = untested.flat_map(|text| report::paragraph(&text));
+        self.warnings.iter().flat_map(Warning::lines).chain(untested).collect()
     }
 
     /// Says why the profile does not pass. `to_trace` gives the command that prints a workload's trace.
@@ -101,7 +124,10 @@ impl Costs {
         lines.extend(self.enforced.iter().flat_map(|finding| failed(finding)));
         let objection = self.evidence().objection(self.has_failed());
         lines.extend(objection.iter().flat_map(|text| text.lines()).flat_map(report::paragraph));
-        let is_open = |it: &&Measurement| matches!(it.gap, Some(Gap::Failed { .. } | Gap::Undecided(_)));
+        let is_open = |it: &&Measurement| {
+            let is_stuck = it.figures.iter().any(|figure| figure.value == Value::Behind(Lag::Stuck));
+            it.gap.as_ref().is_some_and(Gap::prevents_pass) || (is_stuck && self.has_failed())
+        };
         if let Some(first) = self.workloads.iter().find(is_open) {
             lines.push(Line::hint(&format!("to see every event, run {}", to_trace(&first.workload))));
         }
@@ -116,6 +142,10 @@ impl Costs {
         let measured = evidence.seen(Topic::Run).count();
         let workloads = count(self.workloads.len() as u64, "workload");
         let warnings = count(self.warnings.len() as u64, "warning");
-        Line::new(tone, word, format!(": {figures} in {measured} of {workloads}, {warnings}"))
+        Line::new(
+            tone,
+            word,
+            format!(": {figures} in {measured} of {workloads}, {warnings}, on {}", self.implementation),
+        )
     }
 }

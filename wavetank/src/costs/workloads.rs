@@ -4,7 +4,9 @@
 //!
 //! - A workload works with every design. It waits for states, and names no message, index or term.
 //! - Only the one with the snapshot has a bandwidth, so that the others do not depend on an adapter's encoding.
-//! - A `minimum` is what a plain Raft needs. A design that batches, or that uses leases, may need less.
+//! - Its `preconditions` state the work that the setup must leave, since a Raft may refuse requests.
+//! - A `minimum` is what a Raft needs with the optimisations that its comment and the guide name. A design with
+//!   others, such as leases, may need less.
 //! - A `limit` is several times that, so that only a design which its author would call slow exceeds it.
 //! - `snapshot_every_entries` is never reached. It keeps a library that takes its own snapshots from doing so.
 
@@ -15,15 +17,17 @@ macro_rules! workloads {
 }
 
 /// The name and the text of each workload, in the order of the table.
-const WORKLOADS: [(&str, &str); 13] = workloads![
+const WORKLOADS: [(&str, &str); 15] = workloads![
     "idle",
     "one-write",
     "one-read",
     "steady-writes",
     "steady-reads",
     "burst",
+    "full-window",
     "silent-follower",
     "far-behind",
+    "small-batches",
     "conflicting-tail",
     "slow-snapshot",
     "new-member",

@@ -84,7 +84,7 @@ fn with_catching_up(question: &Scenario, newcomers: &[Vec<u64>]) -> Option<Scena
 }
 
 /// The steps that make a server a learner with the whole log, before this change.
-fn catching_up(change: &Scripted, newcomer: Server) -> Option<[Scripted; 3]> {
+fn catching_up(change: &Scripted, newcomer: Server) -> Option<[Scripted; 4]> {
     let Step::Change(Change { to, even_if_refused: false, .. }) = change.step else { return None };
     let learn = Change {
         to,
@@ -94,13 +94,18 @@ fn catching_up(change: &Scripted, newcomer: Server) -> Option<[Scripted; 3]> {
         transition: TransitionName::Automatic,
         even_if_refused: false,
     };
-    let wait = Step::RunUntil { condition: Condition::CommitsLogOf(newcomer, to), within: CATCH_UP };
+    // The question may have cut the learner off.
+    let wait = |condition| {
+        change
+            .preparation(Step::RunUntil { condition, within: CATCH_UP }, Some(Exemption::VotersCatchUpFirst))
+    };
     // The leader has yet to hear of it.
     let pause = Step::RunAmong { servers: Vec::new(), until: None };
     Some([
         change.preparation(Step::Change(learn), None),
-        // The question may have cut the learner off.
-        change.preparation(wait, Some(Exemption::VotersCatchUpFirst)),
+        // A profile of costs measures the first of these.
+        wait(Condition::KeepsUpWith(newcomer, to)),
+        wait(Condition::CommitsLogOf(newcomer, to)),
         change.preparation(pause, None),
     ])
 }

@@ -37,7 +37,9 @@ impl Harness {
     /// Returns [`Failure::Costs`] if the profile does not pass, and another error if the test is misconfigured.
     #[track_caller]
     pub fn try_costs(&self) -> Result<Costs, Failure> {
-        self.measure(&workloads::named(&[]), &|workload| format!("--only {workload}"), &Place::here())
+        let place = Place::here();
+        let costs = self.measure(&workloads::named(&[]), &place)?;
+        self.judge_costs(costs, &|workload| format!("--only {workload}"), &place)
     }
 
     /// Like [`costs`](Self::costs), for a [scenario](crate::scenario) of your own. The steps after its last
@@ -49,22 +51,30 @@ impl Harness {
     pub fn costs_of(&self, scenario: impl Into<Playable>) -> Costs {
         let scenario = passed(scenario.into().scenario.map_err(Failure::of_script));
         let file = if scenario.has_file() { quoted(scenario.path()).into_owned() } else { "FILE".to_owned() };
-        passed(self.measure(&[scenario], &|_| format!("--scenario {file}"), &Place::here()))
+        let place = Place::here();
+        let costs = passed(self.measure(&[scenario], &place));
+        if let Some(mistake) = costs.mistake() {
+            return passed(Err(Failure::of_script(mistake.clone())));
+        }
+        passed(self.judge_costs(costs, &|_| format!("--scenario {file}"), &place))
     }
 
-    /// `select` gives the arguments of the command that run a workload.
-    fn measure(
-        &self,
-        workloads: &[Scenario],
-        select: &dyn Fn(&str) -> String,
-        place: &Place,
-    ) -> Result<Costs, Failure> {
+    fn measure(&self, workloads: &[Scenario], place: &Place) -> Result<Costs, Failure> {
         // The test still needs its figures afterwards.
         self.obey_variables(place)?;
         if let Some(obstacle) = Costs::obstacle(&self.tested) {
             return Err(Failure::Costs { report: format!("cannot measure: {obstacle}"), has_failed: false });
         }
-        let costs = Costs::measure(&self.tested, workloads, None);
+        Ok(Costs::measure(&self.tested, workloads, None))
+    }
+
+    /// `select` gives the arguments of the command that run a workload.
+    fn judge_costs(
+        &self,
+        costs: Costs,
+        select: &dyn Fn(&str) -> String,
+        place: &Place,
+    ) -> Result<Costs, Failure> {
         self.announce_lines(&costs.warning_lines());
         if costs.verdict() == JobVerdict::Passed {
             return Ok(costs);

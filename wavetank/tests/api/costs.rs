@@ -77,15 +77,98 @@ fn a_snapshot_takes_as_long_as_its_pretended_size_demands() {
 }
 
 #[test]
-fn a_follower_that_does_not_catch_up_is_a_warning() {
-    let costs = measured(
-        &reference(),
-        SLOW_SNAPSHOT,
-        &restarts_behind_a_snapshot("300ms"),
-        "(measure: catch_up(n3))",
-    );
+fn a_byte_of_a_snapshot_may_stand_for_many_chunks() {
+    let cluster = "bandwidth: 100000000, snapshots: (pretended_bytes: 1000000000)";
+    let costs =
+        measured(&reference(), cluster, &restarts_behind_a_snapshot("20s"), "(measure: catch_up(n3))");
+    assert!((10_000.0..12_000.0).contains(&only_figure(&costs)), "{costs}");
+}
+
+#[test]
+fn a_follower_that_only_needs_more_time_is_a_warning() {
+    let cut_off = r#"partition([[n3]]), put(key: "x", value: "1"), settle, reset_counts,
+        run_until(condition: keeps_up_with(n3, leader), within: "50ms")"#;
+    let endless_snapshot = "bandwidth: 1000, snapshots: (pretended_bytes: 500000)";
+    let behind_snapshot = &*restarts_behind_a_snapshot("300ms");
+    let down = &*cut_off.replace("partition([[n3]])", "crash(n3)");
+    for (cluster, steps) in
+        [(SLOW_SNAPSHOT, behind_snapshot), (endless_snapshot, behind_snapshot), ("", cut_off), ("", down)]
+    {
+        let costs = measured(&reference(), cluster, steps, "(measure: catch_up(n3))");
+        assert_eq!(costs.warnings(), ["catch-up-bounded"], "{cluster}: {steps}");
+        assert!(costs.to_string().contains(" too slow "), "{costs}");
+    }
+}
+
+#[test]
+fn a_follower_that_stays_behind_only_under_load_is_a_warning() {
+    let steps = r#"keep_dropping(to: n3), reset_counts, start_open_load(interval: "5ms"), run_for("20ms"),
+        run_until(condition: keeps_up_with(n3, leader), within: "50ms")"#;
+    let costs = measured(&reference(), "", steps, "(measure: catch_up(n3))");
     assert_eq!(costs.warnings(), ["catch-up-completes"]);
     assert!(costs.to_string().contains(" never "), "{costs}");
+}
+
+const BACKPRESSURE: &str = "tuning: (max_uncommitted_bytes: 200)";
+const BURST: &str =
+    r#"start_open_load(interval: "1us", requests: 50), run_until(condition: load_ended, within: "5s")"#;
+
+#[test]
+fn refused_requests_take_back_good_figures_and_hide_no_bad_one() {
+    let figures = "(measure: write_latency, limit: 10), (measure: messages, limit: 1)";
+    let costs = measured(&reference(), BACKPRESSURE, &format!("reset_counts, {BURST}"), figures);
+    let workload = &serde_json::to_value(&costs).unwrap()["workloads"][0];
+    let why = workload["not_reached"].as_str().unwrap();
+    assert!(why.ends_with(" of 50 writes were served"), "{why}");
+    assert_eq!(workload["figures"][0]["reason"], why);
+    assert_eq!(costs.warnings(), ["messages-bounded"]);
+}
+
+#[test]
+fn a_workload_needs_the_backlog_that_it_is_about() {
+    let not_reached = |cluster: &str, setup: &str, precondition: &str| {
+        let text = format!(
+            r#"Scenario(story: "A backlog.", cluster: ({cluster}),
+            script: [elect(n1), settle, {setup}, {BURST}, reset_counts, run_for("30ms")],
+            costs: (preconditions: [{precondition}], figures: [(measure: time, limit: 1)]))"#
+        );
+        serde_json::to_value(reference().costs_of(text)).unwrap()["workloads"][0]["not_reached"].is_string()
+    };
+    for (setup, precondition) in
+        [("crash(n3)", "lacks(n3, 45)"), ("partition([[n1]])", "uncommitted(n1, 45)")]
+    {
+        assert!(!not_reached("", setup, precondition), "{precondition}");
+        assert!(not_reached(BACKPRESSURE, setup, precondition), "{precondition}");
+    }
+}
+
+#[test]
+fn a_latency_that_a_step_has_skipped_is_not_observed() {
+    for steps in [r#"settle, run_for("5ms")"#, r#"run_for("1500us"), settle"#] {
+        let steps = format!(r#"reset_counts, put(key: "x", value: "1"), {steps}"#);
+        let costs = measured(&reference(), "", &steps, "(measure: write_latency), (measure: messages)");
+        assert!(costs.to_string().contains("has skipped the latency"), "{costs}");
+    }
+}
+
+#[test]
+fn the_wait_between_runs_is_not_measured() {
+    let scenario = r#"Scenario(story: "It idles.", script: [elect(n1), run_for("7ms")],
+        costs: (runs: 4, figures: [(measure: time)]))"#;
+    assert_eq!(only_figure(&reference().costs_of(scenario)).to_string(), "7");
+}
+
+#[test]
+fn the_senders_of_an_open_load_leave_room_for_other_clients() {
+    let steps =
+        r#"start_open_load(interval: "1us", requests: 20), run_for("1ms"), start_load(), run_for("9ms")"#;
+    assert_eq!(only_figure(&measured(&reference(), "", steps, "(measure: time)")).to_string(), "10");
+}
+
+#[test]
+#[should_panic(expected = "expected an interval of at least 1us")]
+fn an_impossible_step_is_an_error_in_the_scenario() {
+    measured(&reference(), "", r#"start_open_load(interval: "0")"#, "(measure: time)");
 }
 
 #[test]

@@ -71,7 +71,7 @@ fn three_figures_follow_from_the_trace() {
 fn the_table_is_also_written_in_markdown() {
     let sandbox = Sandbox::new("costs-in-markdown");
     let told = sandbox.wavetank(&["costs", "--only=idle", "--markdown=costs.md"]).exited(0);
-    told.says("passed: 3 figures in 1 of 1 workload, 0 warnings");
+    told.says("passed: 3 figures in 1 of 1 workload, 0 warnings, on raft-core");
     let page = sandbox.read("costs.md");
     assert!(page.contains("| idle | messages per heartbeat | 4 | 4 |"), "{page}");
 }
@@ -83,6 +83,8 @@ fn a_mistake_in_the_costs_section_is_explained() {
         ("figures: []", "expected at least one figure"),
         ("figures: [(measure: time), (measure: time)]", "each measure at most once"),
         ("figures: [(measure: time, limit: -1)]", "no negative"),
+        ("served_percent: 101", "at most 100"),
+        ("preconditions: [lacks(n7, 1)]", "n7"),
         ("figures: [(measure: catch_up(n3))]", "keeps_up_with(n3, leader)"),
         ("figures: [(measure: copies_to(leader))]", "by its number"),
         ("figures: [(measure: copies_to(n7))]", "n7"),
@@ -91,6 +93,91 @@ fn a_mistake_in_the_costs_section_is_explained() {
         let text = format!(r#"Scenario(story: "It idles.", script: [run_for("1s")], costs: ({costs}))"#);
         wavetank(&["costs", "--scenario", &file("mistaken_costs.ron", &text)]).exited(2).complains(complaint);
     }
+}
+
+#[test]
+fn invalid_input_is_an_error_but_a_slow_raft_is_not() {
+    for (fields, code) in [
+        (r#"cluster: (settings: {"unknown": "1"}), script: [run_for("1ms")]"#, 2),
+        (r#"script: [start_open_load(interval: "1ms", requests: 0)]"#, 2),
+        (r#"script: [run_until(condition: leader(n1), within: "1ms")]"#, 3),
+    ] {
+        let scenario = file("invalid_costs.ron", &format!(r#"Scenario(story: "It ends early.", {fields})"#));
+        wavetank(&["costs", "--scenario", &scenario]).exited(code);
+    }
+}
+
+#[test]
+fn a_trace_lists_the_messages_that_have_not_arrived() {
+    let text = r#"Scenario(story: "It campaigns.", script: [campaign(n2), run_for("500us")])"#;
+    let told = wavetank(&["costs", "--trace", "--scenario", &file("undelivered_costs.ron", text)]).exited(0);
+    told.says("Still in flight when the measurement ends: 1 RequestPreVote from n2 to n3.");
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_scenario_is_measured_on_the_implementation_that_it_names() {
+    let sandbox = Sandbox::with_python("costs-of-the-named");
+    sandbox.raft("raft.py", &[]);
+    for (name, field) in [("named.ron", r#"implementation: "python3 ./raft.py","#), ("plain.ron", "")] {
+        sandbox.write(name, &format!(r#"Scenario(story: "It idles.", {field} script: [run_for("5ms")])"#));
+    }
+    sandbox.wavetank(&["costs", "--scenario=named.ron"]).exited(0).says("on python3 ./raft.py");
+    sandbox.wavetank(&["costs", "--scenario=named.ron", "raft-core"]).exited(0).says("on raft-core");
+    let told = sandbox.wavetank(&["costs", "--scenario=named.ron", "--scenario=plain.ron"]);
+    told.exited(2).complains("different implementations");
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_follower_that_never_catches_up_without_load_fails() {
+    let sandbox = Sandbox::with_python("costs-of-a-stuck-follower");
+    let ignores_backlog = (
+        "        if request[\"term\"] < self.term:",
+        "        if 20 < len(request[\"entries\"]):\n            return\n        if request[\"term\"] < self.term:",
+    );
+    let raft = sandbox.raft("raft.py", &[ignores_backlog]);
+    sandbox.write(
+        "behind.ron",
+        r#"Scenario(story: "A follower restarts.", script: [
+            elect(n1), settle, crash(n3), start_open_load(interval: "1ms", requests: 30), run_for("50ms"),
+            reset_counts, restart(n3), run_until(condition: keeps_up_with(n3, leader), within: "100ms"),
+        ], costs: (figures: [(measure: catch_up(n3))]))"#,
+    );
+    let measure =
+        |more: &[&str]| sandbox.wavetank(&[&["costs", &raft, "--scenario=behind.ron"], more].concat());
+    measure(&[]).exited(1).says("idle-catch-up");
+    measure(&["--allow-deviation=idle-catch-up"]).exited(0).says(" never ");
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn skipped_terms_are_no_elections() {
+    let sandbox = Sandbox::with_python("costs-with-ballots");
+    let ballots = ("self.enter_term(self.term + 1)", "self.enter_term(self.term + 100 + self.id)");
+    let raft = sandbox.raft("raft.py", &[ballots]);
+    let profile = sandbox.wavetank(&["costs", &raft, "--only=failover", "--json"]).exited(0).last_json();
+    assert!((1.0..1.5).contains(&figure(&profile, "new terms")), "{profile}");
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn copies_are_not_observed_if_only_some_commands_are_recognised() {
+    let sandbox = Sandbox::with_python("costs-with-hidden-commands");
+    // All entries but the first of a message travel backwards.
+    let edits = [
+        (
+            "entries=self.log[previous + 1:],",
+            "entries=self.log[previous + 1:][:1], rest=json.dumps(self.log[previous + 2:])[::-1],",
+        ),
+        (
+            "request[\"previous\"], request[\"entries\"]",
+            "request[\"previous\"], request[\"entries\"] + json.loads(request[\"rest\"][::-1])",
+        ),
+    ];
+    let raft = sandbox.raft("raft.py", &edits);
+    let told = sandbox.wavetank(&["costs", &raft, "--only=far-behind", "--enforce=copies-bounded"]);
+    told.exited(3).says("fewer commands were recognised");
 }
 
 #[test]
@@ -116,6 +203,7 @@ fn a_workload_that_needs_a_missing_feature_says_so() {
     let sandbox = Sandbox::with_python("costs-without-members");
     let raft = sandbox.raft("raft.py", &[]);
     sandbox.wavetank(&["costs", &raft, "--only=idle,new-member"]).exited(0).says("not supported");
+    sandbox.wavetank(&["costs", &raft, "--only=idle,small-batches"]).exited(0).says("size of messages");
     sandbox.wavetank(&["costs", &raft, "--only=new-member"]).exited(3);
 }
 

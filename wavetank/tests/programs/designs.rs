@@ -180,6 +180,39 @@ fn a_leader_that_commits_slowly_is_overloaded_and_not_stuck() {
 }
 
 #[test]
+#[ignore = "needs node"]
+fn a_conflicting_tail_is_measured_although_a_leader_grants_no_vote() {
+    let raft = program("correct", &read(RAFTS[0]), HIDDEN);
+    let (code, told) = wavetank(&["costs", &raft, "--only", "conflicting-tail"]);
+    assert_eq!(code, Some(0), "{told}");
+}
+
+#[test]
+#[ignore = "needs node"]
+fn the_costs_of_a_new_member_are_measured_while_it_is_a_learner() {
+    let raft = program("correct", &read(RAFTS[0]), "learners-first");
+    let (code, told) = wavetank(&["costs", &raft, "--only", "new-member"]);
+    assert_eq!(code, Some(0), "{told}");
+    assert!(told.contains("catch-up of n4 (ms) 6 ") && told.contains("3 figures"), "{told}");
+}
+
+#[test]
+#[ignore = "needs node"]
+fn a_read_that_waits_for_a_heartbeat_behind_a_full_window_gets_a_warning() {
+    let skips_full_windows = (
+        "for (const peer of this.peers.values()) this.beatOne(peer);",
+        "for (const peer of this.peers.values()) if (!forRead || peer.flying.length === 0) this.beatOne(peer);",
+    );
+    let for_reads = ("=== this.round) this.beatAll();", "=== this.round) this.beatAll(true);");
+    let edits = [("beatAll() {", "beatAll(forRead) {"), skips_full_windows, for_reads];
+    for (edits, code) in [(&edits[..], 1), (&[], 0)] {
+        let raft = program("window", &edited(&read(RAFTS[1]), edits), "");
+        let (exit, told) = wavetank(&["costs", &raft, "--only=full-window", "--enforce=latency-bounded"]);
+        assert_eq!(exit, Some(code), "{told}");
+    }
+}
+
+#[test]
 #[ignore = "needs node, and many minutes"]
 fn nightly_each_design_passes() {
     for raft in RAFTS {

@@ -117,6 +117,12 @@ const OF_SCENARIOS: &[Table] = &[
         rows: argument,
     },
     Table { head: Head::List("measures"), path: COSTS, block: "pub(crate) enum Measure {", rows: variant },
+    Table {
+        head: Head::List("preconditions of costs"),
+        path: COSTS,
+        block: "pub(crate) enum CostPrecondition {",
+        rows: variant,
+    },
 ];
 
 const OF_INTEGRATIONS: &[Table] = &[Table {

@@ -6,8 +6,7 @@ use serde::Deserialize;
 use wavetank_process::raft_core::NodeId;
 use wavetank_sim::script::{EndpointName, Server, Step};
 
-use super::{Scenario, parse_script};
-use crate::files::mistake::Mistake;
+use super::Scenario;
 
 /// The most runs of one workload.
 pub(super) const MAX_RUNS: u64 = 1_000;
@@ -21,6 +20,11 @@ pub(crate) struct CostPlan {
     pub runs: u64,
     /// Whether each run also has another `timer_seed`. Use this if elections are measured.
     pub varies_timers: bool,
+    /// The share of the measured reads, and of the writes, that must be served; by default 90. The others were refused
+    /// or have timed out. Requests that are still open at the end do not count.
+    pub served_percent: u64,
+    /// What else a run must show for its figures to count, such as `[lacks(n3, 900)]`.
+    pub preconditions: Vec<CostPrecondition>,
     /// The figures, such as `[(measure: write_latency, minimum: 4.2, limit: 15)]`. `minimum` is only shown. A
     /// figure above its `limit` is a warning. By default, there are eight general figures without either.
     pub figures: Vec<PlannedFigure>,
@@ -34,7 +38,35 @@ impl Default for CostPlan {
         let measures =
             [Time, WriteLatency, ReadLatency, Messages, Copies, Snapshots, DiskOperations, NewTerms];
         let figures = measures.map(|measure| PlannedFigure { measure, minimum: None, limit: None });
-        Self { runs: 1, varies_timers: false, figures: figures.into() }
+        Self {
+            runs: 1,
+            varies_timers: false,
+            served_percent: 90,
+            preconditions: Vec::new(),
+            figures: figures.into(),
+        }
+    }
+}
+
+/// A part of the situation that a workload is about. A Raft that avoids the situation would get better figures.
+#[derive(Clone, Copy, Debug, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum CostPrecondition {
+    /// When the measurement begins, the server's log ends at least this many entries before the highest commit
+    /// index: `lacks(n3, 900)`.
+    Lacks(Numbered, u64),
+    /// When the measurement begins, the server's log has at least this many entries after its commit index:
+    /// `uncommitted(n1, 180)`.
+    Uncommitted(Numbered, u64),
+    /// The server is sent at least this many messages: `batches(n3, 10)`. Otherwise the Raft ignores the limits on
+    /// their size, and the workload is not supported.
+    Batches(Numbered, u64),
+}
+
+impl CostPrecondition {
+    pub(crate) fn server(self) -> NodeId {
+        let (Self::Lacks(server, _) | Self::Uncommitted(server, _) | Self::Batches(server, _)) = self;
+        server.0
     }
 }
 
@@ -56,7 +88,7 @@ pub(crate) enum Measure {
     /// for that.
     Failover,
     /// The mean time from the arrival of a write at a server until its response leaves, in milliseconds. A request
-    /// without a response counts until the script ends.
+    /// without a response counts until the script ends, and a refused one does not count.
     WriteLatency,
     /// The same for reads.
     ReadLatency,
@@ -82,7 +114,7 @@ pub(crate) enum Measure {
     DiskOperations,
     /// The same, divided by the number of requests.
     DiskOperationsPerRequest,
-    /// By how much the highest term of any server has grown.
+    /// The most new terms that any server has entered. Terms that a Raft skips do not count.
     NewTerms,
     /// 1 if the initial leader has lost its leadership during the measurement, and otherwise 0. Unlike `new_terms`,
     /// this does not depend on how the elections go.
@@ -151,28 +183,31 @@ impl Scenario {
 
     /// The position of the measured step that waits for this server to catch up.
     pub(crate) fn wait_for(&self, server: NodeId) -> Option<usize> {
-        let waits = |step: &Step| {
-            matches!(step, Step::RunUntil { condition, .. }
+        let is_wait = |position: &usize| {
+            matches!(&self.script[*position].step, Step::RunUntil { condition, .. }
                 if condition.subjects().first() == Some(&EndpointName::Server(server.into())))
         };
-        let position = self.script.iter().rposition(|scripted| waits(&scripted.step))?;
-        Some(position).filter(|position| self.first_measured() <= *position)
+        let mut waits = (self.first_measured()..self.script.len()).filter(is_wait);
+        // A server that has to be a learner first catches up in the steps that were added for that.
+        let as_learner = waits.clone().find(|position| self.script[*position].is_added);
+        as_learner.or(waits.next_back())
     }
 
     /// The scenario of one of its measured runs, counted from 0.
-    pub(crate) fn measured_run(&self, run: u64) -> Result<Self, Mistake> {
-        let Some(first) = self.script.get(self.first_measured()).filter(|_| 0 < run) else {
-            return Ok(self.clone());
-        };
+    pub(crate) fn measured_run(&self, run: u64) -> Self {
+        let mut shifted = self.clone();
+        let position = self.first_measured();
+        let Some(first) = self.script.get(position).filter(|_| 0 < run) else { return shifted };
         let plan = self.cost_plan();
         let heartbeat = self.cluster.cluster_options().heartbeat_interval();
-        // The wait is a step of the text, so that a trace shows it.
-        let mut source = self.source.clone();
-        source.insert_str(first.outermost.start, &format!("{}, ", Step::RunFor(heartbeat * run / plan.runs)));
-        let mut shifted = parse_script(&self.path, &source)?;
+        let wait = Step::RunFor(heartbeat * run / plan.runs);
+        // The wait itself is not measured.
+        let reset = (first.step != Step::ResetCounts).then_some(Step::ResetCounts);
+        let added = [wait].into_iter().chain(reset).map(|step| first.preparation(step, None));
+        shifted.script.splice(position..position, added);
         if plan.varies_timers {
             shifted.cluster.timer_seed = self.cluster.timer_seed.wrapping_add(run);
         }
-        Ok(shifted)
+        shifted
     }
 }

@@ -283,13 +283,16 @@ impl Scenario {
             |holds, expected: &str| self.require(holds, *place, "invalid `costs` section", expected);
         require((1..=MAX_RUNS).contains(&plan.runs), &format!("expected 1 to {MAX_RUNS} runs"))?;
         require(!plan.figures.is_empty(), "expected at least one figure")?;
+        require(plan.served_percent <= 100, "expected a `served_percent` of at most 100")?;
+        let servers = plan.preconditions.iter().map(|it| EndpointName::Server(it.server().into()));
+        self.validate_endpoints(servers.collect(), 0, *place)?;
         for (position, &PlannedFigure { measure, minimum, limit }) in plan.figures.iter().enumerate() {
             let is_new = plan.figures[..position].iter().all(|other| other.measure != measure);
             require(is_new, "expected each measure at most once")?;
             let is_amount = |amount: f64| amount.is_finite() && 0.0 <= amount;
             require(
                 minimum.into_iter().chain(limit).all(is_amount),
-                "expected no negative `minimum` or `limit`",
+                "expected a finite `minimum` and `limit`, and no negative one",
             )?;
             let Some(server) = measure.server() else { continue };
             self.validate_endpoints(vec![EndpointName::Server(server.into())], 0, *place)?;

@@ -105,6 +105,8 @@ pub struct ObservedServer {
     /// Whether the latest process that was observed has had any role other than follower.
     pub has_campaigned: bool,
     pub campaigns: CampaignCounts,
+    /// How often a running process has entered a later term. A Raft may skip terms, so their numbers do not tell.
+    pub terms_entered: u64,
 }
 
 /// An operator's request to campaign.
@@ -131,6 +133,7 @@ impl ObservedServer {
         let before = self.observation.replace(now);
         let campaigned_earlier = before.is_some() && self.has_campaigned;
         self.has_campaigned = campaigned_earlier || now.role != Role::Follower;
+        self.terms_entered += u64::from(before.is_some_and(|before| before.term < now.term));
         if let Some(before) = before.filter(|before| before.role != now.role) {
             let was_candidate = before.role == Role::Candidate && before.vote == Some(self.id);
             self.campaigns.begun += u64::from(before.role == Role::Follower);
@@ -219,6 +222,7 @@ impl ObservedServer {
             // Only the conditions of a script read these.
             has_campaigned: _,
             campaigns: _,
+            terms_entered: _,
         } = self;
         (hears, observation, clock, self.has_log_changed(), is_mute).hash(state);
         (configurations, appended.latest(), campaign_request.map(|request| request.at), led).hash(state);
@@ -271,6 +275,7 @@ impl ObservedServer {
             led: BTreeSet::new(),
             has_campaigned: false,
             campaigns: CampaignCounts::default(),
+            terms_entered: 0,
         }
     }
 

@@ -219,6 +219,9 @@ rules! {
         "In a profile of costs, a follower catches up within the limit.");
     CATCH_UP_COMPLETES = warns("catch-up-completes", names::LIVENESS,
         "In a profile of costs, a follower catches up at all under a load that the cluster serves.");
+    IDLE_CATCH_UP = fails("idle-catch-up", names::LIVENESS,
+        "In a profile of costs, a follower catches up once there is neither a load nor a fault.")
+        .costing("A follower that stays behind for ever is then only shown in the table.");
 
     // ---- Rules for the facts of a service. A library has stricter checks, without exceptions.
 
