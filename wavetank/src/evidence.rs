@@ -17,8 +17,10 @@ pub(crate) mod messages;
 pub(crate) mod features;
 #[cfg(feature = "cli")]
 pub(crate) mod black_box;
+mod extent;
 pub(crate) mod runs;
 mod single;
+mod seed;
 
 use serde::Serialize;
 pub(crate) use wavetank_process::lack::{Lack, Weight};
@@ -114,6 +116,8 @@ pub(crate) enum Reason {
     NotReached,
     /// A run or a question has no verdict. Its own report says why.
     Undecided,
+    /// The run of this seed was cut off.
+    CutOff(#[serde(skip)] u64),
     /// A test can allow this with `allow_inconclusive`.
     #[serde(rename = "inconclusive")]
     Allowable(#[serde(skip)] Inconclusive),

@@ -2,9 +2,7 @@
 
 use std::process::ExitCode;
 
-use wavetank_sim::random::run::Verdict;
-
-use crate::evidence::{Evidence, JobVerdict};
+use crate::evidence::JobVerdict;
 
 /// An outcome. If there are several, the greatest counts, so a violation is never hidden.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -17,13 +15,6 @@ pub enum Exit {
     BadInput,
     /// A violation was found.
     Violation,
-}
-
-impl Exit {
-    /// The outcome of a job that is a single run.
-    pub(crate) fn of(verdict: &Verdict) -> Self {
-        Evidence::of_run("the run", verdict, 1).verdict(verdict.violation().is_some()).into()
-    }
 }
 
 impl From<JobVerdict> for Exit {

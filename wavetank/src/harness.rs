@@ -284,8 +284,8 @@ pub struct Harness {
     is_quiet: bool,
     /// Whether a failure is returned to the caller, which may not want it printed.
     expects_failure: bool,
-    /// Whether a search that passes ends with the summary of `wavetank explore`, in which nothing idle is an error.
-    prints_overview: bool,
+    /// Whether idle checks and faults are only listed, as in `wavetank explore`.
+    allows_all_idle: bool,
 }
 
 /// For implementations that block on their disk: keeps disk latencies at 3 ms or below, unless the
@@ -415,7 +415,7 @@ impl Harness {
             threads: None,
             is_quiet: false,
             expects_failure: false,
-            prints_overview: false,
+            allows_all_idle: false,
         }
     }
 
@@ -695,6 +695,7 @@ impl Harness {
                 self.shrunk_failure(self.failed_run(options, seed, report, Origin::Replayed, place), kept)
             );
         }
+        self.confirm_seed(&report, tested)?;
         println!("seed {seed} of {}: {}, {} events", self.tested.name(), report.verdict, report.events);
         let mut summary = Summary::default();
         summary.add(seed, report.clone());

@@ -1,19 +1,20 @@
 //! The search for bugs: asks questions, runs seeds, applies known failures, shrinks, and decides what was tested.
 //!
 //! `Harness`, `explore`, `exam` and `merge` all call [`Search::run`], so they agree on what they find. They differ in
-//! their limits, and in how they render the [`Findings`]. The search itself writes no file other than that of the
-//! known failures. An [`Observer`] shows its progress.
+//! their limits, and in the forms in which they show the [`Findings`] and their [`overview`].
+//!
+//! The search itself writes no file other than that of the known failures. An [`Observer`] shows its progress.
 
 #![cfg_attr(
     not(feature = "cli"),
     expect(dead_code, reason = "only the command uses some limits and findings")
 )]
 
-pub(crate) mod overview;
 mod earlier;
 pub(crate) mod groups;
 pub(crate) mod seeds;
 mod verdict;
+pub(crate) mod overview;
 
 use std::{ops::ControlFlow, time::Duration};
 
@@ -136,8 +137,6 @@ pub(crate) struct Findings {
     pub(crate) warnings: Vec<Warning>,
     /// What was and was not tested.
     pub(crate) evidence: Evidence,
-    /// Whether a time limit or a signal has cut off the trials that explain what was not tested.
-    pub(crate) lacks_trials: bool,
     pub(crate) known: Conclusion,
     /// Why the file of known failures could not be updated.
     pub(crate) unaccepted: Option<Mistake>,
@@ -155,7 +154,7 @@ impl Search<'_> {
         if has_runs {
             let runs = self.run_seeds(stored.unwrap_or_default(), observer);
             self.examine(&runs.summary, &mut found, observer);
-            self.doubt_work(&runs.summary, &mut found.evidence);
+            self.record_work(&runs.summary, &mut found.evidence);
             found.runs = Some(runs);
         }
         self.try_features(&mut found);
@@ -253,7 +252,9 @@ impl Search<'_> {
         let for_runs = if has_worked { trials.clone() } else { Cutoff::after(Duration::ZERO) };
         let of_runs = for_runs.enter(|| evidence::runs::of(summary, self.tested, &found.evidence));
         found.evidence.append(of_runs);
-        found.lacks_trials = has_worked && trials.is_due();
+        if has_worked && trials.is_due() {
+            self.record_cut_trials(&mut found.evidence);
+        }
 
         let has_steps = has_warnings && (is_of_all || found.groups.is_empty());
         let left = if has_steps { left } else { Effort::For(Duration::ZERO) };
@@ -268,9 +269,9 @@ impl Search<'_> {
 
 impl Findings {
     /// What stored runs show by themselves, if their implementation cannot be started here. `None` if they have new failures.
-    pub(crate) fn of_stored(mut runs: Runs, gate: &Gate) -> Option<Self> {
+    pub(crate) fn of_stored(mut runs: Runs, turned_off: &[String], gate: &Gate) -> Option<Self> {
         gate.set_aside(&mut runs.summary);
-        let evidence = evidence::runs::counted(&runs.summary);
+        let evidence = evidence::runs::counted(&runs.summary, turned_off);
         let has_failed = !runs.summary.failed.is_empty();
         (!has_failed).then(|| Self { runs: Some(runs), evidence, ..Self::default() }.concluded(gate))
     }

@@ -18,6 +18,11 @@ pub fn counting_queries() -> Arc<dyn Implementation> {
     custom_replica::<RaftCore, WalStore, Twisted<CountsQueries>>(Audit::of_log)
 }
 
+/// The reference Raft, with a state machine whose digest ignores its data.
+pub fn with_constant_digest() -> Arc<dyn Implementation> {
+    custom_replica::<RaftCore, WalStore, Twisted<HasConstantDigest>>(Audit::of_log)
+}
+
 /// What a state machine does differently; whatever a variant does not mention is done right.
 trait Twist: std::fmt::Debug + Default + 'static {
     /// A command is applied. By which name.
@@ -28,9 +33,9 @@ trait Twist: std::fmt::Debug + Default + 'static {
     /// A query is served.
     fn queried(&self) {}
 
-    /// What is added to the digest.
-    fn digest(&self) -> u128 {
-        0
+    /// The digest.
+    fn digest(&self, kv: &Kv) -> u128 {
+        kv.digest()
     }
 
     /// The snapshot.
@@ -67,7 +72,7 @@ impl<T: Twist> StateMachine for Twisted<T> {
     }
 
     fn digest(&self) -> u128 {
-        self.kv.digest() ^ self.twist.digest()
+        self.twist.digest(&self.kv)
     }
 
     fn snapshot(&self) -> Bytes {
@@ -76,6 +81,16 @@ impl<T: Twist> StateMachine for Twisted<T> {
 
     fn restore(&mut self, snapshot: &[u8]) -> Result<(), RestoreError> {
         self.twist.restore(&mut self.kv, snapshot)
+    }
+}
+
+/// Hides all differences between replicas.
+#[derive(Debug, Default)]
+struct HasConstantDigest;
+
+impl Twist for HasConstantDigest {
+    fn digest(&self, _: &Kv) -> u128 {
+        0
     }
 }
 
@@ -113,7 +128,7 @@ impl Twist for CountsQueries {
         self.queries.set(self.queries.get() + 1);
     }
 
-    fn digest(&self) -> u128 {
-        self.queries.get().into()
+    fn digest(&self, kv: &Kv) -> u128 {
+        kv.digest() ^ u128::from(self.queries.get())
     }
 }

@@ -4,7 +4,7 @@
 mod findings;
 mod runs;
 
-use std::{io::Write as _, path::Path, time::Duration};
+use std::{path::Path, time::Duration};
 
 use clap::{Args, builder::PossibleValuesParser};
 use wavetank_sim::cluster::implementation::{Capability, Implementation};
@@ -211,16 +211,15 @@ pub(super) fn exam(arguments: &Arguments, output: &mut Output) -> Result<Exit, M
             questions: Some(questions),
             ..Exploration::of(tested.name(), Some(tested), &found, &code, Stamp::of([&build]))
         };
-        let work_left = runs::work_left(exploration, arguments.until.is_none().then_some(EVENTS));
         if shown == Shown::Row {
             let failures = exploration.save(FOLDER.as_ref(), shrinking.effort);
             findings = summary::findings(exploration, &failures);
-            runs = Some(runs::summarize(exploration, &failures, !found.asked.has_failed(), work_left));
+            runs =
+                Some(runs::summarize(exploration, &findings.overview, &failures, !found.asked.has_failed()));
             unwritten.extend(failures.into_iter().filter_map(|failure| failure.unwritten));
             let is_new = |new: &&Warning| found.asked.warnings.iter().all(|known| known.rule() != new.rule());
             warnings.extend(found.warnings.iter().filter(is_new).cloned());
         } else {
-            work_left.iter().for_each(|remark| _ = writeln!(anstream::stderr(), "{remark}"));
             let printed = exploration.print(FOLDER.as_ref(), shrinking.effort, *json, output);
             exit = exit.max(printed.0);
             findings = printed.1;
@@ -268,7 +267,7 @@ pub(super) fn exam(arguments: &Arguments, output: &mut Output) -> Result<Exit, M
         if shown == Shown::Row || runs.is_none() {
             findings.add_known(&found.known, tested.name());
         }
-        findings.figures.extend(runs.is_none().then(|| stamp.line()));
+        findings.overview.figures.extend(runs.is_none().then(|| stamp.line()));
         findings::add_questions(&mut findings, &ending, answers, tested.name());
         unwritten.extend(options.report_files.write(&findings, &table.rows()).err());
     }

@@ -75,7 +75,8 @@ pub(super) fn explain(arguments: &Arguments, output: &mut Output) -> Result<Exit
     let listed = match cutoff.apply(|| target.listed()).transpose()?.transpose() {
         Ok(listed) => listed,
         Err(verdict) => {
-            return Ok(render::no_failure("explain", &title, &verdict, &[], arguments.json, output));
+            render::no_failure("explain", &title, &verdict, &[], arguments.json, output);
+            return Ok(Exit::Inconclusive);
         }
     };
     let mut cut_off = || Ok(render::cut_off("explain", &title, interrupt.reason(), arguments.json, output));
@@ -83,8 +84,10 @@ pub(super) fn explain(arguments: &Arguments, output: &mut Output) -> Result<Exit
     let Some(explained) = cutoff.enter(|| find_jumps(arguments, &target)) else {
         let Some(whole) = target.record(&cutoff)? else { return cut_off() };
         let warnings = cutoff.enter(|| target.warnings(&whole.tally.warnings));
-        let verdict = target.evidence(&whole.verdict).confirm(whole.verdict);
-        return Ok(render::no_failure("explain", &title, &verdict, &warnings, arguments.json, output));
+        let evidence = target.evidence(&whole.verdict);
+        let verdict = evidence.confirm(whole.verdict);
+        render::no_failure("explain", &title, &verdict, &warnings, arguments.json, output);
+        return Ok(evidence.verdict(verdict.violation().is_some()).into());
     };
     if !arguments.json {
         // A saved run is a list of inputs, which have other numbers than events.
@@ -113,7 +116,7 @@ pub(super) fn explain(arguments: &Arguments, output: &mut Output) -> Result<Exit
     } else if let Some(frequency) = frequency {
         print_frequency(frequency, &target, output);
     }
-    Ok(Exit::of(&verdict))
+    Ok(Exit::Violation)
 }
 
 fn find_jumps(arguments: &Arguments, target: &Target) -> Option<Explained> {

@@ -1,13 +1,13 @@
 //! Renders what the random runs of a search have found, for `explore`, `merge` and `exam`.
 
 pub(super) mod failures;
-pub(super) mod untested;
+mod untested;
 pub(super) mod code;
 mod reach;
 mod tested;
 pub(super) mod summary;
 
-use std::{io::Write as _, path::Path};
+use std::path::Path;
 
 use failures::Reported;
 use wavetank_service::coverage::Coverage;
@@ -17,13 +17,18 @@ use wavetank_sim::{
 };
 
 use super::{
-    build::Stamp, exit::Exit, findings::FindingsText, mistake::Mistake, output::Output, render::Object,
+    build::Stamp, exit::Exit, findings::FindingsText, implementations, invocation, mistake::Mistake,
+    output::Output, render::Object,
 };
 use crate::{
     evidence::messages,
     exam::Counts,
     minimize::{self, Effort},
-    search::{Findings, seeds::Runs},
+    search::{
+        Findings,
+        overview::{self, Overview, Wording},
+        seeds::Runs,
+    },
     tested::Tested,
 };
 
@@ -54,8 +59,6 @@ pub(super) struct Exploration<'a> {
     pub(super) stamp: Stamp,
     /// The first seed of the second half of the runs.
     pub(super) middle_seed: u64,
-    /// The number of seeds that were requested; `None` if only time limited it.
-    pub(super) wanted: Option<u64>,
     /// About how many seeds `--seeds` needs for each run in these results. Other shards run the rest.
     pub(super) seeds_per_run: u64,
     /// Whether all counters are shown.
@@ -86,12 +89,27 @@ impl<'a> Exploration<'a> {
             code,
             stamp,
             middle_seed: summary.first_seed.saturating_add(summary.runs().div_ceil(2)),
-            wanted: None,
             seeds_per_run: 1,
             is_verbose: false,
             has_report_files: false,
             questions: None,
         }
+    }
+
+    /// The overview, with the commands and the figures that only the command has.
+    fn overview(&self) -> Overview {
+        let is_limited_by_seeds = self.runs.wanted.is_some() && self.runs.left_by_time_limit() == 0;
+        let more_runs = match is_limited_by_seeds {
+            true => overview::more_seeds(self.summary.runs().saturating_mul(self.seeds_per_run)),
+            false => "try a longer --until".to_owned(),
+        };
+        let flag = implementations::flag(self.implementation);
+        let replay = &|seed| format!("{} replay {seed} {flag}", invocation::command());
+        let wording = Wording { implementation: self.explored, program: self.program(), more_runs, replay };
+        let mut overview = Overview::of(self.found, self.runs, wording);
+        overview.figures.extend(wavetank_service::advice_on_cost());
+        overview.figures.push(self.stamp.line());
+        overview
     }
 
     /// Saves the shrunk failures in a folder. `effort` is what they were shrunk with.
@@ -111,19 +129,11 @@ impl<'a> Exploration<'a> {
     ) -> (Exit, FindingsText) {
         let Findings { known, evidence, warnings, unaccepted, .. } = self.found;
         let failures = self.save(folder, effort);
-        if self.found.lacks_trials {
-            let reason =
-                if self.runs.is_interrupted { "was interrupted" } else { "was cut off: increase --shrink" };
-            _ = writeln!(
-                anstream::stderr(),
-                "some warnings may be missing, because the search for them {reason}"
-            );
-        }
         let mut findings = summary::findings(self, &failures);
         findings.add_warnings(warnings);
         findings.add_known(known, self.implementation);
         if json {
-            summary::print_json(self, &failures, output);
+            summary::print_json(self, &findings.overview, &failures, output);
         } else {
             // An exam prints these after the random runs.
             if self.questions.is_none() {
@@ -144,11 +154,6 @@ impl<'a> Exploration<'a> {
 
     fn is_of_binary(&self) -> bool {
         self.program().is_some_and(minimize::is_binary)
-    }
-
-    /// Whether the time was up before a run had ended.
-    pub(super) fn has_run_nothing(&self) -> bool {
-        self.summary.runs() == 0 && !self.runs.is_interrupted
     }
 }
 

@@ -142,7 +142,7 @@ pub(super) fn explore(arguments: &Arguments, output: &mut Output) -> Result<Exit
     let seeds = search::seeds(tested, range, *until);
     let wanted = arguments.wanted().map(|_| seeds.count());
     let programs = [tested.name().to_owned()];
-    let (build, journal, Stored { runs, code, .. }) = match folder.as_ref().zip(pending) {
+    let (build, journal, Stored { mut runs, code, .. }) = match folder.as_ref().zip(pending) {
         Some((folder, pending)) => {
             let running = RunningBuild::of(&programs, pending)?;
             let build = running.build.clone();
@@ -154,6 +154,7 @@ pub(super) fn explore(arguments: &Arguments, output: &mut Output) -> Result<Exit
         }
         None => (Build::of(&programs)?, None, Stored::default()),
     };
+    runs.wanted = wanted;
     let is_resumed = (1..seeds.count()).contains(&runs.summary.runs());
     let is_time_spent = is_resumed && until.is_some_and(|until| until <= runs.wall);
 
@@ -191,7 +192,6 @@ pub(super) fn explore(arguments: &Arguments, output: &mut Output) -> Result<Exit
         return Ok(output.written(Exit::Violation, [profiled]));
     }
     let exploration = Exploration {
-        wanted,
         seeds_per_run: arguments.shard.map_or(1, |(_, of)| of),
         is_verbose: arguments.verbose,
         has_report_files,

@@ -1,7 +1,8 @@
 //! What an exploration or an exam has found, and what it has not tested.
 //!
-//! The HTML report, the Markdown summary and the end of the terminal's output all show one [`FindingsText`]. Its
-//! texts are plain, and each form escapes them. Its size does not depend on the number of seeds.
+//! The HTML report, the Markdown summary and the end of the terminal's output all show one [`FindingsText`]. It adds
+//! failures and tables to the [`Overview`] that a test prints too. Its texts are plain, and each form escapes them.
+//! Its size does not depend on the number of seeds.
 
 mod markdown;
 mod terminal;
@@ -25,6 +26,7 @@ use crate::{
     files::page::{self, Drawing},
     known::{Conclusion, KnownFailure},
     report::{self, Line, Tone},
+    search::overview::{Item, Overview},
     service_report,
     warning::Warning,
 };
@@ -47,16 +49,10 @@ const MAX_EVIDENCE: usize = 5;
 #[derive(Default, Serialize)]
 pub(super) struct FindingsText {
     pub(super) title: String,
-    /// The result in a word, and the counts behind it.
-    pub(super) verdict: Line,
-    /// Why the result is no pass, even if no failure is new.
-    pub(super) objection: Option<String>,
-    /// What the runs have simulated: a heading, and its indented lines.
-    pub(super) simulated: Vec<String>,
+    #[serde(flatten)]
+    pub(super) overview: Overview,
     /// What kind of runs these were. Empty if there were none.
     pub(super) scope: Vec<String>,
-    /// How much work was done.
-    pub(super) figures: Vec<String>,
     /// The most likely cause comes first.
     pub(super) failures: Vec<Failure>,
     pub(super) unlisted_failures: usize,
@@ -66,9 +62,6 @@ pub(super) struct FindingsText {
     /// The rules among these notices.
     #[serde(skip)]
     pub(super) warned_rules: BTreeSet<String>,
-    /// Signs that the runs test less than their author expects.
-    pub(super) warnings: Vec<String>,
-    pub(super) untested: Vec<Item>,
     pub(super) tested: Vec<Section>,
 }
 
@@ -108,34 +101,6 @@ pub(super) struct Seeds {
     unlisted: usize,
 }
 
-/// A line, and the details that the short forms leave out.
-#[derive(Default, Serialize)]
-pub(super) struct Item {
-    pub(super) text: String,
-    pub(super) details: Vec<String>,
-    /// The most frequent reason comes first.
-    pub(super) reasons: Vec<Reason>,
-    /// The faults that the line counts as injected without effect.
-    #[serde(skip)]
-    pub(super) ineffective: Vec<String>,
-}
-
-/// The questions of an exam that have no result for the same reason.
-#[derive(Serialize)]
-pub(super) struct Reason {
-    pub(super) text: String,
-    pub(super) questions: Vec<OpenQuestion>,
-}
-
-/// A question, or one of its variants, that neither passed nor failed.
-#[derive(Serialize)]
-pub(super) struct OpenQuestion {
-    /// The position of the question in the table of the HTML report.
-    pub(super) place: usize,
-    /// The name of the variant, if it is not the one that the table shows.
-    pub(super) variant: Option<String>,
-}
-
 /// One aspect of what was tested: a table, lines of text, or both.
 #[derive(Default, Serialize)]
 pub(super) struct Section {
@@ -155,12 +120,6 @@ pub(super) struct Counted {
     pub(super) meaning: Option<&'static str>,
     /// The first seed that adds to the last count. It is text, since JavaScript would round a large number.
     pub(super) seed: Option<String>,
-}
-
-impl From<String> for Item {
-    fn from(text: String) -> Self {
-        Self { text, ..Self::default() }
-    }
 }
 
 impl FromIterator<u64> for Seeds {
@@ -264,7 +223,7 @@ impl FindingsText {
         let new = self.failures.len() + self.unlisted_failures;
         let known = self.known.iter().filter(|known| known.has_occurred).count();
         match new + known {
-            0 if self.verdict.tone != Tone::Passed => "no failures, but no pass either".to_owned(),
+            0 if self.overview.verdict.tone != Tone::Passed => "no failures, but no pass either".to_owned(),
             0 => "no failures".to_owned(),
             all => format!("{}: {new} new, {known} known", count(all as u64, "distinct failure")),
         }

@@ -111,7 +111,7 @@ pub(super) fn merge(arguments: &Arguments, output: &mut Output) -> Result<Exit, 
             (Some(tested), found)
         }
         // Only new failures need the implementation.
-        Err(unavailable) => (None, Findings::of_stored(runs, gate).ok_or(unavailable)?),
+        Err(unavailable) => (None, Findings::of_stored(runs, without, gate).ok_or(unavailable)?),
     };
     record_stored_objections(&merged, &mut found.evidence);
     // A failure holds for its build, whatever the other folders show.
@@ -121,7 +121,6 @@ pub(super) fn merge(arguments: &Arguments, output: &mut Output) -> Result<Exit, 
     let stamp = Stamp::of(merged.builds.iter().map(|(build, _)| build));
     let exploration = Exploration {
         explored: &merged.tasks[0].implementation,
-        wanted: merged.wanted(),
         seeds_per_run: shards.first().map_or(1, |(_, of)| of.div_ceil(shards.len() as u64)),
         is_verbose: arguments.verbose,
         has_report_files,

@@ -105,10 +105,10 @@ pub(super) fn no_failure(
     warned: &[Warning],
     json: bool,
     output: &mut Output,
-) -> Exit {
+) {
     if json {
         output.json(&Object::default().with_verdict(verdict).with_list("warnings", warned));
-        return Exit::of(verdict);
+        return;
     }
     warnings(output, warned);
     match verdict {
@@ -117,14 +117,14 @@ pub(super) fn no_failure(
         }
         _ => output.line(format_args!("nothing to {examine}: {title} does not fail")),
     }
-    Exit::of(verdict)
 }
 
 /// Prints that a run was cut off before it was known whether there is something to `examine`.
 pub(super) fn cut_off(examine: &str, title: &str, reason: &str, json: bool, output: &mut Output) -> Exit {
     let verdict =
         Verdict::Inconclusive(Inconclusive::Interrupted.because(format!("{reason} before the run finished")));
-    no_failure(examine, title, &verdict, &[], json, output)
+    no_failure(examine, title, &verdict, &[], json, output);
+    Exit::Inconclusive
 }
 
 /// Prints a trace, with its important lines highlighted.

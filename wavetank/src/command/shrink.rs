@@ -135,7 +135,8 @@ pub(super) fn shrink(arguments: &Arguments, output: &mut Output) -> Result<Exit,
     let listed = match cutoff.apply(|| target.listed()).transpose()?.transpose() {
         Ok(listed) => listed,
         Err(verdict) => {
-            return Ok(render::no_failure("shrink", &title, &verdict, &[], arguments.json, output));
+            render::no_failure("shrink", &title, &verdict, &[], arguments.json, output);
+            return Ok(Exit::Inconclusive);
         }
     };
     let whole = listed.as_ref().map_or(Ok(None), |target| target.record(&cutoff))?;
@@ -144,21 +145,17 @@ pub(super) fn shrink(arguments: &Arguments, output: &mut Output) -> Result<Exit,
     };
     let Verdict::Fail(violation) = &whole.verdict else {
         let warnings = cutoff.enter(|| target.warnings(&whole.tally.warnings));
-        return Ok(render::no_failure(
-            "shrink",
-            &target.title(),
-            &target.evidence(&whole.verdict).confirm(whole.verdict.clone()),
-            &warnings,
-            arguments.json,
-            output,
-        ));
+        let evidence = target.evidence(&whole.verdict);
+        let verdict = evidence.confirm(whole.verdict.clone());
+        render::no_failure("shrink", &target.title(), &verdict, &warnings, arguments.json, output);
+        return Ok(evidence.verdict(false).into());
     };
     let limit = limit.with_replay(&*target.tested.program, violation, &interrupt.cutoff(None));
     let shown = if arguments.json { Shown::Progress } else { Shown::Previews };
     let Some(shrunk_failure) = from_script(&target, &whole, given.as_ref(), &limit, shown) else {
         let ended = cutoff.is_due().then(|| interrupt.reason());
         print_unshrunk(arguments, &target, &whole, violation, ended, output);
-        return Ok(Exit::of(&whole.verdict));
+        return Ok(Exit::Violation);
     };
     let ShrunkFailure { found, account, .. } = &shrunk_failure;
     let path =
@@ -222,7 +219,7 @@ pub(super) fn shrink(arguments: &Arguments, output: &mut Output) -> Result<Exit,
             output.line(format_args!("HTML trace: {}", path.display()));
         }
     }
-    Ok(output.written(Exit::of(&verdict), [written.map(drop), original.map(drop), drawn]))
+    Ok(output.written(Exit::Violation, [written.map(drop), original.map(drop), drawn]))
 }
 
 /// Prints why a run cannot be shrunk. A run that is played from its list of actions makes new random

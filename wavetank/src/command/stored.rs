@@ -163,6 +163,14 @@ impl Task {
         self.seeds.1.saturating_sub(self.seeds.0).saturating_add(1)
     }
 
+    /// Whether only time limits the exploration. Its shards then divide all seeds up to the highest among themselves.
+    fn is_endless(&self) -> bool {
+        let (number, of) = self.shard.unwrap_or((1, 1));
+        // The sizes of two shards differ by one seed at most.
+        let in_later_shards = of.saturating_sub(number).saturating_mul(self.count().saturating_add(1));
+        self.is_timed && u64::MAX - 1 <= self.seeds.1.saturating_add(in_later_shards)
+    }
+
     /// Fails if the runs of the two cannot be added up.
     pub(super) fn check_alike(&self, other: &Self) -> Result<(), &'static str> {
         if self.implementation != other.implementation {

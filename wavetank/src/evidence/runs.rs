@@ -19,8 +19,8 @@ use wavetank_sim::{
     },
 };
 
-use super::{Evidence, Lack, Reason, Topic, features, messages};
-use crate::tested::Tested;
+use super::{Evidence, Lack, Reason, Topic, extent, features, messages};
+use crate::{minimize, tested::Tested};
 
 /// A service gets this fault only if it declares `failing_syncs`.
 const FORGOTTEN_WRITE: &str = RateKind::ForgottenWrite.name();
@@ -35,11 +35,20 @@ pub(crate) const OPEN_RUNS: &str = "inconclusive";
 /// application has a few such runs with any affordable budget, because the search is exponential.
 const MOST_UNCHECKED_PERCENT: u64 = 10;
 
-/// Returns what the counters show by themselves.
-pub(crate) fn counted(summary: &Summary) -> Evidence {
+/// Fewer acknowledged operations may all have been reads, or writes that were applied at once.
+const MANY_OPERATIONS: u64 = 20;
+
+/// Returns what the counters of runs without these faults show by themselves.
+pub(crate) fn counted(summary: &Summary, turned_off: &[String]) -> Evidence {
     let mut evidence = seen_in(summary);
     for (topic, name) in idle(summary) {
         evidence.lacks(topic, name, Reason::Idle, lack_for(Reason::Idle));
+    }
+    extent::no_preemption(summary, false, &mut evidence);
+    extent::turned_off(turned_off, &mut evidence);
+    // Only the runs of a service have counters of their own for those that have passed.
+    if summary.passed_branches.is_empty() {
+        extent::one_sided_changes(summary, &mut evidence);
     }
     evidence
 }
@@ -70,10 +79,16 @@ pub(crate) fn of(summary: &Summary, tested: &Tested, earlier: &Evidence) -> Evid
         evidence.lacks(topic, name, reason, lack_for(reason));
     }
     features::warn_of_undrawn_values(summary, tested, &mut evidence);
+    extent::no_preemption(summary, minimize::is_binary(&*tested.program), &mut evidence);
+    extent::turned_off(&tested.model.turned_off, &mut evidence);
+    // A service has its own record of its members and its state.
+    if tested.program.offers(Capability::VisibleState) {
+        extent::one_sided_changes(summary, &mut evidence);
+        constant_state(summary, tested, &mut evidence);
+    }
     unreported_members(summary, tested, &mut evidence);
     assumed_disks(tested, &mut evidence);
     if tested.is_application {
-        constant_state(summary, &mut evidence);
         unchecked_replies(summary, &mut evidence);
     }
     #[cfg(feature = "cli")]
@@ -176,14 +191,34 @@ fn assumed_disks(tested: &Tested, evidence: &mut Evidence) {
     }
 }
 
-fn constant_state(summary: &Summary, evidence: &mut Evidence) {
-    // This check counts as exercised even if all the states that it has compared are one constant.
-    let check = names::STATE_MACHINE_SAFETY;
-    let has_compared = summary.checks.get(check).is_some_and(|check| 0 < check.non_trivial);
-    if has_compared && !summary.has_state_changed {
-        let why = "the application's `state` never changed, so replicas that differ are not noticed. Return the data \
-                   itself from `state`, not a lock around it, and generate commands that change it";
-        evidence.doubts(Topic::Check, check, Inconclusive::ConstantState.because(why));
+/// The check of the states counts as exercised even if all that it has compared are one constant.
+fn constant_state(summary: &Summary, tested: &Tested, evidence: &mut Evidence) {
+    let acknowledged = summary.figures().total().acknowledged;
+    if summary.has_state_changed || acknowledged == 0 {
+        return;
+    }
+    let integration = tested.program.declaration().integration;
+    if !summary.has_reported_state {
+        if matches!(integration, Integration::Server | Integration::Tokio) {
+            let text = "the state machines, whose states the servers do not report. Set `machine_digest`";
+            evidence.lacks(Topic::Feature, "states", Reason::Unreported, Lack::listed(text));
+        }
+    } else if acknowledged < MANY_OPERATIONS && !tested.is_application {
+        let text = "the state machines, whose state never changed (try more seeds)";
+        evidence.lacks(Topic::Feature, "states", Reason::NotReached, Lack::listed(text));
+    } else {
+        let (subject, remedy) = if tested.is_application {
+            (
+                "the application's `state`",
+                "Return the data itself from `state`, not a lock around it, and generate commands that change it",
+            )
+        } else if integration.is_program() {
+            ("the `state` in `applied`", "Report the data that the entries change, or a hash of it")
+        } else {
+            ("the digest of the state machine", "Compute it from all the data that commands change")
+        };
+        let why = format!("{subject} never changed, so replicas that differ are not noticed. {remedy}");
+        evidence.doubts(Topic::Check, names::STATE_MACHINE_SAFETY, Inconclusive::ConstantState.because(why));
     }
 }
 

@@ -22,17 +22,24 @@ impl Missing<'_> {
         matches!(self.reason, Reason::Refused | Reason::NoRuleApplied | Reason::Unreported)
     }
 
+    /// Whether it is a part of a feature that the runs have used otherwise. Their counts of that feature hide this lack.
+    pub(crate) fn is_hidden_by_counts(&self) -> bool {
+        self.topic == Topic::Feature && self.reason == Reason::NotReached
+    }
+
     fn is_unplanned(&self) -> bool {
         matches!(self.reason, Reason::TurnedOff | Reason::NotDrawn | Reason::NoEffect | Reason::NotOffered)
     }
 }
 
 impl Evidence {
-    /// All that is listed as not tested. What the implementation lacks or waives matters most, and comes first.
-    /// The faults that no run has planned come last.
+    /// All that is listed as not tested. A short summary has only the first items. So what its counts hide comes first,
+    /// then what the implementation lacks or waives. The faults that no run has planned come last.
     pub(crate) fn untested(&self) -> Vec<Alike<'_>> {
         let mut lines = grouped(self.missing().filter(|missing| missing.lack.weight == Weight::Listed));
-        lines.sort_by_key(|alike| (alike.first.is_unplanned(), alike.first.reason != Reason::Refused));
+        lines.sort_by_key(|Alike { first, .. }| {
+            (!first.is_hidden_by_counts(), first.is_unplanned(), first.reason != Reason::Refused)
+        });
         lines
     }
 }

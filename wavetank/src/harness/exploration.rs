@@ -1,6 +1,6 @@
 //! Runs the seeds of a test, and turns the findings into a panic message or a summary.
 
-use std::{ops::Range, path::Path, time::Duration};
+use std::{ops::Range, path::Path};
 
 use wavetank_sim::{
     checking::{invariants, names},
@@ -19,17 +19,18 @@ use super::{Failure, Harness, Origin, Place, directions, notes::Pace};
 use crate::{
     determinism::Divergence,
     early_report::MESSAGE_LINES,
-    evidence::{Evidence, JobVerdict, Missing, Reason, Topic, Weight, messages, runs::OPEN_RUNS, untested},
+    evidence::{
+        Evidence, JobVerdict, Lack, Missing, Reason, Topic, Weight, messages, runs::OPEN_RUNS, untested,
+    },
     exam::catalogue::Question,
     exit::Exit,
-    figures,
     files::mistake,
     known::Gate,
     report::{self, Line},
     search::{
         Findings, Observer, Search,
         groups::{Group, Shrinking},
-        overview,
+        overview::{self, Overview, Wording},
         seeds::{Enough, Runs, Seeds, Unrepeatable},
     },
     tested::Tested,
@@ -126,6 +127,7 @@ impl Harness {
         });
         let summary = found.runs.as_ref().map(|runs| &runs.summary);
         found.evidence.reweigh(|missing| self.weight_of(missing, summary));
+        summary.into_iter().for_each(|summary| self.record_allowances(summary, &mut found.evidence));
         found.unaccepted.take().map_or(Ok(found), |mistake| Err(Failure::KnownFailures(Box::new(mistake))))
     }
 
@@ -146,14 +148,16 @@ impl Harness {
             until: None,
             enough: Enough::Failure,
             prefers_short_terms: false,
-            may_double: !self.prints_overview,
+            may_double: !self.allows_all_idle,
             samples_determinism: true,
         };
         let found = self.search(tested, gate, &[], Some(seeds), &place)?;
         let outcome = found.outcome();
+        let overview = found.runs.as_ref().map(|runs| overview_of(&found, runs, tested, &place));
+        let overview = overview.unwrap_or_default();
         let Findings { runs, groups, warnings, evidence, known, .. } = found;
         let unrecognised = messages::warning(&evidence, tested.name());
-        let Runs { summary, unrepeatable, wall, .. } = runs.unwrap_or_default();
+        let Runs { summary, unrepeatable, .. } = runs.unwrap_or_default();
         if let Some(unrepeatable) = unrepeatable {
             return Err(Failure::not_repeatable(unrepeatable));
         }
@@ -193,12 +197,15 @@ impl Harness {
         self.announce_lines(&known.lines());
         if evidence.objections(false).into_iter().all(|missing| self.objects_to(missing)) {
             warnings.iter().for_each(|warning| self.announce_lines(&warning.lines()));
-            self.announce_untested(&evidence, &summary);
+            // A command's summary is not hidden.
+            if place.given_command.is_none() {
+                self.announce_untested(&overview, &evidence, &summary);
+            }
         }
         if outcome != JobVerdict::Passed {
             return Err(self.failure_of(&evidence, &summary));
         }
-        self.print_pass(&evidence, &summary, wall);
+        self.print_overview(&overview, &place);
         Ok(summary)
     }
 
@@ -239,9 +246,7 @@ impl Harness {
         if is_allowed {
             return Some(Weight::Explained);
         }
-        // The README's command has no way to allow an idle check.
-        let is_required =
-            self.objects_to(missing) && excuse(missing, summary?).is_none() && !self.prints_overview;
+        let is_required = self.objects_to(missing) && excuse(missing, summary?).is_none();
         is_required.then_some(Weight::Doubt)
     }
 
@@ -251,32 +256,30 @@ impl Harness {
         missing.topic == Topic::Feature && features.any(|feature| feature.to_string() == missing.name)
     }
 
-    /// Prints what was simulated, what was not tested, and the verdict.
-    fn print_pass(&self, evidence: &Evidence, summary: &Summary, wall: Duration) {
-        let name = self.tested.name();
-        let mut lines =
-            Vec::from_iter(overview::simulated(summary, evidence, name).into_iter().map(Line::plain));
-        let advice = match self.prints_overview {
-            true => overview::more_seeds(summary.runs()),
-            false => "try more seeds".to_owned(),
-        };
-        let untested = Vec::from_iter(evidence.untested().iter().map(|alike| alike.text(&advice)));
-        let heading = match self.prints_overview {
-            true => "not tested (`cargo run -p wavetank -- explore --verbose` has details):",
-            false => "not tested:",
-        };
-        lines.extend((!untested.is_empty()).then(|| Line::plain(heading)));
-        lines.extend(overview::untested(&Vec::from_iter(untested.iter().map(String::as_str))));
-        lines.push(Line::plain(overview::work(summary, wall)));
-        lines.extend(report::deviations(&*self.tested.program, summary).map(Line::plain));
-        let seeds = figures::count(summary.runs(), "seed");
-        lines.push(Line::plain(format!("passed: {seeds} of {name}: {}", overview::outcomes(summary))));
-        for line in lines {
-            if self.prints_overview { self.print_result(&line.to_string()) } else { println!("{line}") }
+    /// Records what is not tested because of this test's settings.
+    fn record_allowances(&self, summary: &Summary, evidence: &mut Evidence) {
+        let check = names::LINEARIZABILITY;
+        if self.idle.contains(check) && summary.idle_checks().contains(&check) {
+            let lack = Lack::listed("the replies, since no specification predicts them");
+            evidence.lacks(Topic::Feature, "replies", Reason::Unreported, lack);
         }
-        if let Some(first) = summary.inconclusive.first() {
+        if let Some(first) = summary.inconclusive.first().filter(|_| self.first_unjudged(summary).is_none()) {
             let share = format!("{} of {} runs", summary.inconclusive.len(), summary.runs());
-            self.announce(&format!("{name}: {share} were allowed to end as {}", first.verdict));
+            let text = format!("{}: {share} were allowed to end as {}", self.tested.name(), first.verdict);
+            evidence.lacks(Topic::Run, "allowed", Reason::Other, Lack::warning(text));
+        }
+    }
+
+    /// Prints the summary of a pass. A test runner may capture that of a test.
+    fn print_overview(&self, overview: &Overview, place: &Place) {
+        let is_command = place.given_command.is_some();
+        let mut lines = Vec::from_iter(overview.simulated.iter().map(Line::plain));
+        lines.extend(
+            overview.short_list(is_command.then_some("`cargo run -p wavetank -- explore --verbose`")),
+        );
+        lines.extend(overview.last_lines());
+        for line in lines {
+            if is_command { self.print_result(&line.to_string()) } else { println!("{line}") }
         }
     }
 
@@ -289,22 +292,14 @@ impl Harness {
     /// fault.
     fn objects_to(&self, Missing { topic, name, reason, .. }: Missing<'_>) -> bool {
         let is_idle = reason == Reason::Idle || topic == Topic::Check && reason == Reason::TurnedOff;
-        is_idle && !self.idle.contains(name)
+        is_idle && !self.allows_all_idle && !self.idle.contains(name)
     }
 
     /// Prints what the author of a test has to know, even though test runners hide the summary of a pass.
-    fn announce_untested(&self, evidence: &Evidence, summary: &Summary) {
+    fn announce_untested(&self, overview: &Overview, evidence: &Evidence, summary: &Summary) {
         let name = self.tested.name();
         self.unknown_names(summary).iter().for_each(|warning| self.announce(warning));
-        if self.idle.contains(names::LINEARIZABILITY)
-            && summary.idle_checks().contains(&names::LINEARIZABILITY)
-        {
-            self.announce(&format!(
-                "not tested in {name}: the replies, since no specification predicts them"
-            ));
-        }
-        let warnings = evidence.missing().filter(|missing| missing.lack.weight == Weight::Warning);
-        self.announce_lines(&Vec::from_iter(warnings.flat_map(|it| report::warning(&it.lack.to_string()))));
+        self.announce_lines(&Vec::from_iter(overview.warnings.iter().flat_map(|text| report::warning(text))));
         #[cfg(feature = "cli")]
         if let Some(properties) = crate::evidence::black_box::paragraph(evidence, summary) {
             self.announce_lines(&report::paragraph(&properties));
@@ -312,8 +307,7 @@ impl Harness {
         let is_noted = |missing: &Missing<'_>| {
             let is_unexpected = missing.is_of_implementation() && !self.idle.contains(missing.name);
             missing.is_untested_part()
-                && (is_unexpected || self.objects_to(*missing))
-                && !self.prints_overview
+                && (is_unexpected || missing.is_hidden_by_counts() || self.objects_to(*missing))
         };
         for alike in untested::grouped(evidence.missing().filter(is_noted)) {
             let excuse = excuse(alike.first, summary).unwrap_or_default();
@@ -342,6 +336,18 @@ impl Harness {
     }
 }
 
+/// The overview of a test's runs, with the commands of that test.
+fn overview_of(found: &Findings, runs: &Runs, tested: &Tested, place: &Place) -> Overview {
+    let more_runs = match place.given_command {
+        Some(_) => overview::more_seeds(runs.summary.runs()),
+        None => "try more seeds".to_owned(),
+    };
+    let replay = &|seed| place.replay_command(seed);
+    let wording =
+        Wording { implementation: tested.name(), program: Some(&*tested.program), more_runs, replay };
+    Overview::of(found, runs, wording)
+}
+
 /// Why a correct implementation may leave this check or fault idle, whatever the number of seeds.
 fn excuse(missing: Missing<'_>, summary: &Summary) -> Option<&'static str> {
     // If known failures end most runs, there is little room for anything else to happen.
@@ -356,7 +362,8 @@ fn excuse(missing: Missing<'_>, summary: &Summary) -> Option<&'static str> {
 #[track_caller]
 pub fn explore(harness: Harness, command: &'static str) -> Exit {
     let place = Place { given_command: Some(command), ..Place::here() };
-    let harness = Harness { prints_overview: true, ..harness };
+    // This command has no way to allow single checks or faults to be idle.
+    let harness = Harness { allows_all_idle: true, ..harness };
     match harness.test(place, None) {
         Ok(_) => Exit::Passed,
         Err(failure) => {

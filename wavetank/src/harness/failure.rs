@@ -236,8 +236,10 @@ impl Failure {
     /// The outcome that the command would have.
     pub(super) fn exit(&self) -> Exit {
         match self {
-            Self::Run(run) => Exit::of(&run.report.verdict),
-            Self::Scenario(_) | Self::NotRepeatable { .. } | Self::Objection { .. } => Exit::Violation,
+            Self::Run(run) if run.report.verdict.violation().is_none() => Exit::Inconclusive,
+            Self::Run(_) | Self::Scenario(_) | Self::NotRepeatable { .. } | Self::Objection { .. } => {
+                Exit::Violation
+            }
             // The subcommand may have found a violation, which must not be hidden.
             Self::Command { .. } => Exit::Violation,
             Self::Diff { changes, .. } if changes.is_empty() => Exit::Inconclusive,

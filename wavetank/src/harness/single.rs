@@ -30,7 +30,7 @@ use super::{
     passed, skipped,
 };
 use crate::{
-    evidence::{Evidence, features},
+    evidence::Evidence,
     files::{
         mistake::plainly,
         scenario::{self, Scenario, folder},
@@ -190,13 +190,17 @@ impl Harness {
         self.obey_variables(&place)?;
         let is_shown = matches!(Directions::from_environment()?, Directions::Seed(named) if named == seed);
         let (report, _) = self.run_seed(seed, place, None, is_shown)?;
-        let mut evidence = Evidence::of_run("the seed", &Verdict::Pass, 1);
-        features::claim_operations(report.operations.completed, &self.tested, &mut evidence);
-        match evidence.confirm(report.verdict) {
+        Ok(Run::of_seed(seed, report.trace))
+    }
+
+    /// Fails if the run of a seed has passed without evidence, unless the test allows that.
+    pub(super) fn confirm_seed(&self, report: &Report, tested: &Tested) -> Result<(), Failure> {
+        let evidence = Evidence::of_seed("the seed", report, &report.verdict, tested);
+        match evidence.confirm(report.verdict.clone()) {
             Verdict::Inconclusive(doubt) if !self.allows(&doubt) => {
                 Err(Failure::NothingTested { reason: doubt.message.clone(), doubts: vec![doubt] })
             }
-            _ => Ok(Run::of_seed(seed, report.trace)),
+            _ => Ok(()),
         }
     }
 

@@ -81,6 +81,8 @@ pub(crate) struct Runs {
     pub(crate) ahead: BTreeMap<u64, Outcome>,
     /// The time that they took, in this process and earlier ones.
     pub(crate) wall: Duration,
+    /// The number of seeds that the user has asked for, if a time limit or a signal may end the runs before that.
+    pub(crate) wanted: Option<u64>,
     /// Whether they have ended before any of their limits.
     pub(crate) is_interrupted: bool,
     /// The seeds that were cut off after far more time than others take, with that time. They may be in an endless loop.
@@ -235,6 +237,23 @@ impl Seeds {
 }
 
 impl Runs {
+    /// Whether most runs have failed. Such runs end before most faults and checks, so these get no warnings.
+    pub(crate) fn are_cut_short(&self) -> bool {
+        let Summary { failed, known, .. } = &self.summary;
+        !failed.is_empty() && self.summary.runs() < 2 * (failed.len() as u64 + known)
+    }
+
+    /// Whether the time was up before a run had ended.
+    pub(crate) fn has_none_in_time(&self) -> bool {
+        self.summary.runs() == 0 && !self.is_interrupted
+    }
+
+    /// How many of the wanted seeds the time limit has left out. A failure or a signal explains an early end itself.
+    pub(crate) fn left_by_time_limit(&self) -> u64 {
+        let is_explained = self.is_interrupted || !self.summary.failed.is_empty();
+        self.wanted.filter(|_| !is_explained).map_or(0, |wanted| wanted.saturating_sub(self.summary.runs()))
+    }
+
     /// Removes the failures that are [ahead](Self::ahead), and returns their summary. It has no counters.
     pub(crate) fn take_ahead(&mut self) -> Summary {
         let mut summary = Summary::default();

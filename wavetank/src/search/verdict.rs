@@ -5,10 +5,14 @@ use wavetank_sim::{
     random::{explore::Summary, run::Inconclusive, trial::Feature},
 };
 
-use super::{Findings, Search, seeds::Enough};
+use super::{
+    Findings, Search,
+    seeds::{Enough, Runs},
+};
 use crate::{
     evidence::{Evidence, JobVerdict, Lack, Reason, Topic, Weight, features},
     exam::{Answer, Overall, catalogue},
+    figures::{count, duration},
     known::Objection,
 };
 
@@ -83,12 +87,20 @@ impl Search<'_> {
         }
     }
 
-    /// Records a doubt if the time limit has ended the runs too soon.
-    pub(super) fn doubt_work(&self, summary: &Summary, evidence: &mut Evidence) {
+    /// Records that a time limit or a signal has cut off the trials that explain what was not tested.
+    pub(super) fn record_cut_trials(&self, evidence: &mut Evidence) {
+        let reason =
+            if self.interrupt.is_due() { "was interrupted" } else { "was cut off: increase --shrink" };
+        let text = format!("some warnings may be missing, because the search for them {reason}");
+        evidence.lacks(Topic::Feature, "trials", Reason::Other, Lack::warning(text));
+    }
+
+    /// Records that the time limit has ended the runs before their amount of work.
+    pub(super) fn record_work(&self, summary: &Summary, evidence: &mut Evidence) {
         let Some(Enough::Events(wanted)) = self.seeds.as_ref().map(|seeds| seeds.enough) else { return };
         // Failures and signals end a search early too, and have their own reports.
         if summary.failed.is_empty() && !self.interrupt.is_due() {
-            doubt_share(summary.events, wanted, evidence);
+            record_share(summary.events, wanted, evidence);
         }
     }
 }
@@ -104,21 +116,44 @@ fn doubt_basics(answers: &[Answer], evidence: &mut Evidence) {
     }
 }
 
-fn doubt_share(done: u64, wanted: u64, evidence: &mut Evidence) {
+fn record_share(done: u64, wanted: u64, evidence: &mut Evidence) {
     let percent = 100 * done / wanted;
     if percent < LEAST_WORK_PERCENT {
         let why =
             format!("the random runs timed out when {percent}% complete. Choose their time with --until");
         evidence.doubts(Topic::Run, "remaining", Inconclusive::Interrupted.because(why));
+    } else if percent < 100 {
+        // Another computer would have made more runs.
+        let text =
+            format!("the random runs timed out when {percent}% complete: use --until 20m to allow more time");
+        evidence.lacks(Topic::Run, "remaining", Reason::NotReached, Lack::warning(text));
+    }
+}
+
+/// Records the seeds that a signal or a time limit has left without a result.
+fn record_remaining(runs: &Runs, evidence: &mut Evidence) {
+    if runs.is_interrupted {
+        evidence.lacks(Topic::Run, "remaining", Reason::Undecided, Lack::doubt("the search was interrupted"));
+    }
+    if let left @ 1.. = runs.left_by_time_limit() {
+        let text =
+            format!("{}: not run before the time limit, and therefore not tested", count(left, "seed"));
+        evidence.lacks(Topic::Run, "remaining", Reason::NotReached, Lack::warning(text));
+    }
+    for &(seed, time) in &runs.unfinished {
+        let time = duration(time);
+        let text = format!(
+            "seed {seed} was cut off after {time}, far longer than other seeds take, and may be stuck"
+        );
+        evidence.lacks(Topic::Run, "unfinished", Reason::CutOff(seed), Lack::warning(text));
     }
 }
 
 impl Findings {
-    /// Records what the end of the search shows: an interruption, and the objection of the known failures.
+    /// Records what the end of the search shows: the seeds without a result, and the objection of the known failures.
     pub(super) fn record_end(&mut self) {
-        if self.runs.as_ref().is_some_and(|runs| runs.is_interrupted) {
-            let lack = Lack::doubt("the search was interrupted");
-            self.evidence.lacks(Topic::Run, "remaining", Reason::Undecided, lack);
+        if let Some(runs) = &self.runs {
+            record_remaining(runs, &mut self.evidence);
         }
         let lack = match &self.known.objection {
             Some(Objection::TooFrequent(reason)) => Lack::new(Weight::Failure, reason),
@@ -178,7 +213,7 @@ mod tests {
             let mut evidence = Evidence::default();
             evidence.claim(Topic::Run);
             evidence.saw(Topic::Run, "passed", 8);
-            doubt_share(events, 1_000, &mut evidence);
+            record_share(events, 1_000, &mut evidence);
             evidence.verdict(false)
         };
         assert_eq!(outcome(499), JobVerdict::Inconclusive);

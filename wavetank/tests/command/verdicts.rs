@@ -1,6 +1,6 @@
 //! A search passes only if it has seen nothing wrong, and has tested the essentials.
 
-use super::sandbox::Sandbox;
+use super::{examples, needs, sandbox::Sandbox};
 
 const COMMITS: &str = "                self.commit = held_by_majority\n";
 const DECLARES: &str =
@@ -154,8 +154,50 @@ fn an_exam_without_its_first_questions_is_inconclusive() {
     told.exited(3).says("a first election").says("its `cluster_sizes` do").says("lacks: snapshots, changes");
 }
 
+/// Runs a search that passes, and checks that each form of its findings has these words.
+#[track_caller]
+fn assert_pass_says(sandbox: &Sandbox, search: &[&str], words: &str) {
+    let told = sandbox.wavetank(&[search, &["--markdown=pass.md", "--html=pass.html"]].concat()).exited(0);
+    let json = sandbox.wavetank(&[search, &["--json"]].concat()).exited(0).stdout;
+    let markdown = sandbox.read("pass.md");
+    for form in [told.unwrapped(), markdown, sandbox.read("pass.html"), json] {
+        assert!(form.contains(words), "{search:?} does not say {words:?}: {form}");
+    }
+}
+
 #[test]
 fn a_time_limit_names_the_seeds_that_it_leaves_out() {
-    let told = Sandbox::new("seeds-left").wavetank(&["explore", "--seeds=1000000", "--until=2s"]);
-    told.says("of 1,000,000 seeds").says("not run before the time limit");
+    const LEFT_OUT: &str = "not run before the time limit";
+    let sandbox = Sandbox::new("seeds-left");
+    let explore = ["explore", "--seeds=1000000", "--until=2s", "--output=night"];
+    // Only the first of these commands runs seeds. The others find the time spent.
+    for search in [&explore[..], &["merge", "night"]] {
+        assert_pass_says(&sandbox, search, LEFT_OUT);
+        sandbox.wavetank(search).says("of 1,000,000 seeds");
+    }
+
+    // Without a number of seeds, none is left out.
+    for shard in ["1", "2", "3"] {
+        let options = [format!("--shard={shard}/3"), format!("--output={shard}")];
+        sandbox.wavetank(&["explore", "--until=300ms", &options[0], &options[1]]);
+    }
+    let merged = sandbox.wavetank(&["merge", "1", "2", "3"]);
+    assert!(!merged.says("of raft-core").stdout.contains(LEFT_OUT), "{merged:?}");
+}
+
+#[test]
+#[ignore = "needs node"]
+fn a_pass_without_removals_says_so() {
+    needs::program("node");
+    let sandbox = Sandbox::new("no-removals");
+    let pending = "    if (this.changeIndex > this.commit) return 'a change is under way';";
+    let refuses =
+        format!("    if (change.changes.some((step) => step.type === 1)) return 'never';\n{pending}");
+    let source = include_str!("../../../examples/js-raft/raft.js");
+    sandbox.write("raft.js", &examples::edited(source, &[(pending, &refuses)]));
+    for search in [&["explore", "node ./raft.js", "--seeds=6", "--output=night"][..], &["merge", "night"]] {
+        assert_pass_says(&sandbox, search, "removals");
+    }
+    let correct = sandbox.wavetank(&["explore", "--seeds=12", "--verbose"]).exited(0);
+    assert!(!correct.stdout.contains("removals of members"), "{correct:?}");
 }

@@ -4,14 +4,14 @@ use std::{cmp::Reverse, collections::BTreeMap, mem};
 
 use crate::{
     command::{
-        exploration::untested,
-        findings::{Failure, FindingsText, Item, OpenQuestion, Reason},
+        findings::{Failure, FindingsText},
         render::count,
     },
     exam::{Answer, Ending, catalogue},
     files::{page::Drawing, scenario::Scenario},
     minimize::Account,
     report,
+    search::overview::{Item, OpenQuestion, OpenReason},
 };
 
 pub(super) fn add_questions(
@@ -21,16 +21,19 @@ pub(super) fn add_questions(
     implementation: &str,
 ) {
     findings.title = format!("Exam of {implementation}");
-    findings.objection = ending.overall.objection.clone();
-    let of_runs = mem::replace(&mut findings.verdict, ending.verdict());
+    findings.overview.objection = ending.overall.objection.clone();
+    let of_runs = mem::replace(&mut findings.overview.verdict, ending.verdict());
     if findings.tested.is_empty() {
-        findings.untested.push("random runs".to_owned().into());
-        findings.untested.extend(untested::items(ending.overall.evidence, ""));
+        findings.overview.untested.push("random runs".to_owned().into());
+        findings.overview.untested.extend(Item::all_untested(ending.overall.evidence, ""));
     } else {
-        findings.figures.insert(0, format!("random runs{}", of_runs.rest));
+        findings.overview.figures.insert(0, format!("random runs{}", of_runs.rest));
     }
     if let unasked @ 1.. = catalogue::questions(&[]).len().saturating_sub(answers.len()) {
-        findings.untested.push(format!("{} that --only left out", count(unasked as u64, "question")).into());
+        findings
+            .overview
+            .untested
+            .push(format!("{} that --only left out", count(unasked as u64, "question")).into());
     }
     findings.add_warnings(ending.warnings);
 
@@ -61,9 +64,9 @@ pub(super) fn add_questions(
         }
     }
 
-    findings.untested.extend(open_questions(answers));
-    findings.untested.extend(ending.deviations().into_iter().map(Item::from));
-    findings.untested.extend(open_variants(answers));
+    findings.overview.untested.extend(open_questions(answers));
+    findings.overview.untested.extend(ending.deviations().into_iter().map(Item::from));
+    findings.overview.untested.extend(open_variants(answers));
 }
 
 /// An item for each result that is neither a pass nor a failure.
@@ -102,7 +105,7 @@ fn by_reason(text: String, questions: Vec<(String, OpenQuestion)>) -> Item {
     for (why, question) in questions {
         groups.entry(why.lines().next().unwrap_or_default().to_owned()).or_default().push(question);
     }
-    let reason = |(text, questions)| Reason { text, questions };
+    let reason = |(text, questions)| OpenReason { text, questions };
     let mut reasons = Vec::from_iter(groups.into_iter().map(reason));
     reasons.sort_by_key(|reason| Reverse(reason.questions.len()));
     Item { reasons, ..text.into() }

@@ -7,7 +7,7 @@ use wavetank_sim::{
 
 use crate::{
     command::{
-        exploration::{Exploration, failures::Reported, first_line, untested},
+        exploration::{Exploration, failures::Reported, first_line},
         implementations, invocation,
         render::{count, number},
     },
@@ -15,7 +15,7 @@ use crate::{
     exam::{Explanation, RandomRuns, row},
     known::Objection,
     report::{self, Line, Tone},
-    search::overview,
+    search::overview::Overview,
 };
 
 /// Random runs of which the exam itself has only one row to print.
@@ -31,21 +31,12 @@ pub(super) fn in_a_row(outcome: JobVerdict, subject: &str) -> RandomRuns {
     }
 }
 
-/// Says so if the time limit has ended the runs before they had `enough` events, since another computer would have
-/// made more of them.
-pub(super) fn work_left(found: &Exploration<'_>, enough: Option<u64>) -> Option<String> {
-    let percent = 100 * found.summary.events / enough?;
-    (found.found.outcome_of_runs() == JobVerdict::Passed && percent < 100).then(|| {
-        format!("the random runs timed out when {percent}% complete: use --until 20m to allow more time")
-    })
-}
-
 /// With `explains`, the most likely cause among the failures is reported in full.
 pub(super) fn summarize(
     found: &Exploration<'_>,
+    overview: &Overview,
     failures: &[Reported<'_>],
     explains: bool,
-    work_left: Option<String>,
 ) -> RandomRuns {
     let summary = found.summary;
     let (cause, others) = failures.split_at(failures.len().min(explains.into()));
@@ -53,9 +44,7 @@ pub(super) fn summarize(
     let plain = in_a_row(found.found.outcome_of_runs(), &format!("random runs: {}", counts(found)));
     let is_too_frequent = matches!(found.found.known.objection, Some(Objection::TooFrequent(_)));
     let has_passed = found.found.outcome() == JobVerdict::Passed;
-    let simulated = overview::simulated(summary, &found.found.evidence, found.implementation)
-        .into_iter()
-        .filter(|_| has_passed);
+    let simulated = overview.simulated.iter().filter(|_| has_passed);
     RandomRuns {
         simulated: simulated.map(Line::plain).collect(),
         failed: match summary.failed.len() as u64 {
@@ -64,7 +53,7 @@ pub(super) fn summarize(
             failed => Some(format!("{} of {} failed", number(failed), count(summary.runs(), "seed"))),
         },
         others: others.iter().map(other).chain(inconclusive(summary)).collect(),
-        remarks: work_left.map(Line::plain).into_iter().chain(remarks(found)).collect(),
+        remarks: remarks(found, overview),
         explanation: cause.first().map(explain),
         ..plain
     }
@@ -102,7 +91,7 @@ fn inconclusive(summary: &Summary) -> Option<Line> {
 
 fn counts(found: &Exploration<'_>) -> String {
     let summary = found.summary;
-    if found.has_run_nothing() {
+    if found.runs.has_none_in_time() {
         return "no run finished in time. Try a longer --until".to_owned();
     }
     if summary.runs() == 0 {
@@ -128,10 +117,9 @@ fn counts(found: &Exploration<'_>) -> String {
 }
 
 /// What a pass rests on.
-fn remarks(found: &Exploration<'_>) -> Vec<Line> {
+fn remarks(found: &Exploration<'_>, overview: &Overview) -> Vec<Line> {
     let summary = found.summary;
-    let mut remarks =
-        Vec::from_iter(untested::about_runs(found).iter().flat_map(|warning| report::warning(warning)));
+    let mut remarks = Vec::from_iter(overview.warnings.iter().flat_map(|warning| report::warning(warning)));
     if found.tested.is_some_and(|tested| matches!(tested.program.audit(), Audit::ByItself)) {
         remarks
             .push(Line::plain("disks were checked with your own reader, so bugs in that reader are missed"));

@@ -67,9 +67,12 @@ pub(super) fn describe(found: &Exploration<'_>, findings: &mut FindingsText) {
     findings.tested.extend(code(found).iter().map(|report| report.section(found.summary.runs(), ROWS)));
     if found.is_of_binary() {
         let text = "features that the client does not use (code coverage: unknown for a binary)";
-        findings.untested.push(text.to_owned().into());
+        findings.overview.untested.push(text.to_owned().into());
     } else if found.code.is_empty() {
-        findings.untested.push(format!("code that never ran (to see it, {})", how_to_count()).into());
+        findings
+            .overview
+            .untested
+            .push(format!("code that never ran (to see it, {})", how_to_count()).into());
     }
     if let Some(Places { reached, crashed }) = places(found) {
         let heading =

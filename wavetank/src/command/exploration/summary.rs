@@ -12,16 +12,15 @@ use super::{
 };
 use crate::{
     command::{
-        findings::{FindingsText, Item},
+        findings::FindingsText,
         implementations,
         output::Output,
         render::{self, Object, count, number},
         style::{HEADING, OPEN},
     },
-    evidence::{JobVerdict, Topic, black_box, messages},
-    known::Objection,
-    report::{self, Line, Tone},
-    search::{overview, seeds::Runs},
+    evidence::{Topic, black_box, messages},
+    report,
+    search::overview::{self, Item, Overview},
     warning::Warning,
 };
 
@@ -29,15 +28,21 @@ use crate::{
 const MAX_TOLD: usize = 5;
 
 /// Writes the summary as a line of JSON.
-pub(super) fn print_json(found: &Exploration<'_>, failures: &[Reported<'_>], output: &mut Output) {
+pub(super) fn print_json(
+    found: &Exploration<'_>,
+    overview: &Overview,
+    failures: &[Reported<'_>],
+    output: &mut Output,
+) {
     let Exploration { implementation, summary, .. } = found;
     failures.iter().for_each(|failure| output.json(&failure.to_json()));
     let evidence = &found.found.evidence;
-    let untested = Untested::of(found);
+    let untested = Untested::of(found, overview);
     let of_build = evidence.missing().find(|it| it.topic == Topic::Build && it.name == *implementation);
     let first_seeds_text = summary.first_seeds.iter().map(|(name, seed)| (name, seed.to_string()));
     let line = Object::default()
         .with("seeds", summary.runs())
+        .with_any("requested_seeds", found.runs.wanted)
         .with("interrupted", found.runs.is_interrupted)
         .with("passed", summary.passed)
         .with("failed", summary.failed.len())
@@ -84,21 +89,11 @@ fn reads_its_own_disks(found: &Exploration<'_>) -> bool {
 pub(in crate::command) fn findings(found: &Exploration<'_>, failures: &[Reported<'_>]) -> FindingsText {
     let Exploration { implementation, summary, .. } = *found;
     let evidence = &found.found.evidence;
-    let untested = Untested::of(found);
     let program = found.program();
     let mut findings = FindingsText {
         title: format!("Exploration of {implementation}"),
-        verdict: verdict(found),
-        objection: found.found.objection(),
-        simulated: if summary.runs() == 0 {
-            Vec::new()
-        } else {
-            overview::simulated(summary, evidence, found.explored)
-        },
-        figures: figures(found),
+        overview: found.overview(),
         notices: Vec::from_iter(inconclusive(found)),
-        untested: untested.items(summary),
-        warnings: untested.warnings,
         tested: vec![tested::checks(summary), tested::faults(summary), tested::operations(summary, program)],
         ..FindingsText::default()
     };
@@ -118,22 +113,6 @@ pub(in crate::command) fn findings(found: &Exploration<'_>, failures: &[Reported
         failures.iter().for_each(|failure| findings.add_failure(failure.failure()));
     }
     findings
-}
-
-/// How much work was done, and what its result rests on.
-fn figures(found: &Exploration<'_>) -> Vec<String> {
-    let Exploration { implementation, summary, runs: Runs { wall, .. }, .. } = found;
-    let mut lines = vec![overview::work(summary, *wall)];
-    lines.extend(wavetank_service::advice_on_cost());
-    if reads_its_own_disks(found) {
-        // The durability checks relied on what the implementation itself read from its disks.
-        lines.push(format!(
-            "disks were checked with {implementation}'s own reader, so bugs in that reader are missed"
-        ));
-    }
-    lines.extend(found.program().into_iter().flat_map(|program| report::deviations(program, summary)));
-    lines.push(found.stamp.line());
-    lines
 }
 
 fn inconclusive(found: &Exploration<'_>) -> Option<Item> {
@@ -166,14 +145,14 @@ pub(super) fn print(
     print_inconclusive(found, output);
     // A failure needs the screen.
     if failures.is_empty() {
-        findings.simulated.iter().for_each(|line| output.line(line));
+        findings.overview.simulated.iter().for_each(|line| output.line(line));
     }
     if failures.is_empty() && !found.is_verbose {
         findings.print_briefly(output);
     } else if !found.is_verbose {
         output.line("`--verbose` lists what was and was not tested");
     }
-    findings.print_verdict(output);
+    output.report(&findings.overview.last_lines());
 }
 
 /// Lists the first inconclusive runs, each with the command that shows it.
@@ -198,35 +177,4 @@ fn print_inconclusive(found: &Exploration<'_>, output: &mut Output) {
         output.line(format_args!("  and {} more", number((outcomes.len() - MAX_TOLD) as u64)));
     }
     output.line("");
-}
-
-fn verdict(found: &Exploration<'_>) -> Line {
-    let Exploration { implementation, summary, .. } = found;
-    if found.has_run_nothing() {
-        let why = format!(": no run of {implementation} finished in time. Try a longer --until");
-        return Line::new(Tone::Open, "inconclusive", why);
-    }
-    let (tone, word) = match found.found.outcome_of_runs() {
-        JobVerdict::Passed => (Tone::Passed, "passed"),
-        JobVerdict::Failed => (Tone::Failed, "FAILED"),
-        _ if found.runs.is_interrupted => (Tone::Open, "interrupted"),
-        _ => (Tone::Open, "inconclusive"),
-    };
-    let seeds = match found
-        .wanted
-        .filter(|wanted| found.runs.is_interrupted || summary.runs() < *wanted && summary.failed.is_empty())
-    {
-        Some(wanted) => format!("{} of {}", number(summary.runs()), count(wanted, "seed")),
-        None => count(summary.runs(), "seed"),
-    };
-    let mut outcomes = overview::outcomes(summary);
-    if let Some(Objection::TooFrequent(_)) = found.found.known.objection {
-        outcomes += ", which is too many";
-    }
-    if found.found.breaks_declaration() {
-        outcomes += ", but a declared feature is missing";
-    } else if tone == Tone::Open && summary.inconclusive.is_empty() && found.found.objection().is_some() {
-        outcomes += ", but the result is in doubt";
-    }
-    Line::new(tone, word, format!(": {seeds} of {}: {outcomes}", found.explored))
 }

@@ -2,20 +2,26 @@
 
 use linearizability::printable::printable;
 
-use super::{Failure, FindingsText, Item};
-use crate::{files::output::SUMMARY_MARK, known::KnownFailure, report};
+use super::{Failure, FindingsText};
+use crate::{
+    files::output::SUMMARY_MARK,
+    known::KnownFailure,
+    report,
+    search::overview::{Item, Overview},
+};
 
 /// The most items of each list.
 const MAX_ITEMS: usize = 10;
 
 impl FindingsText {
     pub(super) fn markdown(&self) -> String {
+        let Overview { verdict, objection, simulated, figures, warnings, untested, .. } = &self.overview;
         let mut blocks = vec![
             SUMMARY_MARK.to_owned(),
             format!("## {}: {}", escaped(&self.title), self.headline()),
-            format!("**{}**{}", self.verdict.marked, escaped(&self.verdict.rest)),
+            format!("**{}**{}", verdict.marked, escaped(&verdict.rest)),
         ];
-        blocks.extend(self.objection.as_deref().map(escaped));
+        blocks.extend(objection.as_deref().map(escaped));
         for Failure { name, cause, count, command, seed_command, .. } in self.failures.iter().take(MAX_ITEMS)
         {
             blocks.push(format!("### New: {}, in {}", escaped(name), escaped(count)));
@@ -31,10 +37,10 @@ impl FindingsText {
         let notices = self.notices.iter().map(|notice| &notice.text);
         for (heading, items) in [
             ("Known failures", Vec::from_iter(self.known.iter().map(known))),
-            ("Warnings and notes", self.warnings.iter().chain(notices).cloned().collect()),
-            ("Simulated", self.simulated.iter().map(|line| report::in_one_line(line.trim_start())).collect()),
-            ("Not tested", self.untested.iter().map(with_ineffective_faults).collect()),
-            ("Tested", self.briefs().chain(&self.figures).cloned().collect()),
+            ("Warnings and notes", warnings.iter().chain(notices).cloned().collect()),
+            ("Simulated", simulated.iter().map(|line| report::in_one_line(line.trim_start())).collect()),
+            ("Not tested", untested.iter().map(with_ineffective_faults).collect()),
+            ("Tested", self.briefs().chain(figures).cloned().collect()),
         ] {
             if !items.is_empty() {
                 let list = items.iter().take(MAX_ITEMS).map(|item| format!("\n- {}", escaped(item)));

@@ -1,14 +1,10 @@
-//! Prints what was and was not tested, and the verdict.
+//! Prints what was and was not tested.
 
-use super::{Counted, FindingsText, Item, Section};
+use super::{Counted, FindingsText, Section};
 use crate::{
-    command::{
-        output::Output,
-        render::number,
-        style::{HEADING, OPEN},
-    },
+    command::{output::Output, render::number, style::HEADING},
     report,
-    search::overview,
+    search::overview::Item,
 };
 
 impl FindingsText {
@@ -28,7 +24,7 @@ impl FindingsText {
             output.line("");
         }
         output.line("first seed: the lowest seed that adds to a row's last count, for `wavetank replay`");
-        for Item { text, details, .. } in &self.untested {
+        for Item { text, details, .. } in &self.overview.untested {
             output.styled(HEADING, "not tested", format_args!(": {text}"));
             for detail in details {
                 output.report(&report::paragraph(&format!("  {detail}")));
@@ -39,26 +35,10 @@ impl FindingsText {
 
     /// Prints the short form of the same.
     pub(in crate::command) fn print_briefly(&self, output: &mut Output) {
-        if !self.untested.is_empty() {
-            output.styled(HEADING, "not tested", " (`--verbose` has details):");
-        }
-        output.report(&overview::untested(&Vec::from_iter(self.untested.iter().map(|item| &*item.text))));
+        output.report(&self.overview.short_list(Some("`--verbose`")));
         for brief in self.briefs() {
             output.line(brief);
         }
-    }
-
-    pub(in crate::command) fn print_verdict(&self, output: &mut Output) {
-        for warning in &self.warnings {
-            output.styled(OPEN, "warning", format_args!(": {warning}"));
-        }
-        for figure in &self.figures {
-            output.line(figure);
-        }
-        for reason in self.objection.iter().flat_map(|objection| objection.lines()) {
-            output.report(&report::paragraph(reason));
-        }
-        output.report(std::slice::from_ref(&self.verdict));
     }
 
     pub(super) fn briefs(&self) -> impl Iterator<Item = &String> {

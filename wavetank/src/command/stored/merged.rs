@@ -86,6 +86,7 @@ impl Merged {
                 stored.runs.ahead.keys().next_back().map_or(stored.next_seed, |last| last.saturating_add(1));
             merged.add(task, stored, folder);
         }
+        merged.runs.wanted = merged.wanted();
         Ok(merged)
     }
 
@@ -111,11 +112,14 @@ impl Merged {
         self.tasks.push(task);
     }
 
-    /// The number of seeds that were requested; `None` if only time limited an exploration.
-    pub(in crate::command) fn wanted(&self) -> Option<u64> {
-        self.tasks
-            .iter()
-            .try_fold(0, |sum: u64, task| (!task.is_timed).then(|| sum.saturating_add(task.count())))
+    /// The number of seeds that were requested; `None` if only time limited each exploration.
+    fn wanted(&self) -> Option<u64> {
+        self.tasks.iter().find(|task| !task.is_endless())?;
+        // An exploration without a number of seeds has left none out.
+        let wanted = |(task, run): (&Task, &Range<u64>)| {
+            if task.is_endless() { run.end - run.start } else { task.count() }
+        };
+        Some(self.tasks.iter().zip(&self.seeds).map(wanted).fold(0, u64::saturating_add))
     }
 
     pub(in crate::command) fn shards(&self) -> BTreeSet<(u64, u64)> {
