@@ -84,7 +84,7 @@ pub(super) fn explain(arguments: &Arguments, output: &mut Output) -> Result<Exit
     let Some(explained) = cutoff.enter(|| find_jumps(arguments, &target)) else {
         let Some(whole) = target.record(&cutoff)? else { return cut_off() };
         let warnings = cutoff.enter(|| target.warnings(&whole.tally.warnings));
-        let evidence = target.evidence(&whole.verdict);
+        let evidence = target.evidence_of(&whole, &whole.verdict);
         let verdict = evidence.confirm(whole.verdict);
         render::no_failure("explain", &title, &verdict, &warnings, arguments.json, output);
         return Ok(evidence.verdict(verdict.violation().is_some()).into());

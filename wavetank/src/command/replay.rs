@@ -3,7 +3,7 @@
 use std::{path::PathBuf, time::Duration};
 
 use crate::{
-    evidence::{Evidence, Topic, features},
+    evidence::{Evidence, Topic},
     files::{
         generated,
         page::{self, Drawing},
@@ -134,10 +134,7 @@ pub(super) fn replay(arguments: &Arguments, output: &mut Output) -> Result<Exit,
     if let Some(scenario) = target.scenario() {
         verdict = Evidence::of_trace(scenario, &target.tested, &verdict, &report.trace).confirm(verdict);
     }
-    let mut evidence = target.evidence(&verdict);
-    if target.seed().is_some() && verdict == Verdict::Pass {
-        features::claim_operations(report.operations.completed, &target.tested, &mut evidence);
-    }
+    let mut evidence = target.evidence_of(&report, &verdict);
     if arguments.check_determinism && deterministic.is_none() {
         let why = "a problem of this computer has ended a repetition of the run. Run the command again";
         evidence.doubts(Topic::Run, "the repetition", Inconclusive::EndedByHost.because(why));

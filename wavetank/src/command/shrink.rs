@@ -145,7 +145,7 @@ pub(super) fn shrink(arguments: &Arguments, output: &mut Output) -> Result<Exit,
     };
     let Verdict::Fail(violation) = &whole.verdict else {
         let warnings = cutoff.enter(|| target.warnings(&whole.tally.warnings));
-        let evidence = target.evidence(&whole.verdict);
+        let evidence = target.evidence_of(&whole, &whole.verdict);
         let verdict = evidence.confirm(whole.verdict.clone());
         render::no_failure("shrink", &target.title(), &verdict, &warnings, arguments.json, output);
         return Ok(evidence.verdict(false).into());

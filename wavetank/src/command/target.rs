@@ -221,11 +221,18 @@ impl Target {
         variants.into_iter().find(|variant| !passes(variant)).unwrap_or(first)
     }
 
-    /// The record of what this run has tested, if it ends with this verdict.
+    /// The record of what this run has tested, if it has this report and ends with this verdict.
+    pub(super) fn evidence_of(&self, report: &Report, verdict: &Verdict) -> Evidence {
+        match self.source {
+            Source::Seed(_) => Evidence::of_seed(&self.name, report, verdict, &self.tested),
+            Source::File(_) | Source::Scenario(_) => self.evidence(verdict),
+        }
+    }
+
+    /// The same for a file, whose steps are its evidence.
     pub(super) fn evidence(&self, verdict: &Verdict) -> Evidence {
         let steps = match &self.source {
-            // A seed has no script, and is one step.
-            Source::Seed(_) => 1,
+            Source::Seed(_) => 0,
             Source::File(saved) => saved.done.len(),
             Source::Scenario(scenario) => scenario.script.len() + scenario.then.len(),
         };
