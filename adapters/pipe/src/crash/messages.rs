@@ -197,6 +197,12 @@ struct Reader {
     all: Vec<Message>,
     /// What earlier lines have said about the next message.
     next: Message,
+    /// The position of the Go panic whose stack is still to come. Its message goes on until then.
+    go_panic: Option<usize>,
+}
+
+fn is_boilerplate(line: &str) -> bool {
+    line.starts_with(NODE_VERSION) || BOILERPLATE.iter().any(|words| line.starts_with(words))
 }
 
 fn is_indented(line: &str) -> bool {
@@ -217,14 +223,35 @@ impl Reader {
     /// Reads the first line and those that belong to it. Returns their number.
     fn take(&mut self, lines: &[&str]) -> usize {
         let line = lines[0].trim();
+        // A program has survived a line that only looks like a panic.
+        self.go_panic = self.go_panic.filter(|panic| self.all[*panic].age == self.next.age);
+        if let stack @ [_, ..] = go_stack::leading_stacks(lines) {
+            match self.go_panic.take() {
+                Some(panic) => self.all[panic].site = Site::of_go(stack),
+                None => self.attach(Site::of_go(stack)),
+            }
+            return stack.len();
+        }
+        // A later panic of a goroutine is indented.
+        if go_stack::names_panic(lines[0]) {
+            let has_stack =
+                (1..lines.len()).any(|start| !go_stack::leading_stacks(&lines[start..]).is_empty());
+            self.go_panic = has_stack.then_some(self.all.len());
+            self.next.is_uncaught = true;
+            self.push(line);
+            return 1;
+        }
+        // A wrapped error may have lines that look like the exceptions and stacks of any other runtime.
+        if self.go_panic.is_some() {
+            if !line.is_empty() && !is_boilerplate(line) {
+                self.push(line);
+            }
+            return 1;
+        }
         if is_frame(lines[0]) {
             let frames = block(lines, is_frame);
             self.attach(Site::of_frames(frames));
             return frames.len();
-        }
-        if let stack @ [_, ..] = go_stack::leading_stacks(lines) {
-            self.attach(Site::of_go(stack));
-            return stack.len();
         }
         if lines[0].starts_with(TRACEBACK) || lines[0].starts_with("  File \"") {
             // Some loggers mark the frame that has caught the exception.
@@ -250,8 +277,6 @@ impl Reader {
         if self.take_decoration(line) {
             return 1;
         }
-        // A later panic of a goroutine is indented.
-        self.next.is_uncaught |= go_stack::names_panic(lines[0]);
         self.take_line(line);
         1
     }
@@ -292,8 +317,7 @@ impl Reader {
             self.push(error);
         } else if AFTER_CAUSE.iter().any(|words| line.starts_with(words)) {
             self.next.link = Link::Consequence;
-        } else if !line.starts_with(NODE_VERSION) && !BOILERPLATE.iter().any(|words| line.starts_with(words))
-        {
+        } else if !is_boilerplate(line) {
             self.push(line);
         }
     }
@@ -307,10 +331,14 @@ impl Reader {
 
     /// Gives a stack to the line that names its error. The text of that error may have further lines.
     fn attach(&mut self, site: Option<Site>) {
-        let candidates = self.all.iter().rev().take(MAX_MESSAGE_LINES);
-        let mut candidates = candidates.take_while(|it| it.site.is_none() && it.age == self.next.age);
-        let distance =
-            candidates.position(|it| it.is_uncaught || it.link == Link::Cause || names_exception(&it.line));
+        let candidates =
+            || self.all.iter().rev().take_while(|it| it.site.is_none() && it.age == self.next.age);
+        // A runtime has marked the first line of such an error, so later lines that look like one do not count.
+        let is_marked =
+            |it: &Message| it.is_uncaught && !go_stack::names_panic(&it.line) || it.link == Link::Cause;
+        let looks_like_error = |it: &Message| it.is_uncaught || names_exception(&it.line);
+        let distance = candidates().position(is_marked);
+        let distance = distance.or_else(|| candidates().take(MAX_MESSAGE_LINES).position(looks_like_error));
         // Some loggers print a place after every message.
         let owner = self.all.iter_mut().nth_back(distance.unwrap_or(0));
         if let Some(owner) = owner.filter(|owner| distance.is_some() || !owner.is_routine()) {

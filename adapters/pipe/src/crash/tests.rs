@@ -231,6 +231,24 @@ fn an_uncaught_exception_is_recognised_in_any_shape() {
 }
 
 #[test]
+fn an_error_of_several_lines_is_named_by_its_first_line() {
+    let go = ("panic: {}", "\ngoroutine 1 [running]:\nmain.must()\n\t/my/a.go:4\nmain.load()\n\t/my/a.go:9");
+    let node = ("r.js:4\nthrow error\n^\nError: {}", "    at must (r.js:4:9)\n    at load (r.js:8:1)");
+    let java = ("Exception in thread \"main\" Bad: {}", "\tat a.B.must(B.java:4)\n\tat a.B.load(B.java:9)");
+    let long = "\tdetail\n".repeat(100);
+    let for_all =
+        [go, node, java].into_iter().flat_map(|runtime| [(runtime, "\tIOError: wrapped"), (runtime, &long)]);
+    let for_go = [(go, "\tCaused by: EOF"), (go, "\tat c.D.remote(D.java:1)\n\tend of the reply")];
+    for ((first_line, stack), later_lines) in for_all.chain(for_go) {
+        let [one, other] = ["no table", "bad entry"]
+            .map(|cause| crash(&format!("{}\n{later_lines}\n{stack}", first_line.replace("{}", cause))));
+        assert!(one.error.ends_with(": no table"), "{one:?}");
+        assert_eq!(one.caller.as_deref(), Some("load"), "{one:?}");
+        assert_ne!(identity(&one), identity(&other));
+    }
+}
+
+#[test]
 fn the_frames_of_a_logger_are_not_the_place() {
     let native = ["0x1f0", "google::LogMessage::Fail", "load", "main"].map(str::to_owned);
     assert_eq!(Site::of_functions(&native, false).unwrap().place, "load");
