@@ -294,11 +294,21 @@ func (s *stores) SetUint64(key []byte, value uint64) error {
 		return nil
 	}
 	if string(key) == keyTerm && value != n.Term() {
-		n.SetTerm(value, 0)
+		n.SetTerm(value, s.voteIn(value))
 		n.campaigning = !isStarting && n.raft.State() == raft.Candidate
 	}
 	s.write(string(key), wavetank.Encode(value))
 	return nil
+}
+
+// voteIn returns the stored vote for a term, or 0. A term that the library enters only has one if the
+// library has been in that term before, which happens when a heartbeat sets a candidate's term back.
+func (s *stores) voteIn(term uint64) wavetank.ID {
+	candidate := s.node.Get(keyCandidate)
+	if number(s.node.Get(keyVoteTerm)) != term || candidate == nil {
+		return 0
+	}
+	return parseID(string(candidate))
 }
 
 func (s *stores) write(key string, value []byte) {
