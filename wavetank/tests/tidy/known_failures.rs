@@ -33,6 +33,25 @@ pub(crate) fn not_updated(files: &[File]) -> Vec<String> {
     missing.map(|file| format!("{} is never updated: add it to the table in {TABLE}", file.path)).collect()
 }
 
+/// Users copy these files. Only the stalls of a service have no diagnosis.
+fn undiagnosed_stalls(files: &[File]) -> Vec<String> {
+    let has_exam = |file: &&File| file.text.lines().any(|line| line.trim().starts_with("exam:"));
+    let is_too_broad = |line: &str| {
+        line.contains(r#"signature: (check: "Liveness""#)
+            && !line.contains("diagnosis:")
+            && !line.contains("rule:")
+    };
+    let broad = gates(files).filter(has_exam).filter(|file| file.text.lines().any(is_too_broad));
+    broad
+        .map(|file| format!("{} has an entry for a stall without its `diagnosis`: add that", file.path))
+        .collect()
+}
+
+#[test]
+fn each_known_stall_of_a_raft_names_its_diagnosis() {
+    super::assert_tidy(undiagnosed_stalls);
+}
+
 #[test]
 fn an_outdated_or_forgotten_file_is_found() {
     let accepted = |path, exam: &str| File::new(path, &format!("KnownFailures(\n    exam: {exam:?},\n)\n"));
