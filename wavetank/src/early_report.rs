@@ -10,8 +10,12 @@ pub(crate) const MESSAGE_LINES: usize = 3;
 
 /// The violation of a run, which is named by its seed or its file.
 pub(crate) fn lines(run: &str, violation: &Violation) -> Vec<Line> {
-    let heading =
-        format!("shrinking {run}, which violates {}{}:", violation.check, report::after_known(violation));
+    // A scenario allows rules by itself, so they need not be those of known failures.
+    let allowed = match &violation.about.after[..] {
+        [] => String::new(),
+        rules => format!(" while it may break {}", rules.join(" and ")),
+    };
+    let heading = format!("shrinking {run}, which violates {}{allowed}:", violation.check);
     let message = violation.finding().lines().take(MESSAGE_LINES).map(report::shortened);
     let mut lines = report::fitting(&Line::plain(heading));
     lines.extend(message.flat_map(|line| report::indented(&line)));

@@ -10,20 +10,27 @@
 //!
 //! What a signature excuses depends on where the violation occurs:
 //!
-//! - In a random run or a scenario, the signature is enough.
+//! - In a random run, the signature is enough.
 //! - In a question of the exam, the entry must also list the question, and its case if it has several. A case
 //!   that passed before therefore cannot hide behind the signature of another bug.
-//! - A failed expectation of a scenario must be listed too, because many scenarios have the same one.
+//! - In a scenario, the entry must list the scenario. If it lists none, the scenario may be one of its saved runs, or
+//!   may show another bug. The result is then inconclusive.
+//!
+//! So is a stall whose diagnosis no entry has, if an entry from before the diagnoses matches its kind.
 //!
 //! Listing the questions would break every file when an update of wavetank adds or edits a
 //! question. So the file records a fingerprint of the questions. If the fingerprint is out of date,
 //! a question with a known signature that is not listed makes the exam inconclusive, and does not fail it.
 //!
 //! The file also lists the features and questions that were tested (`tested.rs`). Losing one makes the exam inconclusive.
+//! And it lists the accepted warnings, so that a new one stands out (`warnings.rs`).
 
 mod rate;
 mod needs;
+mod unique;
+mod comments;
 mod tested;
+mod warnings;
 mod file;
 mod seen;
 mod accept;
@@ -90,6 +97,8 @@ pub(crate) enum Source<'a> {
     Question(&'a str, Option<&'a str>),
     /// A scenario, by its file name without the extension.
     Scenario(&'a str),
+    /// A generated case of the property test with this name.
+    Property(&'a str),
     Seed(u64),
 }
 
@@ -148,10 +157,8 @@ impl Gate {
         let is_listed = || file.entries.iter().any(|entry| file.matches(entry, violation, source));
         match (self.accept, source) {
             (Some(Accept::All), _) => accept::is_acceptable(&StableSignature::of(violation)) || is_listed(),
-            (Some(Accept::Known), Source::Question(name, _)) => {
-                file.entries.iter().any(|entry| entry.may_list(name, violation))
-            }
-            (Some(Accept::Known) | None, _) => is_listed(),
+            (Some(Accept::Known), _) => file.entries.iter().any(|entry| entry.may_list(violation, source)),
+            (None, _) => is_listed(),
         }
     }
 
@@ -169,6 +176,7 @@ impl Gate {
             return false;
         }
         let mut seen = self.seen();
+        self.note_doubts(violation, source, &mut seen);
         let occurrences = seen.failures.entry(StableSignature::of(violation)).or_default();
         let entries = self.file.iter().flat_map(|file| &file.entries).map(|entry| &entry.signature);
         occurrences.matched_by.extend(entries.filter(|entry| entry.matches(violation)).cloned());
@@ -180,7 +188,9 @@ impl Gate {
                 occurrences.questions.insert(name.to_owned());
                 occurrences.cases.extend(case.map(|case| (name.to_owned(), case.to_owned())));
             }
-            Source::Scenario(name) => _ = occurrences.scenarios.insert(name.to_owned()),
+            Source::Scenario(name) | Source::Property(name) => {
+                _ = occurrences.scenarios.insert(name.to_owned())
+            }
             Source::Seed(seed) => {
                 occurrences.seeds += 1;
                 occurrences.first_seed.get_or_insert(seed);
@@ -191,6 +201,26 @@ impl Gate {
         true
     }
 
+    /// Records a violation that entries match, if none of them shows that it was accepted for this failure.
+    fn note_doubts(&self, violation: &Violation, source: Source<'_>, seen: &mut Seen) {
+        let Some(file) = &self.file else { return };
+        let matching =
+            Vec::from_iter(file.entries.iter().filter(|entry| file.matches(entry, violation, source)));
+        if !matching.iter().any(|entry| entry.has_diagnosis_of(violation)) {
+            seen.unlisted_stalls.insert(StableSignature::of(violation));
+        }
+        if let Source::Scenario(name) = source
+            && !matching.iter().any(|entry| entry.scenarios.contains(name))
+        {
+            seen.unlisted_scenarios.insert(name.to_owned());
+        }
+    }
+
+    /// Records that a question, one of its cases or a scenario has run, and has broken these rules that only warn.
+    pub(crate) fn note_warnings<'r>(&self, source: Source<'_>, rules: impl IntoIterator<Item = &'r str>) {
+        self.seen().warnings.note(source, rules);
+    }
+
     /// Records that a question, one of its cases or a scenario has passed.
     pub(crate) fn note_clean(&self, source: Source<'_>) {
         match source {
@@ -199,7 +229,7 @@ impl Gate {
                 self.seen().clean_cases.insert((name.to_owned(), case.to_owned()));
             }
             Source::Scenario(name) => _ = self.seen().clean_scenarios.insert(name.to_owned()),
-            Source::Seed(_) => (),
+            Source::Property(_) | Source::Seed(_) => (),
         }
     }
 
@@ -211,11 +241,13 @@ impl Gate {
         };
     }
 
-    /// Returns what the exam has to test, which is nothing if the file has no list. `None` without a file.
+    /// Returns what the exam has to test. `None` if there is no list, and the exam does not create one.
     pub(crate) fn tested_list(&self) -> Option<TestedList> {
         let file = self.file.as_ref()?;
-        let list = file.tested.get(&self.seen().examiner);
-        Some(list.map(|list| list.comparable(&file.questions)).unwrap_or_default())
+        match file.tested.get(&self.seen().examiner) {
+            Some(list) => Some(list.comparable(&file.questions)),
+            None => self.accepts().then(TestedList::default),
+        }
     }
 
     /// Records how the exam differs from its [list](Self::tested_list).
@@ -243,6 +275,9 @@ impl Gate {
     /// as `known`, and a run that went on by its later outcome. Call this once for each run.
     pub(crate) fn set_aside(&self, summary: &mut Summary) {
         self.seen().runs += summary.runs();
+        // Explorations of earlier versions also have the rules of other designs, which no run has described.
+        let warned = summary.warnings.iter().filter(|(_, warned)| warned.first.is_some());
+        self.note_warnings(Source::Seed(summary.first_seed), warned.map(|(rule, _)| rule.as_str()));
         for first in mem::take(&mut summary.failed) {
             let seed = first.seed;
             let outcomes = Vec::from_iter(

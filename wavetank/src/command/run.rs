@@ -153,6 +153,7 @@ pub(super) fn run(arguments: &Arguments, output: &mut Output) -> Result<Exit, Mi
     }
     let played_by = played_by.into_iter().collect::<Vec<_>>().join(", ");
     let known = gate.finish().map_err(Mistake::Known)?;
+    known.record_in(&mut evidence);
     let exit = counts.exit(&evidence);
     // Otherwise the line of a scenario says why.
     let objection = evidence.objection(false).filter(|_| counts.passed + counts.known == counts.scenarios);
@@ -369,9 +370,12 @@ impl PlayedFile {
         format!("{} run {} {flag}{seed} --trace", invocation::command(), quoted(&self.file))
     }
 
-    /// Reports a failure to the gate, and notes whether the gate knows it. Only a failure that is not known
-    /// may be put down to an ignored setting.
+    /// Reports the warnings and a failure to the gate, and notes whether the gate knows that. Only a failure that is
+    /// not known may be put down to an ignored setting.
     fn pass_through(&mut self, gate: &Gate) {
+        if self.outcome.verdict.is_ok() {
+            gate.note_warnings(Source::Scenario(&self.name), self.warnings.iter().map(Warning::rule));
+        }
         if let Ok(Verdict::Fail(violation)) = &self.outcome.verdict {
             self.is_known = gate.admits(violation, Source::Scenario(&self.name));
         }

@@ -230,11 +230,14 @@ impl Answer {
         matches!(self.grade, Grade::Known(_))
     }
 
-    /// Marks a failure that the gate knows.
+    /// Reports its warnings to the gate, and marks a failure that the gate knows.
     fn pass_through(&mut self, gate: &Gate, has_variants: bool) {
         let case = has_variants.then(|| self.question.case_name());
         let source = Source::Question(self.question.name(), case);
         self.is_listed = gate.lists_question(self.question.name());
+        if 0 < self.events {
+            gate.note_warnings(source, self.warnings.all().iter().map(|warning| warning.rule));
+        }
         // A gate that accepted these could not test anything else.
         let is_acceptable = !self.is_unrepeatable && !self.ends_exam();
         match &self.grade {

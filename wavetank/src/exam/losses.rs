@@ -44,21 +44,12 @@ const FEATURES: [(Feature, &str); 9] = [
     (Feature::ReadsWithoutLog, "reads-without-log"),
 ];
 
-/// What has become of a feature or a question, compared with the list.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Shift {
-    Gained,
-    Lost,
-}
-
 /// An exam, and the list that it is compared with.
 struct Comparison<'a> {
     under_test: &'a UnderTest<'a>,
     /// The features whose requests have no effect.
     ignored: &'a [Feature],
     list: TestedList,
-    /// Whether this exam adds to the list.
-    records: bool,
     /// The faults that the implementation would get if the user had turned none off.
     usual_model: FaultModel,
 }
@@ -74,9 +65,7 @@ impl UnderTest<'_> {
         }
         let is_whole = answers.len() == catalogue::names().len();
         let difference = end.apply(|| {
-            let records = is_whole && self.gate.accepts();
-            let comparison =
-                Comparison { under_test: self, ignored, list, records, usual_model: self.usual_model() };
+            let comparison = Comparison { under_test: self, ignored, list, usual_model: self.usual_model() };
             answers.iter().for_each(|answer| comparison.report_unreached(answer));
             comparison.difference(answers, if is_whole { &FEATURES } else { &[] }, end)
         });
@@ -118,54 +107,58 @@ impl Comparison<'_> {
     }
 
     fn difference(&self, answers: &[Answer], features: &[(Feature, &str)], end: &Cutoff) -> Difference {
-        let mut difference = Difference::default();
-        let shifts =
-            features.par_iter().map(|(feature, name)| end.apply(|| self.of_feature(*feature, name))?);
-        for (shift, (_, name)) in shifts.collect::<Vec<_>>().into_iter().zip(features) {
-            match shift {
-                Some(Shift::Gained) => _ = difference.gained_features.insert((*name).to_owned()),
-                Some(Shift::Lost) => _ = difference.lost_features.insert((*name).to_owned()),
-                None => (),
-            }
+        let holds = |condition: &dyn Fn() -> bool| end.apply(condition) == Some(true);
+        let lost_features =
+            features.par_iter().filter(|(feature, name)| holds(&|| self.loses_feature(*feature, name)));
+        let gained_features =
+            features.par_iter().filter(|(feature, name)| holds(&|| self.gains_feature(*feature, name)));
+        let lost = answers.par_iter().filter(|answer| holds(&|| self.loses_question(answer)));
+
+        let is_gained = |answer: &&Answer| holds(&|| self.gains_question(answer));
+        // Each gain costs several runs, and one is enough to show that the list is incomplete.
+        let gained = match self.under_test.gate.accepts() {
+            true => answers.par_iter().filter(is_gained).collect(),
+            false => Vec::from_iter(answers.iter().find(is_gained)),
+        };
+        let name_of = |answer: &Answer| answer.question.name().to_owned();
+        Difference {
+            gained_features: gained_features.map(|(_, name)| (*name).to_owned()).collect(),
+            gained_questions: gained.into_iter().map(name_of).collect(),
+            lost_features: lost_features.map(|(_, name)| (*name).to_owned()).collect(),
+            lost_questions: lost.map(|answer| (name_of(answer), why_untested(answer))).collect(),
         }
-        let shifts = answers.par_iter().map(|answer| end.apply(|| self.of_question(answer))?);
-        for (shift, answer) in shifts.collect::<Vec<_>>().into_iter().zip(answers) {
-            let name = answer.question.name().to_owned();
-            match shift {
-                Some(Shift::Gained) => _ = difference.gained_questions.insert(name),
-                Some(Shift::Lost) => _ = difference.lost_questions.insert(name, why_untested(answer)),
-                None => (),
-            }
-        }
-        difference
     }
 
-    fn of_feature(&self, feature: Feature, name: &str) -> Option<Shift> {
-        let tested = self.under_test.tested;
-        let is_missing = || self.ignored.contains(&feature) || tested.lacks(feature);
-        if self.list.features.contains(name) {
-            return is_missing().then_some(Shift::Lost);
-        }
-        let is_gained = self.records && !is_missing() && tested.has(feature) == Some(true);
-        is_gained.then_some(Shift::Gained)
+    fn is_missing(&self, feature: Feature) -> bool {
+        self.ignored.contains(&feature) || self.under_test.tested.lacks(feature)
     }
 
-    fn of_question(&self, answer: &Answer) -> Option<Shift> {
-        if answer.cases().any(|case| case.has_hung) {
-            return None;
-        }
-        let cases = Vec::from_iter(answer.cases());
-        let is_listed = self.list.questions.contains_key(answer.question.name());
-        if answer.cases().any(tests_its_rule) {
-            let is_gained = self.records && !is_listed && self.is_always(&cases, true, SEEDS_FOR_GAIN);
-            return is_gained.then_some(Shift::Gained);
-        }
+    fn loses_feature(&self, feature: Feature, name: &str) -> bool {
+        self.list.features.contains(name) && self.is_missing(feature)
+    }
+
+    fn gains_feature(&self, feature: Feature, name: &str) -> bool {
+        !self.list.features.contains(name)
+            && !self.is_missing(feature)
+            && self.under_test.tested.has(feature) == Some(true)
+    }
+
+    fn loses_question(&self, answer: &Answer) -> bool {
         // A new failure has its own report, which says more.
         let has_failed =
             |case: &Answer| matches!(case.grade, Grade::Failed(_) | Grade::Open(Open::Endless, _));
-        let is_explained = answer.cases().any(|case| has_failed(case) || self.is_turned_off(&case.question));
-        let is_lost = is_listed && !is_explained && self.is_always(&cases, false, SEEDS_FOR_LOSS);
-        is_lost.then_some(Shift::Lost)
+        let is_explained =
+            |case: &Answer| case.has_hung || has_failed(case) || self.is_turned_off(&case.question);
+        self.list.questions.contains_key(answer.question.name())
+            && !answer.cases().any(|case| tests_its_rule(case) || is_explained(case))
+            && self.is_always(&Vec::from_iter(answer.cases()), false, SEEDS_FOR_LOSS)
+    }
+
+    fn gains_question(&self, answer: &Answer) -> bool {
+        !self.list.questions.contains_key(answer.question.name())
+            && !answer.cases().any(|case| case.has_hung)
+            && answer.cases().any(tests_its_rule)
+            && self.is_always(&Vec::from_iter(answer.cases()), true, SEEDS_FOR_GAIN)
     }
 
     /// Whether each of the first timer seeds gives these cases of a question this result, as the exam's own seed has.

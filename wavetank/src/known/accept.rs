@@ -116,6 +116,7 @@ fn apply(file: &mut KnownFile, seen: &Seen) -> Change {
     if seen.has_whole_exam || (file.exam.is_none() && has_questions) {
         file.exam = Some(String::clone(&file.questions.fingerprint));
     }
+    update_warnings(file, seen);
     update_tested(file, seen);
     Change { added: file.entries.len() - kept, removed, updated }
 }
@@ -154,13 +155,25 @@ fn prune(file: &mut KnownFile, seen: &Seen) -> Vec<String> {
     removed
 }
 
-/// Only a whole exam creates a list or adds to it. Any exam removes what it has lost.
-fn update_tested(file: &mut KnownFile, seen: &Seen) {
-    let Some(difference) = &seen.difference else { return };
-    if seen.has_whole_exam {
-        file.tested.entry(seen.examiner.clone()).or_default().add_gains(difference, &file.questions);
+/// Adds the warnings that have occurred, and removes those whose question or scenario has run without them.
+fn update_warnings(file: &mut KnownFile, seen: &Seen) {
+    for (warning, comments) in std::mem::take(&mut file.warnings) {
+        let is_unknown = warning.question.as_ref().is_some_and(|name| !file.questions.has(name));
+        if seen.warnings.shows_fix(&warning) || is_unknown && seen.has_whole_exam {
+            file.trailer.extend(comments);
+        } else {
+            file.warnings.insert(warning, comments);
+        }
     }
-    if let Some(list) = file.tested.get_mut(&seen.examiner).filter(|_| !seen.refuses_losses) {
+    seen.warnings.add_to(&mut file.warnings);
+}
+
+/// Adds what the exam has gained to its list, and removes what it has lost.
+fn update_tested(file: &mut KnownFile, seen: &Seen) {
+    let Some(difference) = seen.difference.as_ref().filter(|_| seen.has_question) else { return };
+    let list = file.tested.entry(seen.examiner.clone()).or_default();
+    list.add_gains(difference, &file.questions);
+    if !seen.refuses_losses {
         list.remove_losses(difference);
     }
 }

@@ -11,8 +11,12 @@ use super::{
     is_enabled, needs,
     seen::{Absorbed, Occurrences, Seen},
     tested::Difference,
+    warnings::Location,
 };
-use crate::report::{self, Line, Tone};
+use crate::{
+    evidence::{Evidence, Lack, Reason, Topic, Weight},
+    report::{self, Line, Tone},
+};
 
 const ACCEPT: &str = "`--accept`, or WAVETANK_ACCEPT=1 in a test,";
 
@@ -22,13 +26,16 @@ const REQUIRE_RATES: &str = "WAVETANK_REQUIRE_RATES";
 /// The most distinct failures that are printed for one entry.
 const SHOWN_ABSORBED: usize = 8;
 
+/// The most places that are named for a new warning.
+const SHOWN_PLACES: usize = 5;
+
 /// Why runs do not pass although all their failures are known. Each has the text for the user.
 #[derive(Clone, Debug)]
 pub(crate) enum Objection {
     /// The result is a failure.
     TooFrequent(String),
-    /// Known failures have left nothing tested, the exam tests less than when it was accepted, or the file is
-    /// too old to tell known failures from new ones.
+    /// Known failures have left nothing tested, the exam tests less than when it was accepted, or the file says
+    /// too little to tell known failures from new ones.
     Inconclusive(String),
 }
 
@@ -64,7 +71,8 @@ impl Objection {
                 .filter(|_| is_enabled(REQUIRE_RATES))
         };
         let reason = losses(file, seen).or_else(required_rates).or_else(|| possible_increase(file, seen));
-        reason.or_else(|| unlisted_questions(file, seen)).map(Self::Inconclusive)
+        let unlisted = [unlisted_stalls, unlisted_questions, unlisted_scenarios];
+        reason.or_else(|| unlisted.iter().find_map(|describe| describe(file, seen))).map(Self::Inconclusive)
     }
 
     #[cfg(feature = "cli")]
@@ -83,17 +91,32 @@ fn losses(file: &KnownFile, seen: &Seen) -> Option<String> {
     ))
 }
 
-/// Points out that a loss may go unnoticed, because the list of what was tested is missing or out of date.
+/// Points out that a loss may go unnoticed, because the list of what was tested is missing, out of date or incomplete.
 fn unguarded_losses(file: &KnownFile, seen: &Seen) -> Option<String> {
     let problem = match file.tested.get(&seen.examiner) {
-        None => "does not list what this exam tests",
+        None => "does not list what this exam tests".to_owned(),
         Some(list) if *list != list.comparable(&file.questions) => {
-            "lists what another version of the exam has tested"
+            "lists what another version of the exam has tested".to_owned()
         }
-        Some(_) => return None,
+        Some(_) => {
+            let gain = seen.difference.as_ref()?.first_gain()?;
+            format!("does not list all that this exam tests, such as {gain}")
+        }
     };
     let path = file.path.display();
     Some(format!("{path} {problem}, so a lost feature or question may go unnoticed: {ACCEPT} updates it"))
+}
+
+/// Describes the warnings that the file does not list, with one text for each rule.
+fn unlisted_warnings(file: &KnownFile, seen: &Seen) -> Vec<String> {
+    let describe = |(rule, places): (&str, Vec<Location>)| {
+        let mut named = Vec::from_iter(places.iter().take(SHOWN_PLACES).map(Location::to_string));
+        if let more @ 1.. = places.len() - named.len() {
+            named.push(format!("and {more} more"));
+        }
+        format!("the rule {rule} is broken in {}", named.join(", "))
+    };
+    seen.warnings.missing_from(&file.warnings).into_iter().map(describe).collect()
 }
 
 fn has_own_rate(entry: &Entry, seen: &Seen) -> bool {
@@ -120,6 +143,27 @@ fn possible_increase(file: &KnownFile, seen: &Seen) -> Option<String> {
     Some(format!(
         "{increase}. That rate is from other settings or another version of wavetank, so this may or may not be \
          a new bug. Run this search on code that you trust: there, {ACCEPT} records its rates"
+    ))
+}
+
+/// Describes a stall that has only matched entries without its diagnosis.
+fn unlisted_stalls(file: &KnownFile, seen: &Seen) -> Option<String> {
+    let stall = seen.unlisted_stalls.first()?;
+    Some(format!(
+        "{} has an entry for stalls like {stall}, but it does not name that diagnosis, so the cause may be a new bug. \
+         Run without the file of known failures to see a report. If it is the known bug, {ACCEPT} records its diagnosis",
+        file.path.display()
+    ))
+}
+
+/// Describes the scenarios that have failed with the signature of an entry that lists none.
+fn unlisted_scenarios(file: &KnownFile, seen: &Seen) -> Option<String> {
+    let first = seen.unlisted_scenarios.first()?;
+    Some(format!(
+        "{} lacks {} with known signatures, such as {first}. A new bug may be the cause. Run without the file of known \
+         failures to see a report. If it is the known bug, {ACCEPT} lists the scenario",
+        file.path.display(),
+        report::counted(seen.unlisted_scenarios.len() as u64, "failing scenario")
     ))
 }
 
@@ -189,6 +233,14 @@ impl Conclusion {
         let mut remarks = Vec::from_iter(went_on(seen).into_iter().chain(ended_early(seen)));
         remarks.extend(file.entries.iter().filter_map(|entry| how_to_avoid(entry, seen)));
         remarks.extend(near_misses(file, seen));
+        let new_warnings = unlisted_warnings(opened, seen);
+        if change.is_some() {
+            remarks.extend(new_warnings.iter().map(|warning| format!("accepted a warning: {warning}")));
+        } else {
+            warnings.extend(new_warnings.iter().map(|warning| {
+                format!("this may be new, since {path} does not list it: {warning}. If that is expected, {ACCEPT} lists it")
+            }));
+        }
         if let Some(change) = change {
             remarks.push(format!("{path}: {change}"));
             remarks.extend(change.removed);
@@ -205,9 +257,19 @@ impl Conclusion {
                  whole exam, to update it"
             ));
         }
-        remarks.extend(unguarded_losses(file, seen).filter(|_| !accepts && seen.has_whole_exam));
+        warnings.extend(unguarded_losses(file, seen).filter(|_| !accepts && seen.has_question));
         warnings.extend(unguarded_rates(file, seen).filter(|_| !accepts));
         Self { entries, remarks, warnings, objection: Objection::of(file, seen, accepts) }
+    }
+
+    /// Adds the objection to the record that decides the job's verdict.
+    pub(crate) fn record_in(&self, evidence: &mut Evidence) {
+        let lack = match &self.objection {
+            Some(Objection::TooFrequent(reason)) => Lack::new(Weight::Failure, reason),
+            Some(Objection::Inconclusive(reason)) => Lack::doubt(reason),
+            None => return,
+        };
+        evidence.lacks(Topic::KnownFailure, "file", Reason::Other, lack);
     }
 
     /// Returns each entry with what it has absorbed, and remarks about the file.

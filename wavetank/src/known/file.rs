@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! KnownFailures(
-//!     version: 6,
+//!     version: 7,
 //!     exam: "5be1a9c07d3f4e21",
 //!     failures: [
 //!         (
@@ -11,6 +11,9 @@
 //!             questions: ["read-confirmed-by-old-reply"],
 //!             cases: [("read-confirmed-by-old-reply", "the first case")],
 //!         ),
+//!     ],
+//!     warnings: [
+//!         (rule: "answer-prompt", question: "read-forwarded-twice-is-lost"),
 //!     ],
 //!     tested: {
 //!         "wavetank exam": (
@@ -23,7 +26,7 @@
 //! ```
 //!
 //! People edit this file, so every comment is kept when it is written again. A comment within an
-//! entry, above it or at the end of its last line stays with that entry. The file names no program.
+//! entry, a warning or a list, above it or at the end of its last line stays with it. The file names no program.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -34,22 +37,25 @@ use std::{
 };
 
 use ron::value::RawValue;
-use serde::Deserialize;
+use serde::{Deserialize, de::DeserializeOwned};
 use wavetank_sim::{
     checking::{checks::Violation, invariants, names},
     script::language,
     signature::StableSignature,
 };
 
-use super::{Questions, Source, rate::Rate, tested::TestedList};
+use super::{
+    Questions, Source, comments::Comments, rate::Rate, tested::TestedList, unique, warnings::WarningList,
+};
 use crate::files::{
     io,
-    mistake::{self, Mistake, Place},
+    mistake::{Mistake, Place},
 };
 
 /// Version 1 has no rates, needs or narrowing fields, version 2 no contexts, the signatures of version 3
-/// name no version, version 4 has no cases, and version 5 does not list what was tested. All are read in the same way.
-const VERSION: u64 = 6;
+/// name no version, version 4 has no cases, version 5 does not list what was tested, and version 6 has no warnings.
+/// All are read in the same way.
+const VERSION: u64 = 7;
 
 /// The names of a question and of one of its cases.
 pub(super) type Case = (String, String);
@@ -71,7 +77,8 @@ pub(super) struct KnownFile {
     /// The fingerprint of the questions for which the entries were accepted.
     pub(super) exam: Option<String>,
     pub(super) entries: Vec<Entry>,
-    /// What each command or test has tested when its whole exam was accepted.
+    pub(super) warnings: WarningList,
+    /// What each command or test has tested when its exam was accepted.
     pub(super) tested: BTreeMap<String, TestedList>,
     /// The comments before the first entry, and after the last one.
     header: Vec<String>,
@@ -123,8 +130,10 @@ struct Fields<'s> {
     exam: Option<String>,
     #[serde(borrow)]
     failures: Vec<&'s RawValue>,
-    #[serde(default)]
-    tested: BTreeMap<String, TestedList>,
+    #[serde(borrow, default)]
+    warnings: Vec<&'s RawValue>,
+    #[serde(borrow, default, deserialize_with = "unique::map")]
+    tested: BTreeMap<String, &'s RawValue>,
 }
 
 impl KnownFile {
@@ -134,6 +143,7 @@ impl KnownFile {
             path: path.to_owned(),
             exam: None,
             entries: Vec::new(),
+            warnings: WarningList::new(),
             tested: BTreeMap::new(),
             header,
             trailer: Vec::new(),
@@ -176,33 +186,39 @@ impl KnownFile {
             let label = format!("this wavetank reads versions 1 to {VERSION}, not {version}: {advice}");
             return Err(Mistake::new(name, source, Place::find(source, whole, "version"), TITLE, label));
         }
-        let Fields { exam, failures, tested, .. } =
+        let Fields { exam, failures, warnings, tested, .. } =
             language().from_str(source).map_err(|error| syntax(whole, error))?;
         self.exam = exam;
-        self.tested = tested;
 
-        let mut comments = mistake::comments(source).peekable();
-        let mut comments_before = |end: usize| {
-            let before = std::iter::from_fn(|| comments.next_if(|comment| comment.start < end));
-            before.map(|comment| comment.text(source).trim_end().to_owned()).collect::<Vec<_>>()
-        };
-        self.header = comments_before(Place::find(source, whole, "failures").start);
+        let place_of = |raw: &&RawValue| Place::of(source, raw.get_ron()).0;
+        let mut comments = Comments::of(source);
         let mut signatures = BTreeSet::new();
-        let mut places = failures.iter().map(|raw| Place::of(source, raw.get_ron()).0).peekable();
-        while let Some(place) = places.next() {
-            let entry: Entry =
-                language().from_str(place.text(source)).map_err(|error| syntax(place, error))?;
+        let places = Vec::from_iter(failures.iter().map(place_of));
+        for (&place, comments) in places.iter().zip(comments.take_for("failures", &places)) {
+            let entry: Entry = read_item(name, source, place)?;
             let repeated = !signatures.insert(entry.signature.clone());
             let repeated = repeated
                 .then(|| ("signature", "an earlier entry has this signature: merge the two".to_owned()));
             if let Some((word, label)) = repeated.or_else(|| self.invalid_word(&entry)) {
                 return Err(Mistake::new(name, source, Place::find(source, place, word), TITLE, label));
             }
-            let next = places.peek().map_or(source.len(), |next| next.start);
-            let end_of_line = source[place.end..next].find('\n').map_or(next, |length| place.end + length);
-            self.entries.push(Entry { comments: comments_before(end_of_line), ..entry });
+            self.entries.push(Entry { comments, ..entry });
         }
-        self.trailer = comments_before(source.len());
+
+        let places = Vec::from_iter(warnings.iter().map(place_of));
+        for (&place, comments) in places.iter().zip(comments.take_for("warnings", &places)) {
+            self.warnings.entry(read_item(name, source, place)?).or_default().extend(comments);
+        }
+
+        let mut lists = Vec::from_iter(tested.into_iter().map(|(examiner, raw)| (examiner, place_of(&raw))));
+        lists.sort_by_key(|(_, place)| place.start);
+        let places = Vec::from_iter(lists.iter().map(|(_, place)| *place));
+        for ((examiner, place), comments) in lists.into_iter().zip(comments.take_for("tested", &places)) {
+            let mut list: TestedList = read_item(name, source, place)?;
+            list.comments = comments;
+            self.tested.insert(examiner, list);
+        }
+        (self.header, self.trailer) = comments.split_at("failures");
         Ok(self)
     }
 
@@ -223,6 +239,10 @@ impl KnownFile {
         if !entry.rates.iter().all(Rate::is_valid) {
             return Some(("rates", "a rate needs at least one run, and no more hits than runs".to_owned()));
         }
+        let mut searches = BTreeSet::new();
+        if !entry.rates.iter().all(|rate| searches.insert(&rate.search)) {
+            return Some(("rates", "two rates have the same `search`: remove one of them".to_owned()));
+        }
         // Another version of wavetank may have had other questions.
         let is_unknown = |name: &&String| !self.questions.has(name) && !self.has_other_questions();
         let question = entry.questions.iter().find(is_unknown)?;
@@ -240,7 +260,12 @@ impl KnownFile {
         let is_expectation = violation.check == names::EXPECTATION;
         match source {
             Source::Seed(_) => is_same,
-            Source::Scenario(name) => is_same && (!is_expectation || entry.scenarios.contains(name)),
+            Source::Scenario(name) => {
+                let is_open = entry.scenarios.is_empty() && !is_expectation;
+                is_same && (is_open || entry.scenarios.contains(name))
+            }
+            // Each case has its own gate, so no summary could make a doubtful stall inconclusive.
+            Source::Property(_) => entry.may_list(violation, source) && entry.has_diagnosis_of(violation),
             Source::Question(name, case) if !self.has_other_questions() => {
                 is_same && self.lists(entry, name, case)
             }
@@ -282,7 +307,8 @@ impl KnownFile {
 
     /// Returns `true` if two files are the same, apart from the comments outside their entries.
     pub(super) fn has_fields_of(&self, other: &Self) -> bool {
-        (&self.exam, &self.entries, &self.tested) == (&other.exam, &other.entries, &other.tested)
+        (&self.exam, &self.entries) == (&other.exam, &other.entries)
+            && (&self.warnings, &self.tested) == (&other.warnings, &other.tested)
     }
 
     /// Returns the text of the file.
@@ -293,17 +319,33 @@ impl KnownFile {
         }
         let entries = self.entries.iter().map(Entry::to_text).collect::<String>();
         _ = writeln!(text, "    failures: [\n{entries}    ],");
+        let margin = " ".repeat(8);
+        if !self.warnings.is_empty() {
+            text += "    warnings: [\n";
+            for (warning, comments) in &self.warnings {
+                _ = writeln!(text, "{}{margin}{}", indented(&margin, comments), warning.to_text());
+            }
+            text += "    ],\n";
+        }
         // These lists are long, so they follow the part that people edit.
         if !self.tested.is_empty() {
             text += "    tested: {\n";
             for (examiner, list) in &self.tested {
                 let fields = indented(&" ".repeat(12), &list.lines());
-                _ = writeln!(text, "        {examiner:?}: (\n{fields}        ),");
+                text += &indented(&margin, &list.comments);
+                _ = writeln!(text, "{margin}{examiner:?}: (\n{fields}{margin}),");
             }
             text += "    },\n";
         }
         text + ")\n" + &indented("", &self.trailer)
     }
+}
+
+/// Reads the item at a place in the file with this name and source.
+fn read_item<Item: DeserializeOwned>(name: &str, source: &str, place: Place) -> Result<Item, Mistake> {
+    language()
+        .from_str(place.text(source))
+        .map_err(|error| Mistake::syntax(name, source, place, TITLE, &error))
 }
 
 /// Reads the text of a file, and returns the text that an update would write. This is for fuzzing.
@@ -337,11 +379,22 @@ impl Entry {
         self.signature.covers(signature) && !self.signature.omits_fields_of(signature)
     }
 
-    /// Returns `true` if an update may list this failed question here without accepting a new failure.
-    pub(super) fn may_list(&self, question: &str, violation: &Violation) -> bool {
-        // Unrelated questions have the same expectations.
+    /// Returns `true` if an update may list this failed question or scenario here without accepting a new failure.
+    pub(super) fn may_list(&self, violation: &Violation, source: Source<'_>) -> bool {
+        let is_listed = match source {
+            Source::Question(name, _) => self.questions.contains(name),
+            Source::Scenario(name) | Source::Property(name) => self.scenarios.contains(name),
+            Source::Seed(_) => true,
+        };
+        // Unrelated questions and scenarios have the same expectations.
         let is_specific = violation.check != names::EXPECTATION;
-        self.signature.matches(violation) && (is_specific || self.questions.contains(question))
+        self.signature.matches(violation) && (is_specific || is_listed)
+    }
+
+    /// Returns `true` if this entry and a violation have the same diagnosis, or neither names one.
+    pub(super) fn has_diagnosis_of(&self, violation: &Violation) -> bool {
+        let diagnosis = violation.about.diagnosis.as_ref().map_or("", |diagnosed| &diagnosed.name);
+        self.signature.diagnosis.as_deref().unwrap_or_default() == diagnosis
     }
 
     pub(super) fn has_tests(&self) -> bool {

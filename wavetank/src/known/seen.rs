@@ -9,6 +9,7 @@ use super::{
     file::{Case, Entry},
     rate::Rate,
     tested::Difference,
+    warnings::SeenWarnings,
 };
 
 /// The minimum number of runs for concluding that nothing was tested. Fewer runs may all end early
@@ -41,6 +42,11 @@ pub(super) struct Seen {
     /// Whether an update of the file leaves the losses in that list, so that they still prevent a pass.
     pub(super) refuses_losses: bool,
     pub(super) is_comparison_interrupted: bool,
+    /// The scenarios that have failed with the signature of an entry that lists no scenario.
+    pub(super) unlisted_scenarios: BTreeSet<String>,
+    /// The stalls that only entries without their diagnosis have matched.
+    pub(super) unlisted_stalls: BTreeSet<StableSignature>,
+    pub(super) warnings: SeenWarnings,
     /// The new failures that an update has left out.
     pub(super) unaccepted: BTreeSet<StableSignature>,
     pub(super) runs: u64,

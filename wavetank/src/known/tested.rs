@@ -13,7 +13,7 @@ use std::{
 
 use serde::Deserialize;
 
-use super::Questions;
+use super::{Questions, unique};
 use crate::report;
 
 /// Raise this number if a change of the steps, the grading or the trials may leave an unchanged Raft with
@@ -31,11 +31,14 @@ pub(crate) struct TestedList {
     #[serde(default)]
     pub(crate) features: BTreeSet<String>,
     /// The name and the fingerprint of each question.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "unique::map")]
     pub(crate) questions: BTreeMap<String, String>,
+    #[serde(skip)]
+    pub(super) comments: Vec<String>,
 }
 
 /// How an exam differs from its list. What it has not asked or cannot decide is neither gained nor lost.
+/// Unless the exam is accepted, the gains may be incomplete.
 #[derive(Debug, Default)]
 pub(crate) struct Difference {
     pub(crate) gained_features: BTreeSet<String>,
@@ -49,7 +52,7 @@ impl TestedList {
     /// Returns the part of the list that this version of wavetank can compare with.
     pub(super) fn comparable(&self, current: &Questions) -> Self {
         if self.grading != GRADING {
-            return Self { grading: GRADING, ..Self::default() };
+            return Self { grading: GRADING, comments: self.comments.clone(), ..Self::default() };
         }
         let mut list = self.clone();
         list.questions.retain(|name, recorded| current.fingerprints.get(name.as_str()) == Some(recorded));
@@ -61,7 +64,7 @@ impl TestedList {
         self.questions.retain(|name, _| !difference.lost_questions.contains_key(name));
     }
 
-    /// Adds what a whole exam has gained, and removes what this version cannot compare with.
+    /// Adds what an exam has gained, and removes what this version cannot compare with.
     pub(super) fn add_gains(&mut self, difference: &Difference, current: &Questions) {
         *self = self.comparable(current);
         self.features.extend(difference.gained_features.iter().cloned());
@@ -89,6 +92,12 @@ impl Difference {
         let features = self.lost_features.iter().map(|name| format!("the feature {name}"));
         let losses = Vec::from_iter(features.chain(self.question_losses()));
         (!losses.is_empty()).then(|| losses.join(" and "))
+    }
+
+    /// Describes one thing that is tested and not in the list, if there is any.
+    pub(super) fn first_gain(&self) -> Option<String> {
+        let feature = self.gained_features.first().map(|name| format!("the feature {name}"));
+        feature.or_else(|| self.gained_questions.first().map(|name| format!("the question {name}")))
     }
 
     fn question_losses(&self) -> Option<String> {

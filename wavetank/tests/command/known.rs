@@ -14,6 +14,9 @@ const CRASHES: (&str, &str) = (
 /// A question that each of the first two bugs fails.
 const QUESTIONS: [&str; 4] = ["--only", "second-vote-in-a-term", "--only", "up-to-date-check-dropped"];
 
+/// The reference Raft fails this scenario.
+const STALE_READ: &str = include_str!("../../../scenarios/violations/stale_read.ron");
+
 const KNOWN: [&str; 2] = ["--known", "known.ron"];
 
 fn with_known(sandbox: &Sandbox, arguments: &[&[&str]]) -> super::Told {
@@ -133,17 +136,107 @@ fn a_scenario_may_end_with_a_known_failure() {
 }
 
 #[test]
+fn an_entry_only_excuses_the_scenarios_that_it_lists() {
+    let sandbox = Sandbox::new("known-other-scenario");
+    for name in ["one.ron", "other.ron"] {
+        sandbox.write(name, STALE_READ);
+    }
+    let run = |more: &[&str]| with_known(&sandbox, &[&["run"], more]);
+    run(&["one.ron", "--accept"]).exited(0);
+    run(&["one.ron"]).exited(0);
+    run(&["one.ron", "other.ron"]).exited(1);
+    let of_one = sandbox.read("known.ron");
+    run(&["other.ron", "--accept=known"]).exited(0);
+    run(&["one.ron", "other.ron"]).exited(0);
+
+    // An entry from random runs may or may not be for the bug of a scenario.
+    sandbox.write("known.ron", &of_one.replace("\"one\",", ""));
+    let said = run(&["one.ron"]).exited(3).unwrapped();
+    assert!(said.contains("lacks 1 failing scenario with known signatures, such as one"), "{said}");
+}
+
+#[test]
+fn the_rules_that_a_scenario_allows_are_not_called_known_failures() {
+    let sandbox = Sandbox::new("known-allowed");
+    sandbox.write("stale.ron", STALE_READ);
+    let told = sandbox.wavetank(&["shrink", "stale.ron", "--shrink=50ms"]).exited(1);
+    assert!(!told.complains("while it may break answer-").stderr.contains("known"));
+}
+
+/// With these edits, the Raft in Python only commits at a heartbeat, which breaks a rule that warns.
+const COMMITS_LATE: [(&str, &str); 2] = [
+    (
+        "    def advance_commit(self):\n",
+        "    def advance_commit(self):\n        pass\n\n    def commit_late(self):\n",
+    ),
+    (
+        "            self.timer = self.heartbeat_ticks\n        elif",
+        "            self.commit_late()\n            self.timer = self.heartbeat_ticks\n        elif",
+    ),
+];
+
+#[test]
+#[ignore = "needs python3"]
+fn a_warning_stands_out_until_it_is_accepted_for_its_place() {
+    let sandbox = Sandbox::with_python("known-warnings");
+    let program = sandbox.raft("raft.py", &COMMITS_LATE);
+    for name in ["one.ron", "other.ron"] {
+        sandbox.write(name, r#"Scenario(story: "Clients write.", script: [recover])"#);
+    }
+    let run = ["run", "--implementation", &program];
+    let exam = ["exam", &program];
+    let explore = ["explore", &program, "--seeds=2", "--shrink=0"];
+    let says = |command: &[&str], more: &[&str]| with_known(&sandbox, &[command, more]).exited(0).unwrapped();
+    says(&run, &["one.ron", "--accept"]);
+    assert!(!says(&run, &["one.ron"]).contains("may be new"));
+
+    for (command, more, place) in [
+        (&run[..], &["one.ron", "other.ron"][..], "scenario other."),
+        (&exam, &["--only", "leader-begins-without-an-entry"], "question leader-begins-without-an-entry"),
+        (&explore, &[], "random runs"),
+    ] {
+        let said = says(command, more);
+        assert!(
+            said.contains(&format!("does not list it: the rule commit-prompt is broken in {place}")),
+            "{said}"
+        );
+        says(command, &[more, &["--accept"]].concat());
+        assert!(!says(command, more).contains("may be new"), "{place}");
+    }
+
+    sandbox.raft("raft.py", &[]);
+    says(&run, &["one.ron", "--accept"]);
+    let file = sandbox.read("known.ron");
+    assert!(!file.contains(r#"scenario: "one""#) && file.contains(r#"scenario: "other""#), "{file}");
+}
+
+#[test]
+fn accepting_keeps_the_comments_on_warnings_and_lists() {
+    let sandbox = Sandbox::new("known-list-comments");
+    let lists = "tested: {\n\"b test\": (grading: 1), // slow\n\"a test\": (\n// no leases\ngrading: 1),\n},";
+    let warnings = "warnings: [\n// by design\n(rule: \"commit-prompt\"),\n],";
+    sandbox.write("known.ron", &format!("KnownFailures(version: 7,\n{lists}\nfailures: [],\n{warnings}\n)"));
+    with_known(&sandbox, &[&["exam", "raft-core", "--only=no-write", "--accept"]]).exited(0);
+    let file = Vec::from_iter(sandbox.read("known.ron").split_whitespace()).join(" ");
+    for part in ["// by design (rule:", "// no leases \"a test\"", "// slow \"b test\"", "no-write"] {
+        assert!(file.contains(part), "{file}");
+    }
+}
+
+#[test]
 fn a_broken_outdated_or_empty_file_is_refused_and_kept() {
     let sandbox = Sandbox::new("known-broken");
     let with_entries = |entries: &str| format!("KnownFailures(version: 1, failures: [{entries}])");
+    let with_lists = |lists: &str| format!("KnownFailures(version: 6, failures: [], tested: {{{lists}}})");
     let entry = r#"(signature: (check: "Panic")),"#;
+    let rates = r#"(hits: 1, runs: 9, search: "a"),"#.repeat(2);
     for (text, complaint) in [
         ("KnownFailures(version: 1, failures: [".to_owned(), "is never closed"),
         (
-            "KnownFailures(version: 7, entries: [])".to_owned(),
-            "reads versions 1 to 6, not 7: update wavetank",
+            "KnownFailures(version: 8, entries: [])".to_owned(),
+            "reads versions 1 to 7, not 8: update wavetank",
         ),
-        ("KnownFailures(version: 0, failures: [])".to_owned(), "reads versions 1 to 6, not 0"),
+        ("KnownFailures(version: 0, failures: [])".to_owned(), "reads versions 1 to 7, not 0"),
         ("# My notes".to_owned(), "invalid file of known failures"),
         (with_entries(r#"(signature: (check: "Panic"), reasn: "x")"#), "reasn"),
         (with_entries(r#"(signature: (check: "Votes", rule: "gone"))"#), "there is no such rule"),
@@ -153,6 +246,10 @@ fn a_broken_outdated_or_empty_file_is_refused_and_kept() {
             "no more hits than runs",
         ),
         (with_entries(&entry.repeat(2)), "an earlier entry has this signature"),
+        (with_entries(&format!(r#"(signature: (check: "Votes"), rates: [{rates}])"#)), "the same `search`"),
+        (with_entries(r#"(signature: (check: "Votes"), scenarios: [], scenarios: [])"#), "specified twice"),
+        (with_lists(&r#""a test": (grading: 1),"#.repeat(2)), r#""a test" appears twice"#),
+        (with_lists(r#""a test": (grading: 1, questions: {"q": "1", "q": "2"})"#), r#""q" appears twice"#),
     ] {
         sandbox.write("known.ron", &text);
         for more in [&[][..], &["--accept"]] {
@@ -382,4 +479,14 @@ fn only_a_search_replaces_an_old_entry_from_random_runs() {
     with_known(&sandbox, &[&ONE_SEED, &["--accept"]]);
     let known = sandbox.read("known.ron");
     assert!(!known.contains(&old_entry) && known.contains("bug 7"), "{known}");
+}
+
+#[cfg(feature = "raft-rs")]
+#[test]
+fn the_file_for_raft_rs_lists_the_scenarios_of_its_bugs() {
+    let repository = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
+    let scenarios = format!("{repository}/quality/found/raft-rs");
+    let known = format!("{repository}/adapters/raft-rs/known.ron");
+    let run = ["run", &scenarios, "--implementation=raft-rs", "--known", &known];
+    Sandbox::new("known-raft-rs").wavetank(&run).exited(0).says(" 0 passed");
 }

@@ -61,3 +61,26 @@ fn other_timers_and_faults_that_are_turned_off_lose_nothing() {
     exam(&sandbox, "raft-core", &["--without=change", "--accept"]).exited(0);
     assert_eq!(sandbox.read("known.ron"), file);
 }
+
+#[test]
+fn a_part_of_the_exam_is_recorded_and_a_gate_warns_of_what_is_not() {
+    const UNGUARDED: &str = "a lost feature or question may go unnoticed";
+    let sandbox = Sandbox::new("losses-part");
+    let ask = |question, more: &[&str]| {
+        exam(&sandbox, "raft-core", &[&["--only", question], more].concat()).exited(0).unwrapped()
+    };
+    sandbox.write("known.ron", "KnownFailures(version: 5, failures: [])");
+    assert!(ask(WRITE, &[]).contains(UNGUARDED));
+
+    ask(WRITE, &["--accept"]);
+    assert!(!ask(WRITE, &[]).contains(UNGUARDED));
+    let said = ask(UNSUPPORTED, &[]);
+    assert!(
+        said.contains(UNGUARDED) && said.contains(&format!("such as the question {UNSUPPORTED}")),
+        "{said}"
+    );
+
+    ask(UNSUPPORTED, &["--accept"]);
+    let file = sandbox.read("known.ron");
+    assert!(file.contains(WRITE) && file.contains(UNSUPPORTED), "{file}");
+}

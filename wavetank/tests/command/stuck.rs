@@ -222,7 +222,7 @@ fn a_known_stall_does_not_excuse_one_with_another_cause() {
     let earlier =
         r#"(signature: (check: "Liveness", kind: "no-leader"), reason: "bug 7", scenarios: ["idle"])"#;
     sandbox.write("known.ron", &format!("KnownFailures(version: 5, failures: [{earlier}])"));
-    run(never_votes, &[]).exited(0).says("is from an earlier version");
+    run(never_votes, &[]).exited(3).says("is from an earlier version");
 
     run(never_asks, &["--accept"]).says("1 updated");
     let file = sandbox.read("known.ron");
