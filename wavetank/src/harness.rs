@@ -639,6 +639,7 @@ impl Harness {
         let verdict = verdict.map_err(Failure::of_saved_scenario)?;
         breakpoint.map_or(Ok(()), |breakpoint| breakpoint.assert_reached(events))?;
         let name = scenario.name_of_case();
+        gate.note_warnings(Source::Scenario(&name), tally.warnings.all().iter().map(|warning| warning.rule));
         let violation = match verdict {
             Verdict::Fail(violation) if gate.admits(&violation, Source::Scenario(&name)) => return Ok(()),
             Verdict::Fail(violation) => violation,

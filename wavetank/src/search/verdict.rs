@@ -13,7 +13,6 @@ use crate::{
     evidence::{Evidence, JobVerdict, Lack, Reason, Topic, Weight, features},
     exam::{Answer, Overall, catalogue},
     figures::{count, duration},
-    known::Objection,
 };
 
 /// If the time limit ends a search before it has done this share of its work, it is inconclusive.
@@ -155,12 +154,7 @@ impl Findings {
         if let Some(runs) = &self.runs {
             record_remaining(runs, &mut self.evidence);
         }
-        let lack = match &self.known.objection {
-            Some(Objection::TooFrequent(reason)) => Lack::new(Weight::Failure, reason),
-            Some(Objection::Inconclusive(reason)) => Lack::doubt(reason),
-            None => return,
-        };
-        self.evidence.lacks(Topic::KnownFailure, "file", Reason::Other, lack);
+        self.known.record_in(&mut self.evidence);
     }
 
     fn has_failed_run(&self) -> bool {
