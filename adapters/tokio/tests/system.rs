@@ -171,7 +171,9 @@ impl<D: Deed> Application for Idle<D> {
 }
 
 fn play<D: Deed>() {
-    Harness::server::<Tokio<Idle<D>>>().play(r#"run_for("100ms")"#);
+    Harness::server::<Tokio<Idle<D>>>()
+        .allow_inconclusive(wavetank::harness::Inconclusive::IdleRaft)
+        .play(r#"run_for("100ms")"#);
 }
 
 #[test]
@@ -189,6 +191,7 @@ fn data_synced_through_tokio_fs_survives_a_power_loss() {
         expect(term(n1, 2)), expect(term(n2, 1))"#;
     Harness::server::<Tokio<Idle<Counts>>>()
         .allow_deviation("term-by-election", "it counts its starts")
+        .allow_inconclusive(wavetank::harness::Inconclusive::IdleRaft)
         .play(steps);
 }
 

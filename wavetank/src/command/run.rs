@@ -138,6 +138,10 @@ pub(super) fn run(arguments: &Arguments, output: &mut Output) -> Result<Exit, Mi
                 trials.entry(target.implementation()).or_insert_with(|| target.tested.ignored.clone());
             target.tested.ignored.clone_from(ignored);
             *verdict = target.confirmed(verdict.clone());
+            if let Some(scenario) = target.scenario() {
+                let evidence = Evidence::of_trace(scenario, &target.tested, verdict, &played.outcome.trace);
+                *verdict = evidence.confirm(verdict.clone());
+            }
         }
         played_by.extend(played.target.as_ref().map(Target::implementation));
         counts.add(&played);

@@ -18,7 +18,7 @@ use wavetank_sim::{
         profile::{Profile, Scope},
     },
     random::{
-        run::{Report, Verdict},
+        run::{Inconclusive, Report, Verdict},
         swarm::{Amount, RunOptions},
         trial::Feature,
     },
@@ -332,7 +332,15 @@ impl Harness {
             super::print_trace(&report.trace);
         }
         let verdict = match skipping {
-            Skipping::Never => self.confirmed(&scenario, report.verdict),
+            Skipping::Never => {
+                let verdict = self.confirmed(&scenario, report.verdict);
+                let evidence = if self.inconclusive.contains(&Inconclusive::IdleRaft) {
+                    Evidence::of_aims(&scenario, &verdict, &report.trace)
+                } else {
+                    Evidence::of_trace(&scenario, &self.tested, &verdict, &report.trace)
+                };
+                evidence.confirm(verdict)
+            }
             // A generated script relies on none of its steps.
             Skipping::Impossible => report.verdict,
         };

@@ -84,6 +84,7 @@ impl<const IS_ASYNCHRONOUS: bool> Raft for Probe<IS_ASYNCHRONOUS> {
 #[test]
 fn seeds_do_not_cancel_against_ids_and_give_each_server_its_own_timeout() {
     Harness::raft::<Probe<false>>()
+        .allow_inconclusive(wavetank::harness::Inconclusive::IdleRaft)
         .play(r#"Scenario(story: "Five servers start.", cluster: (voters: 5), script: [settle])"#);
     let starts = STARTS.take();
     let distinct = |value: fn(u64, u64) -> u64| {

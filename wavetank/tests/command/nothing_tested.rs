@@ -480,6 +480,62 @@ fn no_search_passes_with_ignored_requests() {
     check_cells("no_search_passes_with_ignored_requests", true);
 }
 
+/// A program that stays a follower in term 0, and refuses every command.
+const IDLE: &str = r#"
+import json, sys
+for line in sys.stdin:
+    event = json.loads(line)
+    if "stop" not in event:
+        refusal = {"refuse": "not the leader"} if "propose" in event else {}
+        print(json.dumps({"role": "follower", "term": 0, "commit": 0, "ticks": 10, **refusal}), flush=True)
+"#;
+
+#[test]
+#[ignore = "needs python3"]
+fn no_scenario_passes_if_its_raft_does_nothing() {
+    let sandbox = Sandbox::with_python("idle-scenarios");
+    sandbox.write("idle.py", IDLE);
+    let idle = format!("python3 '{}'", sandbox.0.join("idle.py").display());
+    let refused = r#"put(to: n1, key: "x", value: "1"), settle, expect(refused(c1))"#;
+    // The fields of each scenario, and whether it tests something in a Raft that works.
+    for (fields, tests_something) in [
+        ("script: [campaign(n1), settle, expect(not(leader(n2)))]".to_owned(), true),
+        (format!("script: [{refused}]"), true),
+        ("breaks: Recovery, script: [crash(n1), restart(n1)]".to_owned(), true),
+        ("script: [settle, expect(no_leader)]".to_owned(), false),
+    ] {
+        sandbox.write("idle.ron", &format!(r#"Scenario(story: "Little happens.", {fields})"#));
+        for (name, passes) in [(&*idle, false), ("raft-core", tests_something)] {
+            for subcommand in ["run", "replay"] {
+                let told = sandbox.wavetank(&[subcommand, "idle.ron", "--implementation", name]);
+                let text = told.exited(if passes { 0 } else { 3 }).unwrapped();
+                assert_eq!(text.contains("did nothing in this scenario"), !passes, "{fields}: {text}");
+            }
+            let program = if name == idle { piped(name) } else { wavetank_built_in::reference() };
+            let harness = Harness::implementation(program).quiet();
+            assert_eq!(harness.try_play(sandbox.0.join("idle.ron")).is_ok(), passes, "{name}: {fields}");
+            harness.allow_inconclusive(Inconclusive::IdleRaft).play(sandbox.0.join("idle.ron"));
+        }
+    }
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn no_scenario_passes_if_its_preemption_holds_nothing() {
+    let sandbox = Sandbox::with_python("missed-preemption");
+    let has_threads = format!("{START}            self.answer['supports'] = ['preempt']\n");
+    sandbox.raft("raft.py", &[(START, &has_threads)]);
+    let raft = format!("python3 '{}'", sandbox.0.join("raft.py").display());
+    let steps = r#"elect(n1), preempt(n1, "Start#2"), put(key: "x", value: "1"), settle"#;
+    sandbox.write("race.ron", &format!(r#"Scenario(story: "A race.", breaks: Panic, script: [{steps}])"#));
+    for subcommand in ["run", "replay"] {
+        let told = sandbox.wavetank(&[subcommand, "race.ron", "--implementation", &raft]).exited(3);
+        assert!(told.unwrapped().contains(r#"no thread of n1 reached "Start#2""#), "{}", told.stdout);
+    }
+    let played = Harness::implementation(piped(&raft)).quiet().try_play(sandbox.0.join("race.ron"));
+    assert!(played.is_err_and(|failure| failure.to_string().contains("held nothing")));
+}
+
 /// Returns the reasons why a search of these seeds is inconclusive in a test.
 #[track_caller]
 fn doubts_of(harness: Harness, seeds: u64) -> Vec<(Inconclusive, String)> {

@@ -88,7 +88,9 @@ fn a_real_file_is_refused_when_it_is_read_back() {
     let test = || {
         fs::write(path("settings"), "debug").unwrap();
         play::<Logs>();
-        let report = Harness::server::<Tokio<Idle<Stores>>>().try_play(r#"run_for("100ms")"#);
+        let report = Harness::server::<Tokio<Idle<Stores>>>()
+            .allow_inconclusive(wavetank::harness::Inconclusive::IdleRaft)
+            .try_play(r#"run_for("100ms")"#);
         ["settings", "log", "vote"].into_iter().for_each(|name| fs::remove_file(path(name)).unwrap());
         let report = report.unwrap_err().to_string().split_whitespace().collect::<Vec<_>>().join(" ");
         assert!(report.contains("reads back a real file") && report.contains(".vote"), "{report}");

@@ -57,7 +57,9 @@ fn state(folder: &Path) -> impl PartialEq + std::fmt::Debug + use<> {
 }
 
 fn refusal<A: Application>() -> String {
-    let played = Harness::server::<Tokio<A>>().try_play(r#"run_for("100ms")"#);
+    let played = Harness::server::<Tokio<A>>()
+        .allow_inconclusive(wavetank::harness::Inconclusive::IdleRaft)
+        .try_play(r#"run_for("100ms")"#);
     let report = played.err().map(|report| report.to_string()).unwrap_or_default();
     report.split_whitespace().collect::<Vec<_>>().join(" ")
 }

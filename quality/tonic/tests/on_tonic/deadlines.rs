@@ -98,7 +98,9 @@ impl<const IS_LISTED: bool> Application for Slow<IS_LISTED> {
 }
 
 fn told<const IS_LISTED: bool>(steps: &str) -> String {
-    Harness::server::<Tokio<Slow<IS_LISTED>>>().play(steps);
+    Harness::server::<Tokio<Slow<IS_LISTED>>>()
+        .allow_inconclusive(wavetank::harness::Inconclusive::IdleRaft)
+        .play(steps);
     std::mem::take(&mut *TOLD[usize::from(IS_LISTED)].lock().unwrap()).join(", ")
 }
 

@@ -85,7 +85,7 @@ fn every_entry_point_obeys_the_variables() {
         return match &*entry {
             "exhaustive" => drop(harness.exhaustive(scope)),
             "exam" => harness.exam(),
-            "play" => drop(harness.play("settle")),
+            "play" => drop(harness.play("elect(n1)")),
             "replay" => drop(harness.replay(0)),
             "cluster" => drop(harness.cluster(1)),
             _ => drop(harness.run()),
