@@ -14,18 +14,28 @@ pub fn folder_of(path: &Path) -> PathBuf {
     Path::new(".").join(path.parent().unwrap_or(path))
 }
 
+/// Whether a new name survives a power loss.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[must_use]
+pub enum NewName {
+    /// Its folder was synced.
+    Durable,
+    /// Its folder may be written but not read, so it cannot be opened for a sync. Only a sync of the whole file
+    /// system covers the name, and `std` has none.
+    Unsynced,
+}
+
 /// Gives a finished file or folder its final name, in the same folder. After a power loss, that name
-/// has its old content or all of the new one. Once this has returned, it has the new one.
+/// has its old content or all of the new one. If it is [durable](NewName::Durable), it has the new one.
 ///
 /// # Errors
 /// When the rename or a sync fails.
-pub fn rename(finished: &Path, to: &Path) -> io::Result<()> {
+pub fn rename(finished: &Path, to: &Path) -> io::Result<NewName> {
     sync(finished)?;
     fs::rename(finished, to)?;
     match sync(&folder_of(to)) {
-        // A folder that may be written but not read cannot be opened. Its file is all that is left to sync.
-        Err(error) if error.kind() == ErrorKind::PermissionDenied => sync(to),
-        synced => synced,
+        Err(error) if error.kind() == ErrorKind::PermissionDenied => Ok(NewName::Unsynced),
+        synced => synced.map(|()| NewName::Durable),
     }
 }
 

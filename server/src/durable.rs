@@ -7,8 +7,32 @@ use std::{
     path::{self, Path},
 };
 
-use wavetank_process::fs::durable::sync;
-pub(crate) use wavetank_process::fs::durable::{folder_of, rename};
+pub(crate) use wavetank_process::fs::durable::folder_of;
+use wavetank_process::fs::durable::{self, NewName, sync};
+
+/// Gives a finished file or folder its final name, which then survives a power loss.
+///
+/// # Errors
+/// When the rename or a sync fails.
+pub(crate) fn rename(finished: &Path, to: &Path) -> io::Result<()> {
+    match durable::rename(finished, to)? {
+        NewName::Durable => Ok(()),
+        NewName::Unsynced => sync_file_system(&File::open(to)?),
+    }
+}
+
+/// Makes a name durable whose folder cannot be opened.
+#[cfg(target_os = "linux")]
+fn sync_file_system(file: &File) -> io::Result<()> {
+    Ok(rustix::fs::syncfs(file)?)
+}
+
+#[cfg(not(target_os = "linux"))]
+fn sync_file_system(_file: &File) -> io::Result<()> {
+    Err(io::Error::other(
+        "it may not survive a power loss, because its folder cannot be read: choose another folder",
+    ))
+}
 
 /// Creates a folder and its missing parents.
 ///
@@ -34,7 +58,7 @@ pub(crate) fn sync_standard_output() -> io::Result<()> {
         match fs::read_link("/proc/self/fd/1").and_then(|file| File::open(folder_of(&file)).map(|_| file)) {
             Ok(file) => sync(&folder_of(&file))?,
             // The shell may see a folder that this process cannot, as with `sudo -u` or in a container.
-            Err(_) => rustix::fs::syncfs(&output)?,
+            Err(_) => sync_file_system(&output)?,
         }
     }
     Ok(())

@@ -35,3 +35,10 @@ int rename(const char *from, const char *to) {
     }
     return renameat(AT_FDCWD, from, AT_FDCWD, to);
 }
+
+int syncfs(int file) {
+    if (getenv("SHOWS_SYNCS")) {
+        fprintf(stderr, "sync of the file system\n");
+    }
+    return (int)syscall(SYS_syncfs, file);
+}

@@ -155,7 +155,8 @@ fn replace(path: &Path, text: Option<&str>) -> io::Result<()> {
     match durable::rename(new.path(), &file) {
         // No rename can replace a mount point, such as a file that is passed to a container.
         Err(error) if error.kind() == io::ErrorKind::ResourceBusy => overwrite(&file, text, new),
-        renamed => renamed,
+        // The file is whole after a power loss even if its name is unsynced, and no more is promised.
+        renamed => renamed.map(drop),
     }
 }
 
