@@ -4,7 +4,7 @@
 use std::{
     fs::{self, File, Metadata},
     io::{self, BufReader, BufWriter, ErrorKind, Write},
-    os::unix::fs::FileTypeExt as _,
+    os::{fd::AsFd as _, unix::fs::FileTypeExt as _},
     path::{Path, PathBuf},
     thread,
 };
@@ -25,6 +25,7 @@ use tokio::{
     net::TcpStream,
 };
 use tokio_rustls::TlsConnector;
+use wavetank_driver::Users;
 use wavetank_process::{
     DiskQueue, LogStore as _, Persist, Recovered, StateMachine as _, StoreEvent, WalStore,
     raft_core::{
@@ -69,6 +70,9 @@ pub(crate) struct Dump {
     /// Required if they change the data
     #[arg(long, value_enum, value_name = "CHOICE")]
     uncommitted: Option<Uncommitted>,
+    /// Accept a dump over http:// from any user's process, and not only from yours or root's
+    #[arg(long)]
+    allow_all_users: bool,
     #[command(flatten)]
     certificates: Certificates,
 }
@@ -198,6 +202,9 @@ async fn download(arguments: &Dump, mut write: impl FnMut(&[u8]) -> io::Result<(
     // Only URLs and headers put an IPv6 address in brackets.
     let host = host.trim_matches(['[', ']']);
     let stream = TcpStream::connect((host, port)).await.map_err(|error| wrong(&error.to_string()))?;
+    let socket = stream.as_fd().try_clone_to_owned()?;
+    let has_certificate = uri.scheme_str() == Some("https");
+    let users = if has_certificate || arguments.allow_all_users { Users::All } else { Users::Owner };
     let stream: Box<dyn Stream> = match (uri.scheme_str(), arguments.certificates.load()?) {
         (Some("https"), Some(tls)) => {
             let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
@@ -209,6 +216,13 @@ async fn download(arguments: &Dump, mut write: impl FnMut(&[u8]) -> io::Result<(
     let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(io::Error::other)?;
     tokio::spawn(connection);
     let response = sender.send_request(request.map_err(io::Error::other)?).await.map_err(io::Error::other)?;
+    // Any user can listen on a free port. A connection has no user until it is accepted, so this waits for the answer.
+    users.admit(socket).map_err(|refusal| {
+        wrong(&format!(
+            "this may not be your member ({refusal}). Run `dump` as the member's user, use certificates, or pass \
+             --allow-all-users"
+        ))
+    })?;
     let status = response.status();
     let mut body = response.into_body();
     if status != StatusCode::OK {

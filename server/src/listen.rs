@@ -3,7 +3,7 @@
 
 use std::{
     io,
-    net::{Ipv4Addr, Ipv6Addr, SocketAddr},
+    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
     sync::Arc,
     time::Duration,
 };
@@ -60,23 +60,26 @@ fn places() -> usize {
     places as usize
 }
 
-/// Keeps other users from listening on the same port of `::1`, which clients of `localhost` try first.
-/// The socket does not listen, so those clients fall back to `127.0.0.1`.
+/// Keeps other users from listening on the same port of the other address of `localhost`, which its clients may try
+/// first. The socket does not listen, so those clients fall back to the served address.
 ///
 /// # Errors
 /// When the port is taken.
 pub(crate) fn reserve_localhost(served: SocketAddr, users: Users) -> io::Result<Option<TcpSocket>> {
-    if users == Users::All || served.ip() != Ipv4Addr::LOCALHOST {
-        return Ok(None);
-    }
-    let twin = SocketAddr::from((Ipv6Addr::LOCALHOST, served.port()));
-    let lacks_ipv6 = |error: &io::Error| {
+    let (address, socket) = match served.ip() {
+        _ if users == Users::All => return Ok(None),
+        IpAddr::V4(Ipv4Addr::LOCALHOST) => (IpAddr::V6(Ipv6Addr::LOCALHOST), TcpSocket::new_v6()),
+        IpAddr::V6(Ipv6Addr::LOCALHOST) => (IpAddr::V4(Ipv4Addr::LOCALHOST), TcpSocket::new_v4()),
+        _ => return Ok(None),
+    };
+    let twin = SocketAddr::new(address, served.port());
+    let lacks_address = |error: &io::Error| {
         matches!(Errno::from_io_error(error), Some(Errno::AFNOSUPPORT | Errno::ADDRNOTAVAIL))
     };
     // With `SO_REUSEADDR`, others could bind to the port too.
-    match TcpSocket::new_v6().and_then(|socket| socket.bind(twin).map(|()| socket)) {
+    match socket.and_then(|socket| socket.bind(twin).map(|()| socket)) {
         Ok(socket) => Ok(Some(socket)),
-        Err(error) if lacks_ipv6(&error) => Ok(None),
+        Err(error) if lacks_address(&error) => Ok(None),
         Err(error) => Err(io::Error::other(format!(
             "{twin}: {error}. A program on that port would get the requests for localhost:{}: stop it, or use \
              another port",

@@ -405,6 +405,11 @@ fn with_ipv6_no_other_program_gets_the_requests_for_localhost() {
     let places = [format!("--http={http}"), format!("--data={folder}/refused")];
     let refused = run(&["serve", "--id=1", "--peers=1=127.0.0.1:0", &places[0], &places[1]]);
     assert!(String::from_utf8_lossy(&refused.stderr).contains("would get the requests for localhost"));
+
+    let taken = TcpListener::bind("127.0.0.1:0").unwrap();
+    let twin = format!("--http=[::1]:{}", taken.local_addr().unwrap().port());
+    let refused = run(&["serve", "--id=1", "--peers=1=127.0.0.1:0", &twin, &places[1]]);
+    assert!(String::from_utf8_lossy(&refused.stderr).contains("would get the requests for localhost"));
 }
 
 #[cfg(target_os = "linux")]

@@ -1,6 +1,7 @@
 //! Tests that a member without certificates only serves its owner.
 
 use std::{
+    fs,
     io::{Read as _, Write as _},
     net::{SocketAddr, TcpListener, TcpStream},
     os::unix::{fs::chown, process::CommandExt as _},
@@ -14,7 +15,7 @@ use rustix::{
     thread::set_thread_uid,
 };
 
-use super::{Running, ask, free_address, start, try_ask, wait};
+use super::{Running, ask, free_address, operation::other_fsync, start, try_ask, wait};
 
 /// Less than the time for which a member waits for a greeting.
 const SHORT_WAIT: Duration = Duration::from_secs(2);
@@ -148,4 +149,65 @@ fn a_member_of_an_ordinary_user_serves_that_user_and_root() {
         assert_eq!(as_user(user, || ask(http, "GET", "/kv/x", "", "")).0, status, "uid {user}");
         assert_eq!(as_user(user, || awaits_greeting(listen)), user != stranger, "uid {user}");
     }
+}
+
+#[test]
+#[ignore = "needs root"]
+fn a_backup_is_not_replaced_with_the_dump_of_another_user() {
+    let member = Member::serving(&[]);
+    let folder = tempfile::tempdir().unwrap();
+    let backup = folder.path().join("backup.jsonl");
+    let dump = |from: SocketAddr, options: &[&str]| {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_wavetank-kv"));
+        command.args(["dump", &format!("http://{from}"), "--output"]).arg(&backup).args(options);
+        command.output().unwrap()
+    };
+    assert!(dump(member.http, &[]).status.success());
+    let mine = fs::read_to_string(&backup).unwrap();
+    assert_eq!(ask(member.http, "PUT", "/kv/x", "", "theirs").0, 204);
+    let theirs = ask(member.http, "GET", "/dump", "", "").2;
+
+    let dump_of_other_user = |options: &[&str]| {
+        let listener = as_other_user(|| TcpListener::bind("127.0.0.1:0").unwrap());
+        let answer = || {
+            let (mut stream, _) = listener.accept().unwrap();
+            assert!(0 < stream.read(&mut [0; 1024]).unwrap());
+            write!(stream, "HTTP/1.1 200 OK\r\ncontent-length: {}\r\n\r\n{theirs}", theirs.len()).unwrap();
+            // The connection stays open until the client has ended.
+            _ = stream.read(&mut [0]);
+        };
+        thread::scope(|scope| {
+            scope.spawn(|| as_other_user(answer));
+            dump(listener.local_addr().unwrap(), options)
+        })
+    };
+    let refused = dump_of_other_user(&[]);
+    let said = String::from_utf8_lossy(&refused.stderr);
+    assert!(!refused.status.success() && said.contains("uid 54321"), "{said}");
+    assert_eq!(fs::read_to_string(&backup).unwrap(), mine);
+    let allowed = dump_of_other_user(&["--allow-all-users"]);
+    assert!(allowed.status.success(), "{allowed:?}");
+    assert_eq!(fs::read_to_string(&backup).unwrap(), theirs);
+}
+
+#[test]
+#[ignore = "needs root"]
+fn a_name_in_a_folder_that_cannot_be_read_is_synced_with_its_file_system() {
+    let member = Member::serving(&[]);
+    let home = tempfile::tempdir().unwrap();
+    fs::write(home.path().join("backup"), ask(member.http, "GET", "/dump", "", "").2).unwrap();
+    let library = other_fsync(home.path());
+    // The other user may have no access to the folder of the build.
+    let prepare = r#"install "$0" wavetank-kv && chmod -R a+rX . && mkdir -m 733 drop"#;
+    let mut shell = Command::new("sh");
+    shell.args(["-c", prepare, env!("CARGO_BIN_EXE_wavetank-kv")]).current_dir(&home);
+    assert!(shell.status().unwrap().success());
+
+    let mut restore = Command::new(home.path().join("wavetank-kv"));
+    restore.args(["restore", "backup", "--id=1", "--peers=1=127.0.0.1:1", "--data=drop/data"]);
+    restore.current_dir(&home).env("LD_PRELOAD", library).env("SHOWS_SYNCS", "1").uid(OTHER_USER);
+    let ended = restore.output().expect("this test needs root");
+    let syncs = String::from_utf8_lossy(&ended.stderr);
+    assert!(ended.status.success(), "{syncs}");
+    assert!(syncs.ends_with("rename to drop/data\nsync of the file system\n"), "{syncs}");
 }
