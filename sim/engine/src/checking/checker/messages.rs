@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use wavetank_process::{Description, Promise, raft_core::NodeId};
+use wavetank_process::{Description, MessageKind, Promise, raft_core::NodeId};
 
 use super::Checker;
 use crate::{
@@ -120,7 +120,9 @@ impl Checker {
 #[inline]
 pub(in crate::checking) fn note_contact(receiver: &mut ObservedServer, receipt: &Receipt<'_>) {
     let Receipt { from, message, kind, clock, waits_for_disk, is_discarded } = *receipt;
-    receiver.contacts.note_term(from, message.term);
+    if may_show_copy(receiver, kind) {
+        receiver.contacts.note_term(from, message.term);
+    }
     // Without `steps_down_as_etcd`, a process may have decided before it blocked, and show that only afterwards.
     if waits_for_disk && !receiver.semantics.steps_down_as_etcd {
         return;
@@ -129,6 +131,17 @@ pub(in crate::checking) fn note_contact(receiver: &mut ObservedServer, receipt: 
         receiver.contacts.note_reply(from, clock);
     } else if kind.is_of_leader() {
         receiver.contacts.note_leader(message.term, clock);
+    }
+}
+
+/// Whether a message can tell that its sender is in the message's term, and stores an entry.
+fn may_show_copy(receiver: &ObservedServer, kind: MessageKind) -> bool {
+    match kind {
+        // Their term is one that the sender has not entered.
+        MessageKind::RequestPreVote | MessageKind::RequestPreVoteReply => false,
+        // Otherwise every leader would know of all copies since its election.
+        MessageKind::RequestVote | MessageKind::RequestVoteReply => receiver.has_inferred_messages,
+        _ => true,
     }
 }
 

@@ -108,7 +108,7 @@ impl Contacts {
         self.terms.get(position(id)).copied().unwrap_or_default()
     }
 
-    /// A message of any kind arrives.
+    /// A message arrives that may tell what its sender stores.
     #[inline]
     pub(in crate::checking) fn note_term(&mut self, from: NodeId, term: Term) {
         if self.latest_term_of(from) < term {
