@@ -21,6 +21,7 @@ use std::{
     io,
     os::unix::fs::{FileTypeExt as _, MetadataExt as _},
     path::{self, PathBuf},
+    ptr,
     sync::{Mutex, Once},
 };
 
@@ -74,7 +75,7 @@ impl RealPath {
 
     pub(super) fn of_descriptor(descriptor: c_int) -> Option<Self> {
         // SAFETY: null is allowed.
-        unsafe { Self::file(descriptor, std::ptr::null()) }
+        unsafe { Self::file(descriptor, ptr::null()) }
     }
 
     /// A path that leads to the same place without the descriptor.
@@ -189,6 +190,9 @@ impl RealPath {
 }
 
 extern "C" fn seal_written_files() {
+    // The C library would write its buffers only after this function.
+    // SAFETY: null stands for all streams.
+    unsafe { libc::fflush(ptr::null_mut()) };
     for path in unscheduled(|| lock(&WRITTEN).clone()) {
         if let Ok(file) = fs::metadata(&path) {
             Marks::of(&path, &file).inspect(Marks::end_writing);

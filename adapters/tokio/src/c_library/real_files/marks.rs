@@ -10,19 +10,16 @@
 //! file on a file system without extended attributes, or one whose last test process was killed.
 
 use std::{
-    ffi::{CStr, CString, c_char, c_int},
+    ffi::{CStr, CString, OsStr, c_char, c_int},
     fs::{self, Metadata},
-    os::unix::{
-        ffi::{OsStrExt as _, OsStringExt as _},
-        fs::MetadataExt as _,
-    },
+    os::unix::{ffi::OsStrExt as _, fs::MetadataExt as _},
     path::Path,
     process,
 };
 
 /// These names are stored with users' files, so they must not change.
 const SEAL: &CStr = c"user.wavetank.simulated";
-/// It is followed by the id of a process. The value is that process's executable, since ids are reused.
+/// It is followed by the id of a process. The value is that process's [birth](birth_of), since ids are reused.
 const WRITER_PREFIX: &str = "user.wavetank.writer.";
 
 /// The limit of Linux for a value, and for a list of names.
@@ -57,8 +54,8 @@ impl<'f> Marks<'f> {
     }
 
     pub(super) fn begin_writing(&self) {
-        if let Some(executable) = executable_of(process::id()) {
-            self.set(&own_writer(), &executable);
+        if let Some(birth) = birth_of(process::id()) {
+            self.set(&own_writer(), &birth);
         }
     }
 
@@ -74,13 +71,13 @@ impl<'f> Marks<'f> {
 
     /// This looks at the file again, since its last writer may have ended in the meantime.
     fn is_sealed_now(&self) -> bool {
-        let now = fs::metadata(std::ffi::OsStr::from_bytes(self.path.as_bytes()));
+        let now = fs::metadata(OsStr::from_bytes(self.path.as_bytes()));
         now.is_ok_and(|now| self.value(SEAL) == Some(state_of(&now)))
     }
 
     fn is_running_writer(&self, name: &CStr) -> bool {
         let id = name.to_str().ok().and_then(|name| name.strip_prefix(WRITER_PREFIX)?.parse().ok());
-        id.and_then(executable_of).is_some_and(|executable| self.value(name) == Some(executable))
+        id.and_then(birth_of).is_some_and(|birth| self.value(name) == Some(birth))
     }
 
     fn set(&self, name: &CStr, bytes: &[u8]) {
@@ -122,7 +119,14 @@ fn own_writer() -> CString {
     CString::new(format!("{WRITER_PREFIX}{}", process::id())).expect("the name has no zero")
 }
 
-/// `None` if the process has ended.
-fn executable_of(process: u32) -> Option<Vec<u8>> {
-    Some(fs::read_link(format!("/proc/{process}/exe")).ok()?.into_os_string().into_vec())
+/// Which boot of the machine has started a process, and when. `None` if the process has ended.
+fn birth_of(process: u32) -> Option<Vec<u8>> {
+    // In proc_pid_stat(5), `starttime` is this many fields after the first one that follows the name.
+    const START_TIME: usize = 19;
+    let boot = fs::read_to_string("/proc/sys/kernel/random/boot_id").ok()?;
+    let status = fs::read(format!("/proc/{process}/stat")).ok()?;
+    // The name is in parentheses, and may contain any byte.
+    let after_name = status.rsplit(|byte| *byte == b')').next()?.trim_ascii_start();
+    let start_time = after_name.split(|byte| *byte == b' ').nth(START_TIME)?;
+    Some([boot.as_bytes(), start_time].concat())
 }
