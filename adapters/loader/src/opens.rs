@@ -5,8 +5,9 @@
 //! that this thread starts inherit it. A second thread reads the path, and lets the call continue. See
 //! `seccomp_unotify(2)`.
 //!
-//! Invariant: the filter changes the result of no call. It cannot be removed, and its calls fail without the second
-//! thread, so both threads run until this process ends.
+//! Invariant: the filter refuses no call, although a signal can interrupt one while it is held, as on a network file
+//! system. It cannot be removed, and its calls fail without the second thread, so both threads run until this process
+//! ends.
 
 #[cfg(target_os = "linux")]
 mod seccomp;

@@ -72,6 +72,8 @@ impl Harness {
         let scenario = passed(fitted);
         passed(play::check_cluster(&scenario, &self.tested.subject()).map_err(Failure::of_script));
         let cluster = scenario.cluster().clone();
+        // A cluster on tokio pins this thread to one core. If a search then started the pool, it would inherit that.
+        rayon::current_num_threads();
         let player =
             Player::new(&cluster, &[], self.tested.subject(), Keep { trace: true, ..Keep::default() });
         let started =
