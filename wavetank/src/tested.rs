@@ -44,7 +44,6 @@ pub(crate) struct Tested {
     pub(crate) is_application: bool,
     /// The rules of the known failures after which a run goes on.
     pub(crate) passed_rules: Vec<String>,
-    pub(crate) ignored: Arc<()>,
 }
 
 impl Tested {
@@ -57,7 +56,6 @@ impl Tested {
             has_strict_disks: false,
             is_application: false,
             passed_rules: Vec::new(),
-            ignored: Arc::default(),
         }
     }
 

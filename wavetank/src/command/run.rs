@@ -122,7 +122,7 @@ pub(super) fn run(arguments: &Arguments, output: &mut Output) -> Result<Exit, Mi
     let mut all = Vec::new();
     let mut played_by = BTreeSet::new();
     let mut warnings = BTreeMap::new();
-    let mut trials = BTreeMap::new();
+    let mut tried = BTreeMap::new();
     let files = scenario_files(paths, &mut evidence)?;
     files::assert_kept(&files, &[&arguments.html])?;
     for case in files.iter().flat_map(|path| Case::all_in(path, implementation)) {
@@ -133,10 +133,9 @@ pub(super) fn run(arguments: &Arguments, output: &mut Output) -> Result<Exit, Mi
             played
         });
         if let (Some(target), Ok(verdict)) = (&mut played.target, &mut played.outcome.verdict) {
-            // Each implementation is tried once.
-            let ignored =
-                trials.entry(target.implementation()).or_insert_with(|| target.tested.ignored.clone());
-            target.tested.ignored.clone_from(ignored);
+            // Each file loads its implementation again, and a profile belongs to one of these copies.
+            let first = tried.entry(target.implementation()).or_insert_with(|| target.tested.clone());
+            target.tested.clone_from(first);
             *verdict = target.confirmed(verdict.clone());
             if let Some(scenario) = target.scenario() {
                 let evidence = Evidence::of_trace(scenario, &target.tested, verdict, &played.outcome.trace);
