@@ -10,8 +10,9 @@
 //! - `script` sets up the situation. If a condition there does not hold, the result is "not
 //!   reached".
 //! - `then` contains the decisive steps. Only a failure in these steps is blamed on the rule. A
-//!   condition there must hold for every correct Raft, unless a comment above it names the designs
-//!   that are exempt. What is a choice of design is checked with `expect_rule`, which only warns
+//!   condition there must hold for every correct Raft, except for a design that it exempts, as in
+//!   `unless(no_pre_votes, expect(..))`. `files/scenario/exemption.rs` lists these designs. A comment
+//!   never changes a result. What is a choice of design is checked with `expect_rule`, which only warns
 //!   unless the rule is enforced.
 //! - `breaks` names the check that the bug violates. `also_breaks` lists the other checks, rules and kinds of
 //!   violation by which it shows in some Rafts. With `"Expectation"`, a wait in `then` that times out counts too.
@@ -136,14 +137,17 @@ struct QuestionFile {
 const BLAME_FIELDS: [&str; 2] = ["also_breaks:", "builds_on:"];
 
 impl QuestionFile {
-    /// Covers all text but the [`BLAME_FIELDS`], because preconditions and even comments can decide whether a
-    /// question is reached.
+    /// Covers all text but comments and the [`BLAME_FIELDS`], because preconditions and exemptions can decide whether
+    /// a question is reached.
     fn fingerprint(&self) -> String {
         let mut hasher = StateHasher::default();
         let is_about_blame =
             |line: &str| BLAME_FIELDS.iter().any(|field| line.trim_start().starts_with(field));
+        let is_comment = |line: &str| line.trim_start().starts_with("//");
         // A checkout may have other line ends.
-        hasher.add(&Vec::from_iter(self.text.lines().filter(|line| !is_about_blame(line))));
+        hasher.add(&Vec::from_iter(
+            self.text.lines().filter(|line| !is_about_blame(line) && !is_comment(line)),
+        ));
         format!("{:08x}", hasher.digest() as u32)
     }
 }
@@ -494,10 +498,11 @@ mod tests {
     }
 
     #[test]
-    fn a_fingerprint_ignores_blame_and_nothing_else() {
+    fn a_fingerprint_ignores_blame_and_comments_and_nothing_else() {
         let fingerprint = |text| QuestionFile { chapter: "", name: "", text }.fingerprint();
         let plain = fingerprint("  breaks: Votes,\n");
         assert_eq!(fingerprint("  breaks: Votes,\n  also_breaks: [Panic],\n  builds_on: [\"a\"],\n"), plain);
+        assert_eq!(fingerprint("  // A comment.\n  breaks: Votes,\n"), plain);
         assert_ne!(fingerprint("  breaks: Panic,\n"), plain);
     }
 

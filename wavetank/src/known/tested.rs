@@ -18,7 +18,7 @@ use crate::report;
 
 /// Raise this number if a change of the steps, the grading or the trials may leave an unchanged Raft with
 /// fewer features or reached questions. Lists with another number are ignored until they are accepted again.
-const GRADING: u64 = 1;
+const GRADING: u64 = 2;
 
 /// The most lost questions that a message names.
 const NAMED_QUESTIONS: usize = 5;
