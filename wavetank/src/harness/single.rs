@@ -246,7 +246,7 @@ impl Harness {
     fn is_known(&self, violation: &Violation, place: &Place) -> Result<bool, Failure> {
         let gate = self.open_gate()?;
         let test = place.test.as_deref().unwrap_or_default();
-        let is_known = gate.admits(violation, Source::Scenario(test));
+        let is_known = gate.admits(violation, Source::Property(test));
         if is_known && gate.accepts() {
             gate.finish().map_err(|mistake| Failure::KnownFailures(Box::new(mistake)))?;
         }
