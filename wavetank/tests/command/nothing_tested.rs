@@ -242,11 +242,15 @@ const ROWS: &[Row] = &[
         Column::Ignores(request) if !is_of_client(request) => {
             Cell::DoesNotApply("a history has only reads and writes")
         }
-        Column::Ignores(_) | Column::Broken(_) => command(
-            "replay scenarios/request.ron --implementation RAFT --shrink=0 --history=h.jsonl; check h.jsonl",
-        ),
+        Column::Ignores(_) | Column::Broken(_) => {
+            command("replay history.ron --implementation RAFT --shrink=0 --history=h.jsonl; check h.jsonl")
+        }
         Column::UnreadablePart => command("replay 0 --history=h.jsonl; check h.jsonl scenarios/part.ron"),
         Column::EmptyInput => command("check empty.ron"),
+    }),
+    ("check, of writes alone", |column| match column {
+        Column::EmptyInput => command("replay scenarios/request.ron --history=h.jsonl; check h.jsonl"),
+        _ => Cell::DoesNotApply("the row above has these cases"),
     }),
     ("costs", |column| match column {
         Column::Broken(_) => command("costs RAFT --only=one-write"),
@@ -364,6 +368,11 @@ impl Setup {
         let script = format!("elect(n1), settle, {steps}, settle, expect(not(no_leader))");
         sandbox
             .write("scenarios/request.ron", &format!("Scenario(story: \"A request.\", script: [{script}])"));
+        let write_and_read = r#"elect(n1), settle, put(key: "x", value: "1"), settle, get(key: "x"), settle"#;
+        sandbox.write(
+            "history.ron",
+            &format!("Scenario(story: \"A read.\", script: [{write_and_read}, expect(not(no_leader))])"),
+        );
         let scope = "Scenario(story: \"An election.\", cluster: (voters: 1), may: (campaign: 1))";
         sandbox.write("scenarios/scope.ron", scope);
         if let Column::UnreadablePart = column {
@@ -426,9 +435,13 @@ impl Setup {
     }
 }
 
+pub(crate) fn row_names() -> impl Iterator<Item = &'static str> {
+    ROWS.iter().map(|(name, _)| *name)
+}
+
 #[test]
 fn every_subcommand_has_a_row() {
-    let rows = BTreeSet::from_iter(ROWS.iter().filter_map(|(name, _)| name.split(',').next()));
+    let rows = BTreeSet::from_iter(row_names().filter_map(|name| name.split(',').next()));
     for subcommand in internal::subcommands() {
         assert!(rows.contains(&*subcommand), "add a row for `{subcommand}`");
     }
@@ -552,4 +565,39 @@ fn no_search_passes_if_a_service_only_serves_after_its_faults() {
     let doubts = doubts_of(late, 2);
     let is_about_faults = |(_, why): &(_, String)| why.contains("no fault came after an acknowledged write");
     assert!(doubts.iter().any(is_about_faults), "{doubts:?}");
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn no_search_passes_with_a_constant_state_in_a_program() {
+    const WORDS: &str = "the `state` in `applied` never changed";
+    let sandbox = Sandbox::with_python("constant-state");
+    let program = |state: &str| {
+        let applies = format!(
+            r#"        if "apply" in event:
+            self.answer["applied"] = {{"index": event["apply"], "state": {state}}}
+{START}            self.answer.update(supports=["apply"], applied={{"index": 0, "state": 0}})
+"#
+        );
+        sandbox.raft("raft.py", &[(START, &applies)]);
+        format!("python3 '{}'", sandbox.0.join("raft.py").display())
+    };
+    let constant = program("{}");
+    let explore = ["explore", &constant, "--seeds=2", "--output=night"];
+    // The second of these resumes the first, and runs nothing new.
+    for search in [&explore[..], &explore, &["merge", "night"]] {
+        let told = sandbox.wavetank(search).exited(3);
+        assert!(told.unwrapped().contains(WORDS), "{told:?}");
+    }
+    let doubts = doubts_of(Harness::implementation(piped(&constant)), 2);
+    assert!(matches!(&doubts[..], [(Inconclusive::ConstantState, why)] if why.contains(WORDS)), "{doubts:?}");
+
+    let changing = program(r#"self.log[event["apply"]]"#);
+    sandbox.wavetank(&["explore", &changing, "--seeds=2"]).exited(0);
+}
+
+#[test]
+fn no_search_passes_with_a_constant_digest_of_a_state_machine() {
+    let doubts = doubts_of(Harness::implementation(planted::state_machines::with_constant_digest()), 2);
+    assert!(matches!(&doubts[..], [(Inconclusive::ConstantState, _)]), "{doubts:?}");
 }

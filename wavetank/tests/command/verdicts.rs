@@ -1,11 +1,7 @@
 //! A search passes only if it has seen nothing wrong, and has tested the essentials.
 
-use wavetank::{Failure, FaultModel, Harness, harness::Inconclusive, implementation::piped};
-use wavetank_sim::invariants;
-
 use super::{examples, needs, sandbox::Sandbox};
 
-const START: &str = "        if \"start\" in event:\n";
 const COMMITS: &str = "                self.commit = held_by_majority\n";
 const DECLARES: &str =
     r#"self.answer["semantics"] = {"confirms_answers": True, "answers_every_request": True}"#;
@@ -204,49 +200,4 @@ fn a_pass_without_removals_says_so() {
     }
     let correct = sandbox.wavetank(&["explore", "--seeds=12", "--verbose"]).exited(0);
     assert!(!correct.stdout.contains("removals of members"), "{correct:?}");
-}
-
-/// Returns the reasons why a search of these seeds is inconclusive in a test.
-#[track_caller]
-fn doubts_of(harness: Harness, seeds: u64) -> Vec<(Inconclusive, String)> {
-    // So few seeds leave some checks and faults idle.
-    let names = invariants::checks().chain(FaultModel::reported_names());
-    let ended = names.fold(harness, Harness::allow_idle).seeds(0..seeds).quiet().try_run().map(drop);
-    let Err(Failure::NothingTested { doubts, .. }) = ended else { panic!("{ended:?}") };
-    doubts.into_iter().map(|doubt| (doubt.reason, doubt.message)).collect()
-}
-
-#[test]
-#[ignore = "needs python3"]
-fn no_search_passes_with_a_constant_state_in_a_program() {
-    const WORDS: &str = "the `state` in `applied` never changed";
-    let sandbox = Sandbox::with_python("constant-state");
-    let program = |state: &str| {
-        let applies = format!(
-            r#"        if "apply" in event:
-            self.answer["applied"] = {{"index": event["apply"], "state": {state}}}
-{START}            self.answer.update(supports=["apply"], applied={{"index": 0, "state": 0}})
-"#
-        );
-        sandbox.raft("raft.py", &[(START, &applies)]);
-        format!("python3 '{}'", sandbox.0.join("raft.py").display())
-    };
-    let constant = program("{}");
-    let explore = ["explore", &constant, "--seeds=2", "--output=night"];
-    // The second of these resumes the first, and runs nothing new.
-    for search in [&explore[..], &explore, &["merge", "night"]] {
-        let told = sandbox.wavetank(search).exited(3);
-        assert!(told.unwrapped().contains(WORDS), "{told:?}");
-    }
-    let doubts = doubts_of(Harness::implementation(piped(&constant)), 2);
-    assert!(matches!(&doubts[..], [(Inconclusive::ConstantState, why)] if why.contains(WORDS)), "{doubts:?}");
-
-    let changing = program(r#"self.log[event["apply"]]"#);
-    sandbox.wavetank(&["explore", &changing, "--seeds=2"]).exited(0);
-}
-
-#[test]
-fn no_search_passes_with_a_constant_digest_of_a_state_machine() {
-    let doubts = doubts_of(Harness::implementation(planted::state_machines::with_constant_digest()), 2);
-    assert!(matches!(&doubts[..], [(Inconclusive::ConstantState, _)]), "{doubts:?}");
 }
