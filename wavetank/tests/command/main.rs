@@ -14,6 +14,7 @@ mod installed;
 mod resuming;
 mod builds;
 mod contracts;
+mod correct_designs;
 mod costs;
 mod diff;
 mod known;

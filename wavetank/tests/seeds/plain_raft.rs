@@ -8,15 +8,12 @@ use wavetank_sim::{
     swarm::RunOptions,
 };
 
-const DESIGNS: [Design; 6] =
-    [Design::Joint, Design::Labelled, Design::Late, Design::Paper, Design::OnCommit, Design::Asynchronous];
-
 fn harness(design: Design, bug: Option<Bug>) -> Harness {
     Harness::implementation(whole::program(Variant { design, bug })).quiet()
 }
 
 fn passes_seeds(count: u64) {
-    for design in DESIGNS {
+    for design in Design::ALL {
         let summary = harness(design, None).seeds(0..count).run();
         assert!(summary.warnings.is_empty(), "{design:?}: {:?}", summary.warnings);
         assert!(count / 2 < summary.changes, "{design:?}: the members changed {} times", summary.changes);

@@ -20,6 +20,12 @@ pub enum Design {
     Asynchronous,
 }
 
+impl Design {
+    /// Every design.
+    pub const ALL: [Self; 6] =
+        [Self::Joint, Self::Labelled, Self::Late, Self::Paper, Self::OnCommit, Self::Asynchronous];
+}
+
 /// A planted bug.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Bug {
