@@ -11,7 +11,7 @@ use wavetank_sim::{
     cluster::ClusterOptions,
     disk::Guarantees,
     fault_injector::Budget,
-    run::{Subject, Verdict},
+    run::{CLIENTS_REPLACED, Keep, Subject, Verdict, WAIT_EXPIRED, run_seed_of},
     swarm::RunOptions,
     time::Span,
 };
@@ -53,6 +53,16 @@ fn the_most_extreme_valid_settings_pass() {
             .run_one(&options, 1)
             .unwrap_or_else(|failure| panic!("extreme {place}: {failure}"));
     }
+}
+
+#[test]
+fn a_run_does_not_wait_for_a_client_that_has_failed_because_of_an_election() {
+    let reference = wavetank_built_in::reference();
+    let mut runs = (0..1_000).map(|seed| run_seed_of(&reference, seed, Keep::default()));
+    let run =
+        runs.find(|run| run.branches.contains_key(CLIENTS_REPLACED)).expect("about 1 run in 40 has one");
+    assert_eq!(run.verdict, Verdict::Pass);
+    assert!(!run.branches.contains_key(WAIT_EXPIRED));
 }
 
 /// A minority keeps each fault, and the others feel it while they serve clients and remove a faulty server.

@@ -7,6 +7,7 @@
 
 mod overload;
 mod optional_steps;
+mod requests;
 mod recovery;
 mod doubt;
 mod lasting;
