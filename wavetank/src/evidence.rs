@@ -18,6 +18,7 @@ pub(crate) mod features;
 #[cfg(feature = "cli")]
 pub(crate) mod black_box;
 mod extent;
+mod recovery;
 pub(crate) mod runs;
 mod single;
 mod seed;

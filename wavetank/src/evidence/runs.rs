@@ -19,7 +19,7 @@ use wavetank_sim::{
     },
 };
 
-use super::{Evidence, Lack, Reason, Topic, extent, features, messages};
+use super::{Evidence, Lack, Reason, Topic, extent, features, messages, recovery};
 use crate::{minimize, tested::Tested};
 
 /// A service gets this fault only if it declares `failing_syncs`.
@@ -86,6 +86,10 @@ pub(crate) fn of(summary: &Summary, tested: &Tested, earlier: &Evidence) -> Evid
         extent::one_sided_changes(summary, &mut evidence);
         constant_state(summary, tested, &mut evidence);
     }
+    let supports = |feature| {
+        Cutoff::current().apply(|| tested.profile().scope(|it| it.lacks(feature))) == Some(Scope::Never)
+    };
+    recovery::record(summary, supports, &mut evidence);
     unreported_members(summary, tested, &mut evidence);
     assumed_disks(tested, &mut evidence);
     if tested.is_application {
