@@ -69,3 +69,31 @@ pub fn attract(process: NonZeroI32) {
     let Some(process) = Pid::from_raw(process.get()) else { return };
     _ = sched_getaffinity(None).and_then(|own| sched_setaffinity(Some(process), &own));
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn allowed_cores() -> Vec<usize> {
+        let allowed = sched_getaffinity(None).unwrap();
+        (0..CpuSet::MAX_CPU).filter(|core| allowed.is_set(*core)).collect()
+    }
+
+    #[test]
+    fn a_pin_lasts_until_its_last_user_ends_and_keeps_others_off_its_core() {
+        let before = allowed_cores();
+        let [first, second] = [Pin::of_thread(), Pin::of_thread()];
+        if first.is_none() {
+            // Other processes have claimed all cores.
+            drop(second);
+            return assert_eq!(allowed_cores(), before);
+        }
+        drop(first);
+        let [core] = allowed_cores()[..] else { panic!("the thread is not pinned") };
+        assert_eq!(thread::spawn(allowed_cores).join().unwrap(), [core]);
+        assert!(claim(core).is_none());
+
+        drop(second);
+        assert_eq!(allowed_cores(), before);
+    }
+}
