@@ -640,6 +640,10 @@ impl Harness {
         breakpoint.map_or(Ok(()), |breakpoint| breakpoint.assert_reached(events))?;
         let name = scenario.name_of_case();
         gate.note_warnings(Source::Scenario(&name), tally.warnings.all().iter().map(|warning| warning.rule));
+        let verdict = self.confirmed_by_trace(scenario, verdict, &trace);
+        if verdict == Verdict::Pass {
+            gate.note_clean(Source::Scenario(&name));
+        }
         let violation = match verdict {
             Verdict::Fail(violation) if gate.admits(&violation, Source::Scenario(&name)) => return Ok(()),
             Verdict::Fail(violation) => violation,
@@ -647,7 +651,6 @@ impl Harness {
                 return Err(Failure::unjudged(path, doubt));
             }
             Verdict::Pass | Verdict::Inconclusive(_) => {
-                gate.note_clean(Source::Scenario(&name));
                 self.warn_briefly(&tally.warnings);
                 return Ok(());
             }

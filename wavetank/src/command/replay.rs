@@ -132,7 +132,7 @@ pub(super) fn replay(arguments: &Arguments, output: &mut Output) -> Result<Exit,
     let written = arguments.history.as_ref().map(|path| files::write(OutputKind::History, path, history));
     let mut verdict = target.confirmed(verdict_of(&target, &report, difference.as_ref()));
     if let Some(scenario) = target.scenario() {
-        verdict = Evidence::of_trace(scenario, &target.tested, &verdict, &report.trace).confirm(verdict);
+        verdict = Evidence::of_trace(scenario, &target.tested, &verdict, &report.trace).doubt(verdict);
     }
     let mut evidence = target.evidence_of(&report, &verdict);
     if arguments.check_determinism && deterministic.is_none() {

@@ -139,8 +139,12 @@ pub(super) fn run(arguments: &Arguments, output: &mut Output) -> Result<Exit, Mi
             *verdict = target.confirmed(verdict.clone());
             if let Some(scenario) = target.scenario() {
                 let evidence = Evidence::of_trace(scenario, &target.tested, verdict, &played.outcome.trace);
-                *verdict = evidence.confirm(verdict.clone());
+                *verdict = evidence.doubt(verdict.clone());
             }
+        }
+        // A scenario that has tested nothing does not show that its bug is fixed.
+        if played.has_passed() {
+            gate.note_clean(Source::Scenario(&played.name));
         }
         played_by.extend(played.target.as_ref().map(Target::implementation));
         counts.add(&played);
@@ -193,14 +197,11 @@ fn play_seeds(
         if reported.scenario().is_none() || !(reported.has_passed() || reported.is_known) {
             break;
         }
-        let played = play(first.map(|first| first + offset));
+        let mut played = play(first.map(|first| first + offset));
+        played.pass_through(gate);
         if !played.has_passed() {
             reported = played;
-            reported.pass_through(gate);
         }
-    }
-    if reported.has_passed() {
-        gate.note_clean(Source::Scenario(&reported.name));
     }
     reported
 }

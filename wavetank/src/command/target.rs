@@ -242,7 +242,7 @@ impl Target {
     /// Returns a verdict of this run, unless it is a pass that rests on an ignored request.
     pub(super) fn confirmed(&self, verdict: Verdict) -> Verdict {
         match self.scenario() {
-            Some(scenario) => Evidence::of_requests(scenario, &self.tested, &verdict).confirm(verdict),
+            Some(scenario) => Evidence::of_requests(scenario, &self.tested, &verdict).doubt(verdict),
             None => verdict,
         }
     }

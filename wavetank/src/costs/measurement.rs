@@ -141,7 +141,7 @@ fn gap_before_running(tested: &Tested, scenario: &Scenario) -> Option<Gap> {
             return unsupported(&feature.to_string());
         }
     }
-    match Evidence::of_requests(scenario, tested, &Verdict::Pass).confirm(Verdict::Pass) {
+    match Evidence::of_requests(scenario, tested, &Verdict::Pass).doubt(Verdict::Pass) {
         Verdict::Inconclusive(doubt) => Some(Gap::Undecided(doubt.message)),
         Verdict::Pass | Verdict::Fail(_) => None,
     }

@@ -10,7 +10,7 @@ use wavetank_sim::{
     },
 };
 
-use super::{Evidence, JobVerdict, Lack, Reason, Topic, features};
+use super::{Evidence, JobVerdict, Lack, Reason, Topic, Weight, features};
 use crate::{
     files::scenario::{Scenario, folder::LeftOut},
     tested::Tested,
@@ -36,10 +36,9 @@ impl Evidence {
         evidence
     }
 
-    /// The record of a scenario or a scope, which does not pass if it makes a request that the implementation
-    /// always ignores. Whether it has any steps is left to the whole job.
+    /// The [doubts](Self::doubt) about a scenario or a scope that makes a request which the implementation always ignores.
     pub(crate) fn of_requests(scenario: &Scenario, tested: &Tested, verdict: &Verdict) -> Self {
-        let mut evidence = Self::of_run(scenario.path(), verdict, 1);
+        let mut evidence = Self::default();
         let profile = tested.profile_with(&scenario.cluster().settings);
         for feature in Feature::REQUESTED {
             if *verdict == Verdict::Pass
@@ -57,10 +56,10 @@ impl Evidence {
         evidence
     }
 
-    /// The record of a scenario that was played with this trace. It does not pass if a step has missed its aim, or if
-    /// the Raft has done nothing.
+    /// The doubts about a scenario that was played with this trace: a step has missed its aim, or the Raft has done
+    /// nothing.
     pub(crate) fn of_trace(scenario: &Scenario, tested: &Tested, verdict: &Verdict, trace: &[Event]) -> Self {
-        let mut evidence = Self::of_aims(scenario, verdict, trace);
+        let mut evidence = Self::of_aims(scenario, trace);
         if *verdict == Verdict::Pass
             && let Some(doubt) = idle::idle_raft(scenario, tested, trace)
         {
@@ -70,8 +69,8 @@ impl Evidence {
     }
 
     /// The same if the Raft may do nothing. This needs no trial.
-    pub(crate) fn of_aims(scenario: &Scenario, verdict: &Verdict, trace: &[Event]) -> Self {
-        let mut evidence = Self::of_run(scenario.path(), verdict, 1);
+    pub(crate) fn of_aims(scenario: &Scenario, trace: &[Event]) -> Self {
+        let mut evidence = Self::default();
         if let Some(doubt) = idle::missed_preemption(scenario, trace) {
             evidence.doubts(Topic::Run, scenario.path(), doubt);
         }
@@ -83,6 +82,13 @@ impl Evidence {
         let mut evidence = Self::default();
         features::list_other_values(scope.path(), &scope.cluster().settings, tested, &mut evidence);
         evidence
+    }
+
+    /// Returns a verdict, unless it is a pass and this record has a doubt. The evidence for a pass is left to the record
+    /// of the whole job.
+    pub(crate) fn doubt(&self, verdict: Verdict) -> Verdict {
+        let has_doubt = self.missing().any(|missing| Weight::Doubt <= missing.lack.weight);
+        if has_doubt { self.confirm(verdict) } else { verdict }
     }
 
     /// Returns the verdict of the job's only run, unless that is a pass without evidence.

@@ -15,6 +15,7 @@ use wavetank_sim::{
     checking::{checks::Violation, invariants::Warnings},
     cluster::{
         Keep,
+        event::Event,
         profile::{Profile, Scope},
     },
     random::{
@@ -332,15 +333,7 @@ impl Harness {
             super::print_trace(&report.trace);
         }
         let verdict = match skipping {
-            Skipping::Never => {
-                let verdict = self.confirmed(&scenario, report.verdict);
-                let evidence = if self.inconclusive.contains(&Inconclusive::IdleRaft) {
-                    Evidence::of_aims(&scenario, &verdict, &report.trace)
-                } else {
-                    Evidence::of_trace(&scenario, &self.tested, &verdict, &report.trace)
-                };
-                evidence.confirm(verdict)
-            }
+            Skipping::Never => self.confirmed_by_trace(&scenario, report.verdict, &report.trace),
             // A generated script relies on none of its steps.
             Skipping::Impossible => report.verdict,
         };
@@ -374,7 +367,23 @@ impl Harness {
     pub(super) fn confirmed(&self, scenario: &Scenario, verdict: Verdict) -> Verdict {
         let mut evidence = Evidence::of_requests(scenario, &self.tested, &verdict);
         evidence.reweigh(|missing| self.weight_of(missing, None));
-        evidence.confirm(verdict)
+        evidence.doubt(verdict)
+    }
+
+    /// The same for a scenario that was played with this trace, which must also show what the scenario is about.
+    pub(super) fn confirmed_by_trace(
+        &self,
+        scenario: &Scenario,
+        verdict: Verdict,
+        trace: &[Event],
+    ) -> Verdict {
+        let verdict = self.confirmed(scenario, verdict);
+        let evidence = if self.inconclusive.contains(&Inconclusive::IdleRaft) {
+            Evidence::of_aims(scenario, trace)
+        } else {
+            Evidence::of_trace(scenario, &self.tested, &verdict, trace)
+        };
+        evidence.doubt(verdict)
     }
 
     /// The failure of a scenario. One without a file gets a file, and a generated one is shrunk first.
