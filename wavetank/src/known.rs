@@ -188,8 +188,10 @@ impl Gate {
                 occurrences.questions.insert(name.to_owned());
                 occurrences.cases.extend(case.map(|case| (name.to_owned(), case.to_owned())));
             }
+            // Only an expectation needs its test's name, since unrelated tests have the same ones.
+            Source::Property(_) if violation.check != names::EXPECTATION => (),
             Source::Scenario(name) | Source::Property(name) => {
-                _ = occurrences.scenarios.insert(name.to_owned())
+                occurrences.scenarios.insert(name.to_owned());
             }
             Source::Seed(seed) => {
                 occurrences.seeds += 1;
