@@ -371,7 +371,9 @@ fn of_voter(
     let stall = match stranger {
         None => stall(diagnosis).unless(format_args!("{}'s request misstates its last entry", candidate.id)),
         Some(stranger) if stranger == candidate.id => stall(stuck::STRANGER_REFUSED),
-        Some(_) if silent_leader.is_some() => stall(stuck::NON_VOTER_KEEPS_LEADER),
+        Some(_) if silent_leader.is_some() => {
+            stall(stuck::NON_VOTER_KEEPS_LEADER).unless("it refuses because it is not a voter")
+        }
         Some(_) => stall(stuck::NON_VOTER_REFUSES),
     };
     stall.during(period).between(period, candidate.id, id)
