@@ -41,6 +41,8 @@ pub(crate) struct Operator {
     joining: LiteMap<NodeId, Time>,
     /// Whether a leader has ever accepted a change that removes a lost member.
     has_replaced: bool,
+    /// A leader that has got such a change while it was busy, and may still refuse it.
+    busy_replacer: Option<NodeId>,
     /// As far as the injector knows, the log has no changes of members after this index.
     last_change_bound: LogIndex,
     /// The earliest time at which clients are again made to wait for a change.
@@ -124,6 +126,9 @@ impl Operator {
     ///
     /// Returns whether there is more to do later.
     pub(super) fn operate_raft(&mut self, cluster: &mut Cluster) -> bool {
+        if let Some(leader) = self.busy_replacer.take_if(|leader| cluster.server(*leader).is_ready()) {
+            self.has_replaced |= cluster.server(leader).last_refusal().is_none();
+        }
         for server in cluster.ids() {
             // A server that still halts after all faults are healed has a corrupted disk. If the
             // others are a quorum, it is permanently lost.
@@ -150,7 +155,12 @@ impl Operator {
             && let Some(leader) = cluster.leading_server()
             && let Some(lost) = cluster.lost_among(leader.members())
         {
-            self.has_replaced |= replace(lost, leader.id, cluster);
+            let leader = leader.id;
+            let is_busy = !cluster.server(leader).is_ready();
+            match replace(lost, leader, cluster) {
+                true if is_busy => self.busy_replacer = Some(leader),
+                is_accepted => self.has_replaced |= is_accepted,
+            }
             self.note_change(cluster);
         }
         is_missing

@@ -149,6 +149,8 @@ pub(super) struct RecoveryProgress {
     elections_at_probe: Option<u64>,
     /// Whether the present step has replaced its clients before its deadline.
     has_replaced_clients: bool,
+    /// Whether the last new clients have included one for each server, which does not retry.
+    has_asked_each_server: bool,
     /// The last term whose leader got a command because it had appended nothing.
     last_command: Term,
     /// When the present step began.
@@ -171,6 +173,7 @@ impl RecoveryProgress {
             has_retried: false,
             elections_at_probe: None,
             has_replaced_clients: false,
+            has_asked_each_server: false,
             last_command: Term(0),
             step_began: Time::ZERO,
             overload: OverloadWatch::default(),
@@ -417,8 +420,8 @@ impl Run {
     }
 
     /// Adds clients that each send one read to the leader, and do not retry. An implementation that
-    /// [answers every request](wavetank_process::Semantics::answers_every_request) has had such clients
-    /// at every server already.
+    /// [answers every request](wavetank_process::Semantics::answers_every_request) has usually had such
+    /// clients at every server already.
     fn ask_leader_once(&mut self) -> Option<Stage> {
         let leader = self.cluster.leading_server()?;
         let now = leader.observation?;
@@ -426,7 +429,7 @@ impl Run {
         let is_established = now.last.term == now.term && now.applied == now.last.index;
         let is_all_well =
             self.cluster.checker().mistaken_server().is_none() && self.cluster.lost_quorum().is_none();
-        if leader.semantics.answers_every_request || !is_established || !is_all_well {
+        if self.recovery.has_asked_each_server || !is_established || !is_all_well {
             return None;
         }
         let client = ClientOptions {
@@ -615,6 +618,7 @@ impl Run {
         let answer_always = (has_reads || !loses_writes)
             && self.lasting.is_none()
             && servers.all(|server| server.semantics.answers_every_request);
+        self.recovery.has_asked_each_server = answer_always;
         let members =
             if answer_always { self.members(self.cluster.latest_members()) } else { BTreeSet::new() };
         let is_up = |id: &NodeId| self.cluster.shown(*id).is_some();
