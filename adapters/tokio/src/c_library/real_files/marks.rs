@@ -127,6 +127,7 @@ fn birth_of(process: u32) -> Option<Vec<u8>> {
     let status = fs::read(format!("/proc/{process}/stat")).ok()?;
     // The name is in parentheses, and may contain any byte.
     let after_name = status.rsplit(|byte| *byte == b')').next()?.trim_ascii_start();
+    let is_zombie = matches!(after_name.first(), Some(b'Z' | b'X'));
     let start_time = after_name.split(|byte| *byte == b' ').nth(START_TIME)?;
-    Some([boot.as_bytes(), start_time].concat())
+    (!is_zombie).then(|| [boot.as_bytes(), start_time].concat())
 }
