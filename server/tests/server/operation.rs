@@ -324,6 +324,8 @@ fn answering(body: String) -> String {
         let (mut stream, _) = listener.accept().unwrap();
         assert_ne!(stream.read(&mut [0; 1 << 10]).unwrap(), 0);
         write!(stream, "HTTP/1.1 200 OK\r\ncontent-length: {}\r\n\r\n{body}", body.len()).unwrap();
+        // A closed connection has no user whom the client could check.
+        _ = stream.read(&mut [0]);
     });
     url
 }
