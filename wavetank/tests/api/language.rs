@@ -1,6 +1,9 @@
 //! Rules, conditions on messages, repetition, spellings, timings and compact traces.
 
-use wavetank::{Harness, harness::Failure};
+use wavetank::{
+    Harness,
+    harness::{Failure, Inconclusive},
+};
 
 use crate::conditions::{Shows, assert_sight};
 
@@ -257,6 +260,7 @@ fn every_message_of_the_core_can_be_expected_to_be_absent() {
         ReadIndexReply TransferLeader Request Reply";
     let steps = kinds.split_whitespace().flat_map(absence_of).collect::<Vec<_>>().join(", ");
     harness()
+        .allow_inconclusive(Inconclusive::IdleRaft)
         .play(format!(r#"Scenario(story: "s", cluster: (voters: 2, pre_vote: false), script: [{steps}])"#));
 }
 
@@ -268,7 +272,7 @@ fn a_message_that_is_never_sent_cannot_be_expected_to_be_absent() {
         let error = other.try_play(after_election(&steps)).expect_err(&steps).to_string();
         assert!(error.contains("no message can match") && error.contains("AppendEntries"), "{error}");
     }
-    other.play(absence_of("RequestVote").join(", "));
+    other.allow_inconclusive(Inconclusive::IdleRaft).play(absence_of("RequestVote").join(", "));
 }
 
 #[test]

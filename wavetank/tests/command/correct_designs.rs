@@ -1,4 +1,4 @@
-//! Crosses every job with every correct design that this project has. Each cell must pass.
+//! Crosses every job with every correct design that this project has. Each cell must pass, except for the [`GAPS`].
 //!
 //! A subprocess gets a job through the command, and a Raft in Rust through `Harness`.
 
@@ -24,7 +24,7 @@ const JOINT: &str = "quality/rafts/joint-raft.js";
 const SWITCHES: &str = "quality/rafts/designs.js";
 
 /// A correct Raft.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq)]
 enum Column {
     Reference,
     Rust(Design),
@@ -65,6 +65,11 @@ const SUBPROCESSES: [Column; 14] = [
 fn in_rust() -> Vec<Column> {
     [Column::Reference].into_iter().chain(Design::ALL.map(Column::Rust)).collect()
 }
+
+/// The jobs that cannot test a design yet. They must still not pass, so that a fix removes its line here.
+///
+/// `elect` lets no time pass, and this design sends its votes only at its next tick.
+const GAPS: [(Column, &str); 1] = [(Column::Rust(Design::Late), "run")];
 
 /// A job, in the forms that it has.
 struct Row {
@@ -201,8 +206,12 @@ fn check_cells(test: &str, columns: &[Column], are_slow: bool) {
     for (number, column) in columns.iter().enumerate() {
         let setup = Setup::of(&format!("{test}-{number}"), *column);
         for row in ROWS.iter().filter(|row| row.is_slow == are_slow) {
-            wrong
-                .extend(setup.objection(row).map(|what| format!("{} with {column}: {what}", row.subcommand)));
+            let is_gap = GAPS.contains(&(*column, row.subcommand));
+            let objection = match setup.objection(row) {
+                None if is_gap => Some("it passes, so remove it from `GAPS`".to_owned()),
+                objection => objection.filter(|_| !is_gap),
+            };
+            wrong.extend(objection.map(|what| format!("{} with {column}: {what}", row.subcommand)));
         }
     }
     assert!(wrong.is_empty(), "{} cells are wrong:\n\n{}", wrong.len(), wrong.join("\n\n"));
@@ -240,7 +249,7 @@ fn quick_jobs_pass_each_design_in_rust() {
 }
 
 #[test]
-#[ignore = "takes minutes"]
+#[ignore = "needs minutes"]
 fn slow_jobs_pass_each_design_in_rust() {
     check_cells("slow-in-rust", &in_rust(), true);
 }

@@ -149,7 +149,7 @@ fn every_subcommand_takes_each_spelling() {
     let sandbox = Sandbox::new("spellings");
     sandbox.write("leads.ron", PASSES);
     sandbox.write("scope.ron", "Scenario(story: \"s\", cluster: (voters: 1), may: (campaign: 1))");
-    sandbox.write("history.txt", "0 :invoke :read nil\n0 :ok :read nil\n");
+    sandbox.write("history.txt", "0 :invoke :write 1\n0 :ok :write 1\n0 :invoke :read nil\n0 :ok :read 1\n");
     let passes = |line: String| sandbox.wavetank(&line.split(' ').collect::<Vec<_>>()).exited(0);
     let (exam, explore) = ("exam --only quorum-off-by-one", "explore --seeds 1 --output night");
     let timed =

@@ -3,7 +3,7 @@
 
 use std::collections::VecDeque;
 
-use wavetank_process::raft::{Declaration, Input, Label, Raft, Role, Start, State, View};
+use wavetank_process::raft::{Declaration, Input, Label, Raft, Role, Start, State, StateHasher, View};
 
 use super::{
     message::{Body, Message},
@@ -100,5 +100,9 @@ impl Raft for Asynchronous {
 
     fn fork(&self) -> Option<Self> {
         Some(self.clone())
+    }
+
+    fn hash_state(&self, state: &mut StateHasher) -> bool {
+        state.add(&format!("{self:?}"))
     }
 }

@@ -2,7 +2,9 @@
 
 use std::{collections::BTreeSet, rc::Rc};
 
-use wavetank_process::raft::{Declaration, Input, Label, Raft, Role, Snapshot, Start, State, View};
+use wavetank_process::raft::{
+    Declaration, Input, Label, Raft, Role, Snapshot, Start, State, StateHasher, View,
+};
 
 use super::{
     message::{Body, Image, Message},
@@ -165,5 +167,9 @@ impl Raft for Server {
 
     fn fork(&self) -> Option<Self> {
         Some(self.clone())
+    }
+
+    fn hash_state(&self, state: &mut StateHasher) -> bool {
+        state.add(&format!("{self:?}"))
     }
 }
