@@ -247,7 +247,6 @@ impl Scenario {
 
     /// Whether the servers begin with something on their disks. A list of actions cannot contain
     /// that.
-    #[cfg(feature = "cli")]
     pub(crate) fn has_past(&self) -> bool {
         !self.given.is_empty()
     }
