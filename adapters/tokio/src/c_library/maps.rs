@@ -41,11 +41,7 @@ impl SharedMap {
         let start = addresses.start.max(self.address);
         let end = addresses.end.min(self.memory().end);
         let offset = |address: usize| self.part.start + (address - self.address) as u64;
-        (start < end).then(|| Self {
-            file: self.file.clone(),
-            part: offset(start)..offset(end),
-            address: start,
-        })
+        (start < end).then(|| Self { file: self.file, part: offset(start)..offset(end), address: start })
     }
 }
 

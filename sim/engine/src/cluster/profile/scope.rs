@@ -89,8 +89,11 @@ fn combinations(declared: &SettingValues) -> Vec<Settings> {
 mod tests {
     use super::*;
 
+    /// Whether the setting with this name has the value 1.
+    type IsOn<'a> = &'a dyn Fn(&str) -> bool;
+
     /// The scope of a condition on settings with these names, whose values are 0 and 1.
-    fn scope(names: &str, holds: fn(&dyn Fn(&str) -> bool) -> bool) -> Scope {
+    fn scope(names: &str, holds: fn(IsOn<'_>) -> bool) -> Scope {
         let values = Vec::from(["0", "1", "1"].map(str::to_owned));
         let declared = names.split_whitespace().map(|name| (name.to_owned(), values.clone())).collect();
         let answer = |settings: Settings| (holds(&|name| settings[name] == "1"), settings);
