@@ -592,15 +592,16 @@ impl Harness {
         kept: Option<&Path>,
     ) -> Result<Summary, Failure> {
         let seeds = directions::seeds(&self.seeds, count)?;
-        let gate = &self.open_gate()?;
+        let gate = &self.open_gate(&place)?;
         self.play_kept(&place, kept, gate)?;
         self.explore(seeds, place, kept, gate)
     }
 
-    fn open_gate(&self) -> Result<Gate, Failure> {
+    fn open_gate(&self, place: &Place) -> Result<Gate, Failure> {
         let Some(path) = &self.known_failures else { return Ok(Gate::default()) };
         let gate = Gate::open(path, Accept::from_environment(), catalogue::for_known_failures());
-        gate.map_err(|mistake| Failure::KnownFailures(Box::new(mistake)))
+        let gate = gate.map_err(|mistake| Failure::KnownFailures(Box::new(mistake)))?;
+        Ok(gate.of_test(place.name_in_known_failures(&self.tested)))
     }
 
     /// Plays the scenarios beside the test.
@@ -638,7 +639,7 @@ impl Harness {
         }
         let verdict = verdict.map_err(Failure::of_saved_scenario)?;
         breakpoint.map_or(Ok(()), |breakpoint| breakpoint.assert_reached(events))?;
-        let name = scenario.name_of_case();
+        let name = gate.scenario_name(path, &scenario.name_of_case());
         gate.note_warnings(Source::Scenario(&name), tally.warnings.all().iter().map(|warning| warning.rule));
         let verdict = self.confirmed_by_trace(scenario, verdict, &trace);
         if verdict == Verdict::Pass {
@@ -685,7 +686,7 @@ impl Harness {
         kept: Option<&Path>,
         is_shown: bool,
     ) -> Result<(Report, Summary), Failure> {
-        let tested = &self.open_gate()?.to_replay(&self.supported(), seed);
+        let tested = &self.open_gate(&place)?.to_replay(&self.supported(), seed);
         let options = tested.options(seed);
         let breakpoint = is_shown.then(Breakpoint::from_environment).transpose()?;
         let report = tested.run(seed, Keep { trace: true, ..Keep::default() });

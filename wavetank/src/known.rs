@@ -12,9 +12,9 @@
 //!
 //! - In a random run, the signature is enough.
 //! - In a question of the exam, the entry must also list the question, and its case if it has several. A case
-//!   that passed before therefore cannot hide behind the signature of another bug.
-//! - In a scenario, the entry must list the scenario. If it lists none, the scenario may be one of its saved runs, or
-//!   may show another bug. The result is then inconclusive.
+//!   that passed before therefore cannot hide behind the signature of another bug, or behind the failure of another test.
+//! - In a scenario, the entry must list the scenario (`scenario_name.rs`). If it lists none, the scenario may be one of
+//!   its saved runs, or may show another bug. The result is then inconclusive.
 //!
 //! So is a stall whose diagnosis no entry has, if an entry from before the diagnoses matches its kind.
 //!
@@ -29,6 +29,7 @@ mod rate;
 mod needs;
 mod unique;
 mod comments;
+mod scenario_name;
 mod tested;
 mod warnings;
 mod file;
@@ -63,6 +64,7 @@ use file::KnownFile;
 pub use file::rewrite_known_failures;
 use needs::RunWithout;
 pub(crate) use rate::fingerprint;
+pub(crate) use scenario_name::ScenarioName;
 use seen::Seen;
 pub(crate) use tested::{Difference, TestedList};
 
@@ -95,8 +97,7 @@ impl Accept {
 pub(crate) enum Source<'a> {
     /// A question, and the name of its case if it has several.
     Question(&'a str, Option<&'a str>),
-    /// A scenario, by its file name without the extension.
-    Scenario(&'a str),
+    Scenario(&'a ScenarioName),
     /// A generated case of the property test with this name.
     Property(&'a str),
     Seed(u64),
@@ -137,9 +138,16 @@ impl Gate {
         Ok(Self { file: Some(file), accept, seen: Mutex::new(seen) })
     }
 
-    /// Gives a test its own list of what was tested, since tests of different Rafts may share a file.
-    pub(crate) fn note_test(&self, name: String) {
+    /// Gives a test its own warnings and list of what was tested, since tests of different Rafts may share a file.
+    pub(crate) fn of_test(self, name: String) -> Self {
+        self.seen().warnings.test = Some(name.clone());
         self.seen().examiner = name;
+        self
+    }
+
+    /// Returns how the file lists the case with this name, of the scenario at this path.
+    pub(crate) fn scenario_name(&self, path: &Path, name: &str) -> ScenarioName {
+        ScenarioName::new(name, path, self.file.as_ref().map_or(path, |file| &file.path))
     }
 
     /// Returns `true` if the file is updated at the end.
@@ -158,6 +166,7 @@ impl Gate {
         match (self.accept, source) {
             (Some(Accept::All), _) => accept::is_acceptable(&StableSignature::of(violation)) || is_listed(),
             (Some(Accept::Known), _) => file.entries.iter().any(|entry| entry.may_list(violation, source)),
+            (None, Source::Question(name, _)) if file.only_others_fail(name, &self.seen().examiner) => false,
             (None, _) => is_listed(),
         }
     }
@@ -190,9 +199,8 @@ impl Gate {
             }
             // Only an expectation needs its test's name, since unrelated tests have the same ones.
             Source::Property(_) if violation.check != names::EXPECTATION => (),
-            Source::Scenario(name) | Source::Property(name) => {
-                occurrences.scenarios.insert(name.to_owned());
-            }
+            Source::Property(test) => _ = occurrences.scenarios.insert(ScenarioName::of_property(test)),
+            Source::Scenario(scenario) => _ = occurrences.scenarios.insert(scenario.clone()),
             Source::Seed(seed) => {
                 occurrences.seeds += 1;
                 occurrences.first_seed.get_or_insert(seed);
@@ -211,16 +219,21 @@ impl Gate {
         if !matching.iter().any(|entry| entry.has_diagnosis_of(violation)) {
             seen.unlisted_stalls.insert(StableSignature::of(violation));
         }
-        if let Source::Scenario(name) = source
-            && !matching.iter().any(|entry| entry.scenarios.contains(name))
-        {
-            seen.unlisted_scenarios.insert(name.to_owned());
+        let Source::Scenario(scenario) = source else { return };
+        if !matching.iter().any(|entry| scenario.is_in(&entry.scenarios)) {
+            seen.unlisted_scenarios.insert(scenario.clone());
+        } else if !matching.iter().any(|entry| entry.scenarios.contains(&scenario.path)) {
+            seen.listed_without_folder.insert(scenario.clone());
         }
     }
 
     /// Records that a question, one of its cases or a scenario has run, and has broken these rules that only warn.
     pub(crate) fn note_warnings<'r>(&self, source: Source<'_>, rules: impl IntoIterator<Item = &'r str>) {
-        self.seen().warnings.note(source, rules);
+        let mut seen = self.seen();
+        seen.warnings.note(source, rules);
+        if let Source::Scenario(scenario) = source {
+            seen.played_scenarios.insert(scenario.clone());
+        }
     }
 
     /// Records that a question, one of its cases or a scenario has passed.
@@ -230,7 +243,7 @@ impl Gate {
             Source::Question(name, Some(case)) => {
                 self.seen().clean_cases.insert((name.to_owned(), case.to_owned()));
             }
-            Source::Scenario(name) => _ = self.seen().clean_scenarios.insert(name.to_owned()),
+            Source::Scenario(scenario) => _ = self.seen().clean_scenarios.insert(scenario.clone()),
             Source::Property(_) | Source::Seed(_) => (),
         }
     }

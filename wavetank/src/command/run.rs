@@ -14,7 +14,7 @@ use crate::{
         page::{self, Drawing, Row},
         scenario::{self, Scenario, folder},
     },
-    known::{Gate, Source},
+    known::{Gate, ScenarioName, Source},
     play::{self, Outcome},
     service_report,
     warning::Warning,
@@ -144,7 +144,7 @@ pub(super) fn run(arguments: &Arguments, output: &mut Output) -> Result<Exit, Mi
         }
         // A scenario that has tested nothing does not show that its bug is fixed.
         if played.has_passed() {
-            gate.note_clean(Source::Scenario(&played.name));
+            gate.note_clean(Source::Scenario(&played.name_in(&gate)));
         }
         played_by.extend(played.target.as_ref().map(Target::implementation));
         counts.add(&played);
@@ -374,14 +374,19 @@ impl PlayedFile {
         format!("{} run {} {flag}{seed} --trace", invocation::command(), quoted(&self.file))
     }
 
+    fn name_in(&self, gate: &Gate) -> ScenarioName {
+        gate.scenario_name(Path::new(&self.file), &self.name)
+    }
+
     /// Reports the warnings and a failure to the gate, and notes whether the gate knows that. Only a failure that is
     /// not known may be put down to an ignored setting.
     fn pass_through(&mut self, gate: &Gate) {
+        let name = self.name_in(gate);
         if self.outcome.verdict.is_ok() {
-            gate.note_warnings(Source::Scenario(&self.name), self.warnings.iter().map(Warning::rule));
+            gate.note_warnings(Source::Scenario(&name), self.warnings.iter().map(Warning::rule));
         }
         if let Ok(Verdict::Fail(violation)) = &self.outcome.verdict {
-            self.is_known = gate.admits(violation, Source::Scenario(&self.name));
+            self.is_known = gate.admits(violation, Source::Scenario(&name));
         }
         if let Some(target) = self.target.as_ref().filter(|_| !self.is_known) {
             self.ignored = ignored::account_for_settings(target, &mut self.outcome);

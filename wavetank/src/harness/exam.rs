@@ -9,7 +9,6 @@ use crate::{
     files::output::OutputKind,
     report::Line,
     search::Asked,
-    tested::Tested,
 };
 
 impl Harness {
@@ -31,9 +30,8 @@ impl Harness {
         if self.obey_variables(place)? {
             return Ok(());
         }
-        let gate = &self.open_gate()?;
+        let gate = &self.open_gate(place)?;
         let tested = &self.supported();
-        gate.note_test(examiner(tested, place));
         let found = &self.search(tested, gate, &catalogue::questions(&[]), None, place)?;
         let Asked { answers, warnings, .. } = &found.asked;
         // Only the command can ask a single question.
@@ -64,13 +62,6 @@ impl Harness {
             }
         }
     }
-}
-
-/// Tells apart the tests that share a file of known failures.
-fn examiner(tested: &Tested, place: &Place) -> String {
-    // The name of a subprocess is its command line, which may differ from machine to machine.
-    let name = if tested.program.declaration().is_program() { "a subprocess" } else { tested.name() };
-    format!("{name} in {}", place.test.as_deref().unwrap_or("a test"))
 }
 
 fn text(lines: &[Line]) -> String {

@@ -10,7 +10,7 @@ use std::{
 };
 
 use super::directions::{COMMAND, SCENARIO, SEED};
-use crate::{cargo, shell::quoted};
+use crate::{cargo, shell::quoted, tested::Tested};
 
 /// The source location of a test, and its name if known.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -93,6 +93,13 @@ impl Place {
     /// The test's name, with only those characters that a file name can have.
     pub(super) fn plain_name(&self) -> String {
         plain(self.test.as_deref().unwrap_or("test"))
+    }
+
+    /// Tells apart the tests that share a file of known failures.
+    pub(super) fn name_in_known_failures(&self, tested: &Tested) -> String {
+        // The name of a subprocess is its command line, which may differ from machine to machine.
+        let name = if tested.program.declaration().is_program() { "a subprocess" } else { tested.name() };
+        format!("{name} in {}", self.test.as_deref().unwrap_or("a test"))
     }
 
     /// The name of the file for a script of this test.

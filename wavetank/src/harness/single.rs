@@ -245,7 +245,7 @@ impl Harness {
 
     /// Whether a violation in a case of a property test is a known failure, or has just been accepted as one.
     fn is_known(&self, violation: &Violation, place: &Place) -> Result<bool, Failure> {
-        let gate = self.open_gate()?;
+        let gate = self.open_gate(place)?;
         let test = place.test.as_deref().unwrap_or_default();
         let is_known = gate.admits(violation, Source::Property(test));
         if is_known && gate.accepts() {

@@ -6,6 +6,7 @@
 //! current signatures of its failures, and they keep that text.
 
 use std::{
+    collections::BTreeSet,
     env, fmt,
     fs::{self, File},
     path::Path,
@@ -18,7 +19,7 @@ use wavetank_process::fs::durable;
 use wavetank_sim::{checking::names, signature::StableSignature};
 
 use super::{
-    file::{Entry, KnownFile},
+    file::{Case, Entry, KnownFile},
     rate::Rate,
     seen::{Occurrences, Seen},
 };
@@ -101,7 +102,11 @@ fn apply(file: &mut KnownFile, seen: &Seen) -> Change {
         }
         file.entries[position].questions.extend(occurrences.questions.iter().cloned());
         file.entries[position].cases.extend(occurrences.cases.iter().cloned());
-        file.entries[position].scenarios.extend(occurrences.scenarios.iter().cloned());
+        for scenario in &occurrences.scenarios {
+            // Its name alone would also excuse the scenarios of other folders.
+            file.entries[position].scenarios.remove(&scenario.name);
+            file.entries[position].scenarios.insert(scenario.path.clone());
+        }
     }
 
     if seen.can_record_rates() {
@@ -125,17 +130,17 @@ fn apply(file: &mut KnownFile, seen: &Seen) -> Change {
 /// Returns a sentence about each of those entries.
 fn prune(file: &mut KnownFile, seen: &Seen) -> Vec<String> {
     let mut removed = Vec::new();
+    // What this Raft passes says nothing about the Rafts of other tests.
+    let kept = file.failed_by_others(&seen.examiner);
     for mut entry in std::mem::take(&mut file.entries) {
         let had_tests = entry.has_tests();
         if seen.has_whole_exam {
             entry.questions.retain(|name| file.questions.has(name));
         }
-        let is_fixed = seen.shows_fix(&entry);
-        entry.questions.retain(|name| !seen.clean_questions.contains(name));
-        // A fix may also make a question unreachable. If that stayed listed, it would excuse the bug's return.
-        entry.questions.retain(|name| !seen.unreached_questions.contains(name));
-        prune_cases(&mut entry, seen);
-        entry.scenarios.retain(|name| !seen.clean_scenarios.contains(name));
+        let is_fixed = seen.shows_fix(&entry) && entry.questions.is_disjoint(&kept);
+        entry.questions.retain(|name| kept.contains(name) || !seen.has_stopped_failing(name));
+        prune_cases(&mut entry, seen, &kept);
+        entry.scenarios.retain(|item| !seen.is_clean_scenario(item));
 
         // A question that is not reached proves no fix, so random runs may still need the entry.
         let is_unused = had_tests && !entry.has_tests() && !seen.has_hits(&entry);
@@ -168,7 +173,7 @@ fn update_warnings(file: &mut KnownFile, seen: &Seen) {
     seen.warnings.add_to(&mut file.warnings);
 }
 
-/// Adds what the exam has gained to its list, and removes what it has lost.
+/// Adds what the exam has gained to its list, removes what it has lost, and records which questions fail.
 fn update_tested(file: &mut KnownFile, seen: &Seen) {
     let Some(difference) = seen.difference.as_ref().filter(|_| seen.has_question) else { return };
     let list = file.tested.entry(seen.examiner.clone()).or_default();
@@ -176,13 +181,23 @@ fn update_tested(file: &mut KnownFile, seen: &Seen) {
     if !seen.refuses_losses {
         list.remove_losses(difference);
     }
+    if seen.has_whole_exam {
+        list.failing.get_or_insert_default();
+    }
+    if let Some(failing) = &mut list.failing {
+        failing.retain(|name| file.questions.has(name) && !seen.has_stopped_failing(name));
+        failing.extend(seen.failures.values().flat_map(|occurrences| occurrences.questions.iter().cloned()));
+    }
 }
 
-/// Removes the cases that have passed or are not reached. A question goes with its last case, or the entry would match all the others.
-fn prune_cases(entry: &mut Entry, seen: &Seen) {
+/// Removes the cases that have passed or are not reached, unless their question is `kept`. A question goes with its
+/// last case, or the entry would match all the others.
+fn prune_cases(entry: &mut Entry, seen: &Seen, kept: &BTreeSet<String>) {
     let before = entry.clone();
     entry.cases.retain(|(question, _)| entry.questions.contains(question));
-    entry.cases.retain(|case| !seen.clean_cases.contains(case) && !seen.unreached_cases.contains(case));
+    let has_stopped_failing =
+        |case: &Case| seen.clean_cases.contains(case) || seen.unreached_cases.contains(case);
+    entry.cases.retain(|case @ (question, _)| kept.contains(question) || !has_stopped_failing(case));
     for name in &before.questions {
         if before.has_cases_of(name) && !entry.has_cases_of(name) {
             entry.questions.remove(name);
@@ -227,7 +242,7 @@ fn can_be_updated(entry: &Entry, seen: &Seen) -> bool {
     seen.shows_outdated(entry)
         && (!is_of_seeds || 0 < seen.runs)
         && entry.questions.is_subset(&questions)
-        && entry.scenarios.is_subset(&scenarios)
+        && entry.scenarios.iter().all(|item| scenarios.iter().any(|scenario| scenario.is_named_by(item)))
 }
 
 fn inherit_reason(heir: &mut Entry, outdated: &Entry) {

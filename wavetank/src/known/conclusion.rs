@@ -71,7 +71,7 @@ impl Objection {
                 .filter(|_| is_enabled(REQUIRE_RATES))
         };
         let reason = losses(file, seen).or_else(required_rates).or_else(|| possible_increase(file, seen));
-        let unlisted = [unlisted_stalls, unlisted_questions, unlisted_scenarios];
+        let unlisted = [unlisted_stalls, unlisted_questions, unlisted_scenarios, ambiguous_scenarios];
         reason.or_else(|| unlisted.iter().find_map(|describe| describe(file, seen))).map(Self::Inconclusive)
     }
 
@@ -167,6 +167,29 @@ fn unlisted_scenarios(file: &KnownFile, seen: &Seen) -> Option<String> {
     ))
 }
 
+/// Describes a failing scenario that its entry lists only by a name, if another scenario has that name too.
+fn ambiguous_scenarios(file: &KnownFile, seen: &Seen) -> Option<String> {
+    seen.listed_without_folder.iter().find_map(|failed| {
+        let other = seen.played_scenarios.iter().find(|other| other.name == failed.name && *other != failed)?;
+        Some(format!(
+            "{} lists a scenario without its folder, and may mean {other} instead of {failed}. Run without the file \
+             of known failures to see a report. If it is the known bug, {ACCEPT} records the folder",
+            file.path.display()
+        ))
+    })
+}
+
+/// Points out that an entry also excuses scenarios that have not run here.
+fn missing_folders(file: &KnownFile, seen: &Seen) -> Option<String> {
+    let first = seen.listed_without_folder.first()?;
+    Some(format!(
+        "{} lists the scenario {} without its folder, so it may have been accepted for another file with that name: \
+         {ACCEPT} records the folder",
+        file.path.display(),
+        first.name
+    ))
+}
+
 /// Describes the questions that have failed with a known signature, but that the file does not list.
 fn unlisted_questions(file: &KnownFile, seen: &Seen) -> Option<String> {
     let mut unlisted = BTreeSet::new();
@@ -258,6 +281,7 @@ impl Conclusion {
             ));
         }
         warnings.extend(unguarded_losses(file, seen).filter(|_| !accepts && seen.has_question));
+        warnings.extend(missing_folders(file, seen).filter(|_| !accepts));
         warnings.extend(unguarded_rates(file, seen).filter(|_| !accepts));
         Self { entries, remarks, warnings, objection: Objection::of(file, seen, accepts) }
     }
@@ -294,11 +318,12 @@ fn statuses(file: &KnownFile, seen: &Seen, accepts: bool) -> Vec<EntryStatus> {
     };
     let unlisted = seen.failures.keys().filter(|new| !file.entries.iter().any(|entry| has(entry, new)));
     let unlisted = Vec::from_iter(unlisted.map(Entry::new));
+    let failed_by_others = file.failed_by_others(&seen.examiner);
     let status = |entry: &Entry| EntryStatus {
         signature: entry.signature.clone(),
         reason: entry.reason.clone(),
         occurrences: seen.occurrences(&entry.signature),
-        is_fixed: seen.shows_fix(entry),
+        is_fixed: seen.shows_fix(entry) && entry.questions.is_disjoint(&failed_by_others),
         is_broad: is_broad(entry, seen),
         absorbed: seen.absorbed_by(&entry.signature),
     };

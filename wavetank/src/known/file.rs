@@ -20,6 +20,7 @@
 //!             grading: 1,
 //!             features: ["snapshots"],
 //!             questions: {"no-election": "3fa2c1d0"},
+//!             failing: ["read-confirmed-by-old-reply"],
 //!         ),
 //!     },
 //! )
@@ -53,8 +54,8 @@ use crate::files::{
 };
 
 /// Version 1 has no rates, needs or narrowing fields, version 2 no contexts, the signatures of version 3
-/// name no version, version 4 has no cases, version 5 does not list what was tested, and version 6 has no warnings.
-/// All are read in the same way.
+/// name no version, version 4 has no cases, version 5 does not list what was tested, and version 6 has no warnings
+/// and no folders of scenarios. All are read in the same way.
 const VERSION: u64 = 7;
 
 /// The names of a question and of one of its cases.
@@ -260,9 +261,9 @@ impl KnownFile {
         let is_expectation = violation.check == names::EXPECTATION;
         match source {
             Source::Seed(_) => is_same,
-            Source::Scenario(name) => {
+            Source::Scenario(scenario) => {
                 let is_open = entry.scenarios.is_empty() && !is_expectation;
-                is_same && (is_open || entry.scenarios.contains(name))
+                is_same && (is_open || scenario.is_in(&entry.scenarios))
             }
             // Each case has its own gate, so no summary could make a doubtful stall inconclusive.
             Source::Property(_) => entry.may_list(violation, source) && entry.has_diagnosis_of(violation),
@@ -284,6 +285,20 @@ impl KnownFile {
         let has_case =
             !entry.has_cases_of(question) || self.entries.iter().flat_map(|it| &it.cases).any(is_meant);
         entry.questions.contains(question) && has_case
+    }
+
+    /// Returns the questions that have failed in the accepted exams of the other tests that share this file.
+    pub(super) fn failed_by_others(&self, examiner: &str) -> BTreeSet<String> {
+        let others = self.tested.iter().filter(|(name, _)| *name != examiner);
+        others.flat_map(|(_, list)| list.failing.iter().flatten().cloned()).collect()
+    }
+
+    /// Returns `true` if the entries list this question for another test, and not for this one.
+    pub(super) fn only_others_fail(&self, question: &str, examiner: &str) -> bool {
+        let own_failures = self.tested.get(examiner).and_then(|list| list.failing.as_ref());
+        own_failures.is_some_and(|own| !own.contains(question))
+            && self.failed_by_others(examiner).contains(question)
+            && !self.has_other_questions()
     }
 
     /// Returns the text of the file, after reading it back.
@@ -383,7 +398,8 @@ impl Entry {
     pub(super) fn may_list(&self, violation: &Violation, source: Source<'_>) -> bool {
         let is_listed = match source {
             Source::Question(name, _) => self.questions.contains(name),
-            Source::Scenario(name) | Source::Property(name) => self.scenarios.contains(name),
+            Source::Scenario(scenario) => scenario.is_in(&self.scenarios),
+            Source::Property(test) => self.scenarios.contains(test),
             Source::Seed(_) => true,
         };
         // Unrelated questions and scenarios have the same expectations.

@@ -8,6 +8,7 @@ use wavetank_sim::{random::explore::Outcome, signature::StableSignature};
 use super::{
     file::{Case, Entry},
     rate::Rate,
+    scenario_name::ScenarioName,
     tested::Difference,
     warnings::SeenWarnings,
 };
@@ -27,7 +28,8 @@ pub(super) struct Seen {
     /// The questions that passed.
     pub(super) clean_questions: BTreeSet<String>,
     pub(super) clean_cases: BTreeSet<Case>,
-    pub(super) clean_scenarios: BTreeSet<String>,
+    pub(super) clean_scenarios: BTreeSet<ScenarioName>,
+    pub(super) played_scenarios: BTreeSet<ScenarioName>,
     /// The questions that were asked, and not reached or not supported.
     pub(super) unreached_questions: BTreeSet<String>,
     pub(super) unreached_cases: BTreeSet<Case>,
@@ -43,7 +45,9 @@ pub(super) struct Seen {
     pub(super) refuses_losses: bool,
     pub(super) is_comparison_interrupted: bool,
     /// The scenarios that have failed with the signature of an entry that lists no scenario.
-    pub(super) unlisted_scenarios: BTreeSet<String>,
+    pub(super) unlisted_scenarios: BTreeSet<ScenarioName>,
+    /// The scenarios with a known failure whose entries list only their names.
+    pub(super) listed_without_folder: BTreeSet<ScenarioName>,
     /// The stalls that only entries without their diagnosis have matched.
     pub(super) unlisted_stalls: BTreeSet<StableSignature>,
     pub(super) warnings: SeenWarnings,
@@ -67,7 +71,7 @@ pub(super) struct Occurrences {
     pub(super) questions: BTreeSet<String>,
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub(super) cases: BTreeSet<Case>,
-    pub(super) scenarios: BTreeSet<String>,
+    pub(super) scenarios: BTreeSet<ScenarioName>,
     pub(super) seeds: u64,
     /// How many of those runs it has ended.
     #[serde(skip)]
@@ -164,12 +168,23 @@ impl Seen {
         entry.rates.iter().any(|rate| 0 < rate.hits) || !self.covered_by(&entry.signature).is_empty()
     }
 
+    /// Returns `true` if the scenario that an entry lists in this way has passed.
+    pub(super) fn is_clean_scenario(&self, item: &str) -> bool {
+        self.clean_scenarios.iter().any(|scenario| scenario.is_named_by(item))
+    }
+
+    /// Returns `true` if this question has passed, or was not reached. A fix may also make a question unreachable. If
+    /// that stayed listed, it would excuse the bug's return.
+    pub(super) fn has_stopped_failing(&self, question: &str) -> bool {
+        self.clean_questions.contains(question) || self.unreached_questions.contains(question)
+    }
+
     /// Returns `true` if all questions and scenarios of an entry have run, and its failure has not
     /// occurred. Passing seeds prove nothing, since a failure may be rare.
     pub(super) fn shows_fix(&self, entry: &Entry) -> bool {
         entry.has_tests()
             && entry.questions.is_subset(&self.clean_questions)
-            && entry.scenarios.is_subset(&self.clean_scenarios)
+            && entry.scenarios.iter().all(|item| self.is_clean_scenario(item))
             && self.covered_by(&entry.signature).is_empty()
     }
 }

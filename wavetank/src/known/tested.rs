@@ -33,6 +33,10 @@ pub(crate) struct TestedList {
     /// The name and the fingerprint of each question.
     #[serde(default, deserialize_with = "unique::map")]
     pub(crate) questions: BTreeMap<String, String>,
+    /// The questions with a known failure, which tell apart the Rafts that share the file's entries. `None` until a
+    /// whole exam has recorded them.
+    #[serde(default)]
+    pub(super) failing: Option<BTreeSet<String>>,
     #[serde(skip)]
     pub(super) comments: Vec<String>,
 }
@@ -52,7 +56,8 @@ impl TestedList {
     /// Returns the part of the list that this version of wavetank can compare with.
     pub(super) fn comparable(&self, current: &Questions) -> Self {
         if self.grading != GRADING {
-            return Self { grading: GRADING, comments: self.comments.clone(), ..Self::default() };
+            let Self { failing, comments, .. } = self.clone();
+            return Self { grading: GRADING, failing, comments, ..Self::default() };
         }
         let mut list = self.clone();
         list.questions.retain(|name, recorded| current.fingerprints.get(name.as_str()) == Some(recorded));
@@ -82,6 +87,11 @@ impl TestedList {
             self.questions.iter().map(|(name, fingerprint)| format!("    {name:?}: {fingerprint:?},")),
         );
         lines.push("},".to_owned());
+        if let Some(failing) = &self.failing {
+            lines.push("failing: [".to_owned());
+            lines.extend(failing.iter().map(|name| format!("    {name:?},")));
+            lines.push("],".to_owned());
+        }
         lines
     }
 }

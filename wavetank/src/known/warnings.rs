@@ -25,16 +25,19 @@ pub(super) struct ListedWarning {
     case: Option<String>,
     #[serde(default)]
     scenario: Option<String>,
+    /// The Rust test that has accepted it. `None` stands for the command.
+    #[serde(default)]
+    test: Option<String>,
 }
 
 impl ListedWarning {
-    fn new(rule: &str, source: Source<'_>) -> Self {
-        let of_random_runs = Self { rule: rule.to_owned(), ..Self::default() };
+    fn new(rule: &str, source: Source<'_>, test: Option<String>) -> Self {
+        let of_random_runs = Self { rule: rule.to_owned(), test, ..Self::default() };
         match source {
             Source::Question(name, case) => {
                 Self { question: Some(name.to_owned()), case: case.map(str::to_owned), ..of_random_runs }
             }
-            Source::Scenario(name) => Self { scenario: Some(name.to_owned()), ..of_random_runs },
+            Source::Scenario(scenario) => Self { scenario: Some(scenario.path.clone()), ..of_random_runs },
             Source::Property(_) | Source::Seed(_) => of_random_runs,
         }
     }
@@ -46,7 +49,12 @@ impl ListedWarning {
 
     /// Returns the item as the file has it.
     pub(super) fn to_text(&self) -> String {
-        let places = [("question", &self.question), ("case", &self.case), ("scenario", &self.scenario)];
+        let places = [
+            ("question", &self.question),
+            ("case", &self.case),
+            ("scenario", &self.scenario),
+            ("test", &self.test),
+        ];
         let places =
             places.iter().filter_map(|(name, value)| Some(format!(", {name}: {:?}", value.as_ref()?)));
         format!("(rule: {:?}{}),", self.rule, String::from_iter(places))
@@ -78,6 +86,8 @@ pub(super) type WarningList = BTreeMap<ListedWarning, Vec<String>>;
 /// The warnings of one command or test.
 #[derive(Debug, Default)]
 pub(super) struct SeenWarnings {
+    /// `None` for the command.
+    pub(super) test: Option<String>,
     occurred: BTreeSet<ListedWarning>,
     /// The questions, cases and scenarios that have run.
     played: BTreeSet<Location>,
@@ -85,10 +95,11 @@ pub(super) struct SeenWarnings {
 
 impl SeenWarnings {
     pub(super) fn note<'r>(&mut self, source: Source<'_>, rules: impl IntoIterator<Item = &'r str>) {
-        self.occurred.extend(rules.into_iter().map(|rule| ListedWarning::new(rule, source)));
+        self.occurred
+            .extend(rules.into_iter().map(|rule| ListedWarning::new(rule, source, self.test.clone())));
         // Seeds without a warning do not prove that a rare one is gone.
         if matches!(source, Source::Question(..) | Source::Scenario(_)) {
-            self.played.insert(ListedWarning::new("", source).location());
+            self.played.insert(ListedWarning::new("", source, None).location());
         }
     }
 
@@ -101,9 +112,11 @@ impl SeenWarnings {
         by_rule
     }
 
-    /// Returns `true` if the question or scenario of a warning has run without it.
+    /// Returns `true` if the question or scenario of a warning has run without it, in the test that has accepted it.
     pub(super) fn shows_fix(&self, warning: &ListedWarning) -> bool {
-        self.played.contains(&warning.location()) && !self.occurred.contains(warning)
+        warning.test == self.test
+            && self.played.contains(&warning.location())
+            && !self.occurred.contains(warning)
     }
 
     pub(super) fn add_to(&self, list: &mut WarningList) {

@@ -78,8 +78,13 @@ fn a_lost_feature_is_inconclusive_until_it_is_accepted() {
     let (has_passed, said) = test.exam("always", "0");
     assert!(has_passed && said.contains("does not list what this exam tests"), "{said}");
 
-    fs::write(&test.file, file).unwrap();
+    let warning = |test: &str| format!(r#"(rule: "commit-prompt", question: "no-write", test: "{test}"),"#);
+    let examiner = file.split('"').find(|text| text.ends_with(test.test)).unwrap();
+    let [own, other] = [warning(examiner), warning("another test")];
+    fs::write(&test.file, file.replace("tested: {", &format!("warnings: [{own} {other}], tested: {{")))
+        .unwrap();
     let file = test.accept("always");
+    assert!(!file.contains(&own) && file.contains(&other) && file.contains("failing: ["), "{file}");
     assert!(!file.contains(TRANSFER) && !file.contains("leadership-transfers"), "{file}");
     assert!(test.exam("always", "0").0);
 }

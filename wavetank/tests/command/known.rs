@@ -136,6 +136,34 @@ fn a_scenario_may_end_with_a_known_failure() {
 }
 
 #[test]
+#[ignore = "needs python3"]
+fn the_failures_of_another_test_are_neither_pruned_nor_excused() {
+    let sandbox = Sandbox::with_python("known-shared");
+    let exam = |edits: &[(&str, &str)], more: &[&str]| {
+        with_known(&sandbox, &[&["exam", &sandbox.raft("raft.py", edits)], &QUESTIONS[..2], more])
+    };
+    let entry =
+        r#"(signature: (check: "Monotonic", rule: "vote-kept"), questions: ["second-vote-in-a-term"])"#;
+    let write = |failing_there: &str| {
+        let other = format!(r#""another test": (grading: 1, failing: [{failing_there}])"#);
+        let lists = format!(r#"{other}, "wavetank exam": (grading: 1, failing: [])"#);
+        sandbox.write(
+            "known.ron",
+            &format!("KnownFailures(version: 7, failures: [{entry}], tested: {{{lists}}})"),
+        );
+    };
+    write("");
+    exam(&[VOTES_TWICE], &[]).exited(0);
+    exam(&[], &["--accept"]).exited(0).says("0 added, 1 removed");
+
+    write(r#""second-vote-in-a-term""#);
+    exam(&[], &["--accept"]).exited(0).says("0 added, 0 removed").says("did not occur this time");
+    exam(&[VOTES_TWICE], &[]).exited(1);
+    exam(&[VOTES_TWICE], &["--accept"]).exited(0);
+    exam(&[VOTES_TWICE], &[]).exited(0);
+}
+
+#[test]
 fn an_entry_only_excuses_the_scenarios_that_it_lists() {
     let sandbox = Sandbox::new("known-other-scenario");
     for name in ["one.ron", "other.ron"] {
@@ -150,9 +178,35 @@ fn an_entry_only_excuses_the_scenarios_that_it_lists() {
     run(&["one.ron", "other.ron"]).exited(0);
 
     // An entry from random runs may or may not be for the bug of a scenario.
-    sandbox.write("known.ron", &of_one.replace("\"one\",", ""));
+    sandbox.write("known.ron", &of_one.replace("\"./one\",", ""));
     let said = run(&["one.ron"]).exited(3).unwrapped();
-    assert!(said.contains("lacks 1 failing scenario with known signatures, such as one"), "{said}");
+    assert!(said.contains("lacks 1 failing scenario with known signatures, such as ./one"), "{said}");
+}
+
+#[test]
+fn an_entry_tells_apart_scenarios_with_the_same_file_name() {
+    let sandbox = Sandbox::new("known-same-name");
+    for project in ["project", "moved"] {
+        for folder in ["ci", "old", "new"] {
+            std::fs::create_dir_all(sandbox.0.join(project).join(folder)).unwrap();
+        }
+        sandbox.write(&format!("{project}/old/stale.ron"), STALE_READ);
+        sandbox.write(&format!("{project}/new/stale.ron"), STALE_READ);
+    }
+    let accept = ["run", "project/old", "--known=project/ci/known.ron", "--accept"];
+    sandbox.wavetank(&accept).exited(0);
+    let with_folder = sandbox.read("project/ci/known.ron");
+
+    let run = |more: &[&str]| sandbox.wavetank(&[&["run", "--known=moved/ci/known.ron"], more].concat());
+    sandbox.write("moved/ci/known.ron", &with_folder);
+    run(&["moved/new/../old/stale.ron"]).exited(0);
+    run(&["moved/new"]).exited(1);
+
+    sandbox.write("moved/ci/known.ron", &with_folder.replace("../old/stale", "stale"));
+    assert!(run(&["moved/old"]).exited(0).unwrapped().contains("the scenario stale without its folder"));
+    assert!(run(&["moved/old", "moved/new"]).exited(3).unwrapped().contains("may mean ../old/stale"));
+    run(&["moved/old", "--accept=known"]).exited(0);
+    assert_eq!(sandbox.read("moved/ci/known.ron"), with_folder);
 }
 
 #[test]
@@ -191,7 +245,7 @@ fn a_warning_stands_out_until_it_is_accepted_for_its_place() {
     assert!(!says(&run, &["one.ron"]).contains("may be new"));
 
     for (command, more, place) in [
-        (&run[..], &["one.ron", "other.ron"][..], "scenario other."),
+        (&run[..], &["one.ron", "other.ron"][..], "scenario ./other."),
         (&exam, &["--only", "leader-begins-without-an-entry"], "question leader-begins-without-an-entry"),
         (&explore, &[], "random runs"),
     ] {
@@ -207,7 +261,7 @@ fn a_warning_stands_out_until_it_is_accepted_for_its_place() {
     sandbox.raft("raft.py", &[]);
     says(&run, &["one.ron", "--accept"]);
     let file = sandbox.read("known.ron");
-    assert!(!file.contains(r#"scenario: "one""#) && file.contains(r#"scenario: "other""#), "{file}");
+    assert!(!file.contains(r#"scenario: "./one""#) && file.contains(r#"scenario: "./other""#), "{file}");
 }
 
 #[test]

@@ -121,7 +121,7 @@ fn an_outdated_entry_stays_until_its_scenario_has_run() {
     subject.start();
     subject.wavetank(&["run", "play.ron", KNOWN, "--accept"]);
     let file = subject.read("known.ron");
-    assert!(!file.contains(signature) && file.contains(r#""play""#), "{file}");
+    assert!(!file.contains(signature) && file.contains(r#"/play""#), "{file}");
     assert_eq!(file.matches("bug 7").count(), 1, "{file}");
 }
 
