@@ -3,27 +3,18 @@
 use wavetank_process::Declaration;
 
 /// Returns each build's values of the properties that differ, or `None` if the builds declare the same.
-/// Both lists are empty if only the kind of integration differs.
 pub(super) fn differing(declarations: [&Declaration; 2]) -> Option<[Vec<String>; 2]> {
     let [old, new] = declarations.map(|declaration| {
-        let mut relevant = declaration.clone();
-        // These only concern reports.
-        relevant.moments = Default::default();
-        relevant.vocabulary = Default::default();
-        relevant.untold_settings = Vec::new();
-        relevant.has_chosen_configuration = false;
-        relevant
+        declaration.properties().into_iter().map(|(name, value)| format!("{name}: {value:?}"))
     });
-    let lines = |declaration: &Declaration| {
-        Vec::from_iter(declaration.properties().into_iter().map(|(name, value)| format!("{name}: {value:?}")))
-    };
-    let changed = lines(&old).into_iter().zip(lines(&new)).filter(|(old, new)| old != new);
-    let (old_lines, new_lines) = changed.unzip();
-    (old != new).then_some([old_lines, new_lines])
+    let (old, new): (Vec<_>, Vec<_>) = old.zip(new).filter(|(old, new)| old != new).unzip();
+    (!old.is_empty()).then_some([old, new])
 }
 
 #[cfg(test)]
 mod tests {
+    use wavetank_process::RaftOption;
+
     use super::*;
 
     #[test]
@@ -35,5 +26,27 @@ mod tests {
         let [old, new] = differing([&old, &new]).unwrap();
         assert_eq!(old, ["recovery_factor: None"]);
         assert_eq!(new, ["recovery_factor: Some(3)"]);
+    }
+
+    #[test]
+    fn options_settings_and_observed_properties_are_named_too() {
+        let old = Declaration::default();
+        let mut new = old.clone();
+        new.options.insert(RaftOption::PreVote);
+        new.setting("batching", [true]);
+        new.keeps_state = true;
+        let [_, new] = differing([&old, &new]).unwrap();
+        assert_eq!(new, ["options: {PreVote}", r#"settings: {"batching": ["true"]}"#, "keeps_state: true"]);
+    }
+
+    #[test]
+    fn what_only_concerns_reports_is_no_difference() {
+        let old = Declaration::default();
+        let mut new = old.clone();
+        new.moments = &["split vote"];
+        new.vocabulary.first_index_is_zero = true;
+        new.untold_settings.push("pre_vote");
+        new.has_chosen_configuration = true;
+        assert_eq!(differing([&old, &new]), None);
     }
 }
