@@ -44,6 +44,7 @@ mod delivery;
 mod scope;
 mod position;
 mod tree;
+mod cache;
 mod worker;
 mod workers;
 
@@ -59,6 +60,7 @@ use serde::{Deserialize, Serialize};
 use wavetank_process::StateHasher;
 
 use crate::random::run::{Doubt, Inconclusive, Verdict};
+use cache::{MakeCluster, PositionCache};
 use position::SearchTurn;
 use scope::{CAMPAIGN, Interruption};
 pub use scope::{Possibility, Scope};
@@ -70,7 +72,7 @@ use wavetank_engine::{
     environment::order::inserted,
     limits::cutoff::Cutoff,
 };
-use worker::{Make, Part, Worker};
+use worker::{Discoveries, Worker};
 use workers::Workers;
 
 /// The kind of step that is a recovery.
@@ -196,7 +198,7 @@ impl Searched {
     }
 
     /// Adds what was found from a few states, but not the next states.
-    fn add(&mut self, part: &mut Part) {
+    fn add(&mut self, part: &mut Discoveries) {
         self.exercised |= part.exercised;
         self.lacks_election &= !part.has_election;
         for ((_, all), times) in self.kinds.iter_mut().zip(&part.kinds) {
@@ -280,8 +282,8 @@ pub fn continue_search(
     scope: Scope,
     mut go_on: impl FnMut(&Searched) -> ControlFlow<String>,
 ) -> Result<Searched, Unrecognised> {
-    let (make, scope) = (&make as Make<'_>, &scope.complete());
-    let begin = Cutoff::NEVER.enter(|| Worker::new(make, scope).begin());
+    let (make, scope) = (&make as MakeCluster<'_>, &scope.complete());
+    let begin = Cutoff::NEVER.enter(|| PositionCache::new(make, scope).begin(Keep::default()));
     let batch = if begin.can_be_copied() { BATCH } else { BATCH_WITHOUT_COPIES };
     let names = begin.cluster.checker().checks().names().collect::<Vec<_>>();
     let first = begin.state(&mut StateHasher::default())?;

@@ -1,12 +1,17 @@
 //! Visits states sequentially and computes the successors of each.
+//!
+//! A visit tries every [turn](SearchTurn) that is possible in a state. A turn consumes a position, so each gets a
+//! copy. If the scope asks for it, a state that leads to no other must also survive the recovery phase.
 
-use std::{collections::BTreeMap, iter, ops::Range};
+use std::{collections::BTreeMap, ops::Range};
 
 use wavetank_process::{StateHasher, raft_core::Term};
 
 use super::{
     Ending, Scope,
+    cache::{MakeCluster, PositionCache},
     position::{Next, Position, SearchTurn},
+    scope::Interruption,
     tree::Tree,
 };
 use crate::random::run::{self, Doubt, Inconclusive, Verdict};
@@ -17,7 +22,7 @@ use wavetank_engine::{
 
 /// What was found from a few states.
 #[derive(Default)]
-pub(super) struct Part {
+pub(super) struct Discoveries {
     /// The next states that are new: the state before each, the turn that led there, and the state
     /// itself, unless it cannot be recognised.
     pub(super) found: Vec<(u32, SearchTurn, Option<State>)>,
@@ -40,7 +45,16 @@ pub(super) struct Part {
     pub(super) violation: Option<(u32, Option<SearchTurn>)>,
 }
 
-impl Part {
+impl Discoveries {
+    fn new(scope: &Scope) -> Self {
+        let (arrivals, recoveries) = (1, 1);
+        Self { kinds: vec![0; arrivals + scope.options.len() + recoveries], ..Self::default() }
+    }
+
+    fn count_recovery(&mut self) {
+        *self.kinds.last_mut().expect("recoveries are the last kind") += 1;
+    }
+
     /// Counts a step by the place of its kind, and what has interrupted it.
     fn count(&mut self, kind: usize, interruption: Option<usize>, after: &Position) {
         self.kinds[kind] += 1;
@@ -66,159 +80,185 @@ impl Part {
     }
 }
 
-/// Makes the cluster with which the search begins.
-pub(super) type Make<'s> = &'s (dyn Fn(Keep) -> Cluster + Sync);
+/// Why the remaining turns and states of a batch are not tried.
+enum Stop {
+    CutOff,
+    /// See [`Discoveries::violation`].
+    Violation(u32, Option<SearchTurn>),
+}
 
-/// Visits states, and keeps the clusters of those that it has found.
+/// What the visits of a few states share.
+struct Batch<'b> {
+    tree: &'b Tree,
+    cutoff: &'b Cutoff,
+    discoveries: Discoveries,
+}
+
+impl Batch<'_> {
+    fn check_cutoff(&self) -> Result<(), Stop> {
+        if self.cutoff.is_due() { Err(Stop::CutOff) } else { Ok(()) }
+    }
+
+    /// Runs the recovery phase from a state.
+    fn recover(&mut self, state: u32, position: Position) -> Result<(), Stop> {
+        self.discoveries.count_recovery();
+        match self.cutoff.apply(|| recover(position.cluster)).ok_or(Stop::CutOff)? {
+            Verdict::Pass => (),
+            Verdict::Fail(_) => return Err(Stop::Violation(state, None)),
+            Verdict::Inconclusive(reason) => _ = self.discoveries.doubt.get_or_insert(reason),
+        }
+        Ok(())
+    }
+}
+
+/// The state that is being visited.
+struct Origin {
+    /// Its number in the tree.
+    number: u32,
+    /// `None` once the last turn has consumed it.
+    position: Option<Position>,
+    /// Everything that can happen next.
+    steps: Vec<Next>,
+    /// Its digest. It is only computed if the scope recovers.
+    state: Option<State>,
+    /// Whether every turn so far has only led back to this state.
+    is_dead_end: bool,
+}
+
+impl Origin {
+    fn fork_for(&self, turn: SearchTurn) -> Option<Position> {
+        self.position.as_ref()?.fork_for(Some(&self.steps[usize::from(turn.step)]))
+    }
+
+    /// Whether a state is known to offer nothing beyond this one.
+    fn covers(&self, reached: Option<&State>) -> bool {
+        self.state.as_ref().zip(reached).is_some_and(|(state, reached)| state.covers(reached))
+    }
+}
+
+/// Visits the states that one thread is given.
 pub(super) struct Worker<'s> {
-    make: Make<'s>,
     scope: &'s Scope,
-    /// States that are visited next, by the state before and the turn.
-    kept: BTreeMap<(u32, SearchTurn), Box<Position>>,
-    /// Copies of states on the way to the last one that was reached from the beginning, each with its
-    /// depth, and that way.
-    copies: Vec<(usize, Position)>,
-    way: Vec<SearchTurn>,
+    pub(super) positions: PositionCache<'s>,
     hasher: StateHasher,
 }
 
-/// How many states each thread keeps. Others are reached again from the beginning, which takes
-/// longer.
-const MOST_KEPT: usize = 1 << 13;
-
 impl<'s> Worker<'s> {
-    pub(super) fn new(make: Make<'s>, scope: &'s Scope) -> Self {
-        Self {
-            make,
-            scope,
-            kept: BTreeMap::new(),
-            copies: Vec::new(),
-            way: Vec::new(),
-            hasher: StateHasher::default(),
-        }
-    }
-
-    /// Where the search begins.
-    pub(super) fn begin(&self) -> Position {
-        Position::new((self.make)(Keep::default()), self.scope)
+    pub(super) fn new(make: MakeCluster<'s>, scope: &'s Scope) -> Self {
+        Self { scope, positions: PositionCache::new(make, scope), hasher: StateHasher::default() }
     }
 
     /// Tries everything that can happen next in these states. `None` if that is cut off.
-    pub(super) fn visit(&mut self, tree: &Tree, states: Range<u32>, cutoff: &Cutoff) -> Option<Part> {
-        let kinds = vec![0; self.scope.options.len() + 2];
-        let mut part = Part { kinds, ..Part::default() };
-        for state in states {
-            if cutoff.is_due() {
-                return None;
+    pub(super) fn visit(
+        &mut self,
+        tree: &Tree,
+        mut states: Range<u32>,
+        cutoff: &Cutoff,
+    ) -> Option<Discoveries> {
+        let mut batch = Batch { tree, cutoff, discoveries: Discoveries::new(self.scope) };
+        match states.try_for_each(|state| self.visit_state(state, &mut batch)) {
+            Ok(()) => Some(batch.discoveries),
+            Err(Stop::Violation(state, turn)) => {
+                Some(Discoveries { violation: Some((state, turn)), ..batch.discoveries })
             }
-            self.go_on_from(tree, state, &mut part, cutoff)?;
-            if part.violation.is_some() {
+            Err(Stop::CutOff) => None,
+        }
+    }
+
+    fn visit_state(&mut self, number: u32, batch: &mut Batch<'_>) -> Result<(), Stop> {
+        batch.check_cutoff()?;
+        let position = self.positions.restore(batch.tree, number, &mut self.hasher);
+        let state = if self.scope.recovers { position.state(&mut self.hasher).ok() } else { None };
+        let steps = position.next(self.scope, &mut self.hasher);
+        let needed = (0..).zip(&steps).filter(|(_, next)| !position.may_leave_out(next));
+        let needed = Vec::from_iter(needed.map(|(step, _)| step));
+        let interruptions = position.interruptions(self.scope);
+        // The last step needs no copy, unless the position is needed afterwards.
+        let consuming = needed.last().filter(|_| interruptions.is_empty() && !self.scope.recovers);
+
+        let mut origin = Origin { number, position: Some(position), steps, state, is_dead_end: true };
+        for &step in &needed {
+            let consumes_origin = consuming == Some(&step);
+            self.try_turn(SearchTurn { step, interruption: None }, consumes_origin, &mut origin, batch)?;
+            for &interruption in &interruptions {
+                self.try_interrupting(step, interruption, &mut origin, batch)?;
+            }
+        }
+        match origin.position {
+            Some(position) if self.scope.recovers && origin.is_dead_end => batch.recover(number, position),
+            _ => Ok(()),
+        }
+    }
+
+    /// Interrupts a step after each number of answers from the disk, until the disk has no more to give.
+    fn try_interrupting(
+        &mut self,
+        step: u16,
+        interruption: Interruption,
+        origin: &mut Origin,
+        batch: &mut Batch<'_>,
+    ) -> Result<(), Stop> {
+        for answers in 0..u8::MAX {
+            let turn = SearchTurn { step, interruption: Some((interruption, answers)) };
+            let was_possible = self.try_turn(turn, false, origin, batch)?;
+            if !was_possible {
                 break;
             }
         }
-        Some(part)
+        Ok(())
     }
 
-    /// Forgets the kept states before this one, which were visited or are not new.
-    pub(super) fn forget_before(&mut self, parent: u32) {
-        self.kept = self.kept.split_off(&(parent, SearchTurn::FIRST));
-    }
-
-    /// A state that was found before.
-    fn reach(&mut self, tree: &Tree, state: u32) -> Position {
-        if let Some(position) = tree.way_to(state).next().and_then(|last| self.kept.remove(&last)) {
-            return *position;
+    /// Takes a turn, and notes the state to which it leads. Returns whether it was possible.
+    fn try_turn(
+        &mut self,
+        turn: SearchTurn,
+        consumes_origin: bool,
+        origin: &mut Origin,
+        batch: &mut Batch<'_>,
+    ) -> Result<bool, Stop> {
+        batch.check_cutoff()?;
+        let at_hand = if consumes_origin { origin.position.take() } else { origin.fork_for(turn) };
+        // Not every cluster can be copied.
+        let before =
+            at_hand.unwrap_or_else(|| self.positions.restore(batch.tree, origin.number, &mut self.hasher));
+        let Some(after) = self.take(turn, &origin.steps, before, &mut batch.discoveries) else {
+            return Ok(false);
+        };
+        if after.cluster.violation().is_some() {
+            return Err(Stop::Violation(origin.number, Some(turn)));
         }
-        let way = tree.turns_to(state);
-        let shared = way.iter().zip(&self.way).take_while(|(one, other)| one == other).count();
-        self.copies.retain(|(depth, _)| *depth <= shared);
-        let copy = self.copies.last().and_then(|(depth, copy)| Some((*depth, copy.fork_for(None)?)));
-        let (depth, mut position) = copy.unwrap_or_else(|| (0, self.begin()));
-        for (depth, turn) in (depth..).zip(&way[depth..]) {
-            // The next state is probably reached from here as well.
-            if (depth == 0 || depth + 1 == way.len())
-                && self.copies.last().is_none_or(|(last, _)| *last < depth)
-                && position.state(&mut self.hasher).is_ok()
-                && let Some(copy) = position.fork_for(None)
-            {
-                self.copies.push((depth, copy));
+        let reached = batch.discoveries.recognised(after.state(&mut self.hasher));
+        origin.is_dead_end &= origin.covers(reached.as_ref());
+        if reached.as_ref().is_none_or(|reached| !batch.tree.covers(reached)) {
+            // A process that cannot hash its state may be unable to copy it too.
+            if reached.is_some() {
+                self.positions.keep(origin.number, turn, after);
             }
-            position = position.go(self.scope, *turn, &mut self.hasher);
+            batch.discoveries.found.push((origin.number, turn, reached));
         }
-        self.way = way;
-        position
+        Ok(true)
     }
 
-    /// Tries everything that can happen next in one state.
-    fn go_on_from(&mut self, tree: &Tree, state: u32, part: &mut Part, cutoff: &Cutoff) -> Option<()> {
-        let position = self.reach(tree, state);
-        let before = if self.scope.recovers { position.state(&mut self.hasher).ok() } else { None };
-        let all = position.next(self.scope, &mut self.hasher);
-        let interruptions = position.interruptions(self.scope);
-        let mut places =
-            (0..all.len()).filter(|place| !position.may_leave_out(&all[*place])).collect::<Vec<_>>();
-        places.reverse();
-        // The last step needs no copy, unless the position is needed afterwards.
-        let mut position = Some(position);
-        let keeps_position = !interruptions.is_empty() || self.scope.recovers;
-        let mut is_final = true;
-        while let Some(place) = places.pop() {
-            for what in iter::once(None).chain(interruptions.iter().copied().map(Some)) {
-                // The disk has given some answers before an interruption.
-                for answers in 0..if what.is_some() { u8::MAX } else { 1 } {
-                    if cutoff.is_due() {
-                        return None;
-                    }
-                    let is_last = places.is_empty() && !keeps_position;
-                    let next = Some(&all[place]);
-                    let copy = position.as_ref().filter(|_| !is_last).and_then(|now| now.fork_for(next));
-                    let now = copy.or_else(|| position.take_if(|_| is_last));
-                    let now = now.unwrap_or_else(|| self.reach(tree, state));
-                    let turn =
-                        SearchTurn { step: place as u16, interruption: what.map(|what| (what, answers)) };
-                    let Some(after) = self.take(turn, &all, now, part) else { break };
-                    if after.cluster.violation().is_some() {
-                        part.violation = Some((state, Some(turn)));
-                        return Some(());
-                    }
-                    let reached = part.recognised(after.state(&mut self.hasher));
-                    is_final &=
-                        before.as_ref().zip(reached.as_ref()).is_some_and(|(one, other)| one.covers(other));
-                    if reached.as_ref().is_none_or(|reached| !tree.covers(reached)) {
-                        // A process that cannot say what its state is may be unable to make a copy, too.
-                        if self.kept.len() < MOST_KEPT && reached.is_some() {
-                            self.kept.insert((state, turn), Box::new(after));
-                        }
-                        part.found.push((state, turn, reached));
-                    }
-                }
-            }
-        }
-        if let Some(position) = position.filter(|_| self.scope.recovers && is_final) {
-            part.kinds[self.scope.options.len() + 1] += 1;
-            match cutoff.apply(|| recover(position.cluster))? {
-                Verdict::Pass => (),
-                Verdict::Fail(_) => part.violation = Some((state, None)),
-                Verdict::Inconclusive(reason) => _ = part.doubt.get_or_insert(reason),
-            }
-        }
-        Some(())
-    }
-
-    /// Takes a turn. `None` if it is impossible.
-    fn take(&mut self, turn: SearchTurn, all: &[Next], now: Position, part: &mut Part) -> Option<Position> {
-        let kind = all[usize::from(turn.step)].place();
-        let term_before = term_of_leader(&now.cluster);
-        match now.after(self.scope, all, turn, &mut self.hasher) {
+    /// Takes a turn, and counts it. `None` if it is impossible.
+    fn take(
+        &mut self,
+        turn: SearchTurn,
+        steps: &[Next],
+        before: Position,
+        discoveries: &mut Discoveries,
+    ) -> Option<Position> {
+        let kind = steps[usize::from(turn.step)].place();
+        let term_before = term_of_leader(&before.cluster);
+        match before.after(self.scope, steps, turn, &mut self.hasher) {
             Ok(after) => {
-                part.has_election |= term_before < term_of_leader(&after.cluster);
+                discoveries.has_election |= term_before < term_of_leader(&after.cluster);
                 let interruption = turn.interruption.and_then(|(what, _)| self.scope.place_of(what));
-                part.count(kind, interruption, &after);
+                discoveries.count(kind, interruption, &after);
                 Some(after)
             }
             Err(reason) => {
                 if turn.interruption.is_none() {
-                    part.refused.entry(kind).or_insert(reason);
+                    discoveries.refused.entry(kind).or_insert(reason);
                 }
                 None
             }
@@ -227,8 +267,7 @@ impl<'s> Worker<'s> {
 
     /// Repeats the way to a violation, and records it.
     pub(super) fn replay(&mut self, tree: &Tree, last: u32, turn: Option<SearchTurn>) -> Ending {
-        let cluster = (self.make)(Keep { recording: true, ..Keep::default() });
-        let begin = Position::new(cluster, self.scope);
+        let begin = self.positions.begin(Keep { recording: true, ..Keep::default() });
         let position = tree
             .turns_to(last)
             .into_iter()

@@ -12,9 +12,10 @@ use std::{
 };
 
 use super::{
+    cache::MakeCluster,
     scope::Scope,
     tree::Tree,
-    worker::{Make, Part, Worker},
+    worker::{Discoveries, Worker},
 };
 use wavetank_engine::{environment::order::sorted_by_key, limits::cutoff::Cutoff};
 
@@ -37,7 +38,7 @@ struct Task {
 }
 
 /// What a thread has found, by the place of each task.
-type Parts = Vec<(usize, Option<Part>)>;
+type Parts = Vec<(usize, Option<Discoveries>)>;
 
 /// The threads of a search.
 pub(super) struct Workers {
@@ -51,7 +52,7 @@ impl Workers {
     pub(super) fn new<'s>(
         threads: &'s Threads<'s, '_>,
         tree: &'s RwLock<Tree>,
-        make: Make<'s>,
+        make: MakeCluster<'s>,
         scope: &'s Scope,
     ) -> Self {
         let start = |number: usize| {
@@ -61,7 +62,7 @@ impl Workers {
                 let mut worker = Worker::new(make, scope);
                 for work in orders {
                     let tree = tree.read().unwrap_or_else(PoisonError::into_inner);
-                    worker.forget_before(work.first);
+                    worker.positions.forget_before(work.first);
                     if results.send(work.visit(&mut worker, &tree, number)).is_err() {
                         return;
                     }
@@ -75,7 +76,11 @@ impl Workers {
     /// Visits these states. The parts come in the order of the states, whatever the number of
     /// threads. Also returns the state after the last part, which is not the end if the current cutoff
     /// is due. `None` if a thread has panicked.
-    pub(super) fn visit(&mut self, tree: &RwLock<Tree>, states: Range<u32>) -> Option<(Vec<Part>, u32)> {
+    pub(super) fn visit(
+        &mut self,
+        tree: &RwLock<Tree>,
+        states: Range<u32>,
+    ) -> Option<(Vec<Discoveries>, u32)> {
         let work = {
             let tree = tree.read().unwrap_or_else(PoisonError::into_inner);
             let parent = |state| tree.way_to(state).next().map_or(0, |(parent, _)| parent);
