@@ -16,7 +16,11 @@ pub use crate::{
     known::rewrite_known_failures,
     minimize::{Found, find, minimize_as_usual},
     model_check::{continue_search, search},
-    play::{Outcome, play, play_expecting, play_negated},
+    play::{
+        Outcome,
+        altered::{play_expecting, play_negated},
+        play,
+    },
 };
 
 /// Plays one case of a question as the exam does.

@@ -31,7 +31,7 @@ mod settings;
 mod player;
 
 pub use player::LateRefusal;
-pub use player::{Failure, Played, Player};
+pub use player::{Failure, Played, Player, PreemptStep};
 pub use repertoire::Repertoire;
 pub use scene::Instead;
 pub use scene::Scene;

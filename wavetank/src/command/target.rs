@@ -261,7 +261,9 @@ impl Target {
             Source::Seed(seed) => diagnosed(run::run_with_journal(&self.options, subject, *seed, journal)),
             Source::File(saved) => diagnosed(saved.replay_into(subject, journal)?),
             Source::Scenario(scenario) => {
-                play::replay(scenario, subject, journal).map_err(Mistake::Scenario)?
+                play::play_to_report(scenario, subject, journal, play::Skipping::Never)
+                    .map_err(Mistake::Scenario)?
+                    .0
             }
         })
     }

@@ -1,7 +1,5 @@
 //! Runs one workload as often as it asks, and collects its figures or the reason why it has none.
 
-use std::cell::RefCell;
-
 use serde::{Serialize, Serializer};
 use wavetank_sim::{
     checking::checks::RuleWarning,
@@ -157,19 +155,17 @@ struct Runs<'a> {
 
 impl Runs<'_> {
     fn play(&mut self, scenario: &Scenario) -> (Result<Readings, Gap>, Vec<Event>) {
-        let meter = RefCell::new(Meter::new(scenario, self.plan));
-        let take = |player: &mut Player, position, scripted: &Scripted| {
-            meter.borrow_mut().take(player, position, &scripted.step)
-        };
+        let mut meter = Meter::new(scenario, self.plan);
+        let mut take =
+            |player: &mut Player, position, scripted: &Scripted| meter.take(player, position, &scripted.step);
         // Only a trace shows whether the scenario's own preconditions are met.
         let keep = Keep { trace: self.keeps_trace || !scenario.preconditions.is_empty(), ..Keep::default() };
-        let (outcome, tally) = play::play_taking(scenario, self.tested.subject(), keep.into(), &take);
+        let (outcome, tally) = play::play_with(scenario, self.tested.subject(), keep.into(), &mut take);
         for warning in tally.warnings.all() {
             if self.warnings.iter().all(|earlier| earlier.rule != warning.rule) {
                 self.warnings.push(warning.clone());
             }
         }
-        let meter = meter.into_inner();
         let readings = match (outcome.verdict, meter.readings) {
             (Err(mistake), _) if meter.has_timed_out => Err(Gap::Undecided(in_a_line(&mistake))),
             (Err(mistake), _) if mistake.cause == Cause::Refusal => {

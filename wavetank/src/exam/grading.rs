@@ -30,7 +30,7 @@ use crate::{
     files::{mistake::Cause, scenario::Scenario},
     hangs::{Hangs, MAX_HANGS},
     known::{Gate, Source},
-    play::{self, Asked},
+    play::{self, QuestionRun},
     tested::Tested,
     warning::Warning,
 };
@@ -568,7 +568,7 @@ impl UnderTest<'_> {
 
     fn answer_as_written(&self, question: &Question) -> Answer {
         let subject = self.tested.subject();
-        let Asked { outcome, warnings, deviations, was_decisive, is_unsteered, has_recovered } =
+        let QuestionRun { outcome, warnings, deviations, was_decisive, is_unsteered, has_recovered } =
             play::ask(&question.scenario, subject);
         let play::Outcome { verdict, trace, events, hash, .. } = outcome;
         let is_ended_by_host = verdict.as_ref().is_ok_and(Verdict::is_ended_by_host);

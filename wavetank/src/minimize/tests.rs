@@ -26,7 +26,7 @@ use wavetank_sim::{
 use super::*;
 use crate::{
     files::scenario::{Scenario, parse},
-    play::{Outcome, Skipping, play},
+    play::{Outcome, Skipping, play, play_to_report},
 };
 
 /// Objects to a second leader if the first still leads, or if a server has been restarted.
@@ -178,7 +178,7 @@ fn a_slash_in_the_name_of_an_adapter_does_not_make_it_a_program() {
     let subject = || with_faults_decide(&forked);
     let scenario = scenario("crash(n3), restart(n3)");
     let keep = Keep { recording: true, ..Keep::default() };
-    let (whole, _) = scenario.play_in_test(subject(), Skipping::Impossible, keep).unwrap();
+    let (whole, _) = play_to_report(&scenario, subject(), keep.into(), Skipping::Impossible).unwrap();
     let Verdict::Fail(violation) = &whole.verdict else { panic!("{}", whole.verdict) };
     let options = scenario.run_options(vec![forked[0].name().to_owned()]);
     let recording = &whole.recording;

@@ -4,8 +4,6 @@
 //! would pass without testing its rule. Campaigns and transfers are not watched here, since many questions expect a
 //! correct Raft to drop one. A [trial](wavetank_sim::trial) finds a Raft that drops them all.
 
-use std::cell::RefCell;
-
 use wavetank_process::{
     Declaration,
     raft_core::{ConfChange, LogIndex, NodeId},
@@ -15,6 +13,7 @@ use wavetank_sim::{
     script::{Player, Server, Step},
 };
 
+use super::vacuity::NO_EFFECT;
 use crate::files::{
     mistake::{Mistake, Place},
     scenario::{Scenario, Scripted},
@@ -76,21 +75,19 @@ fn written_changes(cluster: &Cluster) -> impl Iterator<Item = (LogIndex, ConfCha
 
 /// The accepted requests of a run that have had no effect so far.
 #[derive(Default)]
-pub(super) struct Awaited(RefCell<Vec<(Place, Effect)>>);
+pub(super) struct Awaited(Vec<(Place, Effect)>);
 
 impl Awaited {
     /// Call this after each step, with the effect that it should have.
-    pub(super) fn after_step(&self, scripted: &Scripted, effect: Option<Effect>, player: &Player) {
-        let mut awaited = self.0.borrow_mut();
+    pub(super) fn after_step(&mut self, scripted: &Scripted, effect: Option<Effect>, player: &Player) {
         let accepted = effect.filter(|_| !player.was_refused());
-        awaited.extend(accepted.map(|effect| (scripted.place, effect)));
-        awaited.retain(|(_, effect)| !effect.has_happened(player.cluster()));
+        self.0.extend(accepted.map(|effect| (scripted.place, effect)));
+        self.0.retain(|(_, effect)| !effect.has_happened(player.cluster()));
     }
 
     /// Returns the error for the first request that had no effect.
     pub(super) fn unmet(&self, question: &Scenario) -> Option<Mistake> {
-        let awaited = self.0.borrow();
-        let (place, effect) = awaited.first()?;
-        Some(question.mistake(*place, "this step had no effect", effect.absence()))
+        let (place, effect) = self.0.first()?;
+        Some(question.mistake(*place, NO_EFFECT, effect.absence()))
     }
 }

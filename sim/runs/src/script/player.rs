@@ -78,6 +78,16 @@ pub struct LateRefusal {
     pub is_of_leader: bool,
 }
 
+/// A `preempt` that the player has taken.
+#[derive(Debug)]
+pub struct PreemptStep {
+    /// The number of the step.
+    pub number: usize,
+    pub server: NodeId,
+    /// A place, or a class of places.
+    pub place: String,
+}
+
 #[derive(Clone, Copy, Debug)]
 struct AwaitedRequest {
     step: usize,
@@ -122,8 +132,7 @@ pub struct Player {
     defeat: Option<Defeat>,
     /// The faults that have to take effect before the script ends.
     injected: Vec<Injected>,
-    /// The number, the server and the place of each step `preempt`.
-    preemptions: Vec<(usize, NodeId, String)>,
+    preemptions: Vec<PreemptStep>,
     /// Whether steps are taken together, so that nothing happens between them.
     together: bool,
     /// The random choices of the next step.
@@ -369,14 +378,9 @@ impl Player {
         self.cluster.network().interceptor.as_ref().is_some_and(|interceptor| interceptor.has_missed(step))
     }
 
-    /// Returns the numbers of the `preempt` steps whose preemption points no thread reached. This
-    /// is not an error in the script, because a bug fix may have removed the preemption point.
-    pub fn idle_preemptions(&self) -> impl Iterator<Item = usize> {
-        let idle = self
-            .preemptions
-            .iter()
-            .filter(|(_, server, place)| !self.cluster.server(*server).was_preempted(place));
-        idle.map(|(step, ..)| *step)
+    /// Returns the `preempt` steps that have held no thread.
+    pub fn idle_preemptions(&self) -> impl Iterator<Item = &PreemptStep> {
+        self.preemptions.iter().filter(|it| !self.cluster.server(it.server).was_preempted(&it.place))
     }
 
     /// Returns `true` if the step advances the clock of only one server.
@@ -617,7 +621,7 @@ impl Player {
                 self.injected.push(Injected { server: position(server), fault: None, step: self.number });
             }
             Action::Preempt { server, ref place } => {
-                self.preemptions.push((self.number, server, place.clone()));
+                self.preemptions.push(PreemptStep { number: self.number, server, place: place.clone() });
             }
             Action::Crash(server) | Action::Stop(server) | Action::LosePower { server, .. } => {
                 self.past.last_crashed = Some(position(server));

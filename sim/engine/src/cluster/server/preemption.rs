@@ -62,9 +62,9 @@ impl SimulatedServer {
         self.incarnation.as_ref()?.threads.places.as_deref()
     }
 
-    /// Whether a thread was ever held at this place.
-    pub fn was_preempted(&self, place: &str) -> bool {
-        self.preemptions.held_places.contains(place)
+    /// Whether a thread was ever held for this request, which names a place or a class of places.
+    pub fn was_preempted(&self, request: &str) -> bool {
+        self.preemptions.held_places.contains(request) || self.struck_place(request).is_some()
     }
 
     /// Returns the place at which this request has held a thread. The place differs from the
