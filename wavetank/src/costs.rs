@@ -14,6 +14,7 @@
 pub(crate) mod workloads;
 mod amount;
 mod commands;
+mod hidden;
 mod reading;
 mod requests;
 mod laggard;

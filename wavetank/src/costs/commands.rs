@@ -5,7 +5,7 @@
 //! writes bytes.
 //!
 //! Another encoding, such as a compressed one, hides the commands. The meter notices that followers gain entries
-//! which it has not seen, and reports no figure.
+//! which it has not seen, or get [more bytes](super::hidden) than it can explain, and reports no figure.
 
 use std::{cell::Cell, collections::BTreeMap};
 
@@ -45,6 +45,12 @@ impl Commands {
             hexadecimal.by_id.insert(text[..2 * ID_BYTES].to_vec(), text);
         }
         Self { plain, hexadecimal }
+    }
+
+    /// How many times as long as the shortest command the longest one is, at most.
+    pub(super) fn spread(&self) -> u64 {
+        let lengths = || self.plain.by_id.values().map(|command| command.len() as u64);
+        lengths().max().zip(lengths().min()).map_or(1, |(longest, shortest)| longest.div_ceil(shortest))
     }
 
     pub(super) fn count_in(&self, packet: &Packet) -> u64 {

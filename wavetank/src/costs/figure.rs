@@ -66,7 +66,7 @@ impl fmt::Display for Value {
         match self {
             Self::Measured(amount) => amount.fmt(f),
             Self::Behind(Lag::Slow) => f.write_str("too slow"),
-            Self::Behind(Lag::UnderLoad | Lag::Stuck) => f.write_str("never"),
+            Self::Behind(Lag::UnderLoad | Lag::InTransfer | Lag::Stuck) => f.write_str("never"),
             Self::Unseen(_) => f.write_str("not observed"),
         }
     }
@@ -101,7 +101,7 @@ impl Figure {
             Reading::Behind(lag) => {
                 let broken = match lag {
                     Lag::Slow => rule,
-                    Lag::UnderLoad => rules::CATCH_UP_COMPLETES,
+                    Lag::UnderLoad | Lag::InTransfer => rules::CATCH_UP_COMPLETES,
                     Lag::Stuck => rules::IDLE_CATCH_UP,
                 };
                 (Value::Behind(lag), Some(broken))
@@ -128,6 +128,9 @@ impl Figure {
         match (&self.value, self.limit.filter(|_| self.breaks.is_some())) {
             (Value::Unseen(reason), _) => Some(reason.clone()),
             (Value::Behind(Lag::Stuck), _) => Some("stays behind even without load or faults".to_owned()),
+            (Value::Behind(Lag::InTransfer), _) => Some(
+                "may be stuck: its snapshot is still being sent long after the load has ended".to_owned(),
+            ),
             (Value::Behind(_), _) => Some("still behind when the wait ends".to_owned()),
             (Value::Measured(_), limit) => limit.map(|limit| format!("above the limit of {limit}")),
         }

@@ -5,18 +5,32 @@
 //!
 //! Invariant: a follower is stuck only if nothing but the Raft can have kept it behind.
 
-use wavetank_process::{MessageKind, Observation, raft_core::NodeId};
+use std::collections::BTreeMap;
+
+use wavetank_process::{Bytes, Observation, raft_core::NodeId};
 use wavetank_sim::{
-    cluster::{Cluster, Packet, Status, event::What, position},
-    environment::{network::InFlight, time::Span},
+    cluster::{Cluster, Packet, Parcel, Status, event::What, position},
+    environment::{
+        network::InFlight,
+        time::{Span, Time},
+    },
     script::{Condition, Failure, Messages, Played, Player, Server, Step},
 };
+
+use super::reading::Lag;
 
 /// How many election timeouts a follower gets for its next entry, in addition to the leader's search of the log.
 const TIMEOUTS: u64 = 20;
 
-/// Continues a run whose script has ended, until the follower catches up or its log no longer changes.
-pub(super) fn is_stuck(player: &mut Player, follower: NodeId) -> bool {
+/// How often the same part of a snapshot may be needed. A transfer can begin again after a fault or an election.
+const NEEDED_COPIES: u64 = 3;
+
+/// How many waits in a row may end with only a snapshot's progress.
+const WAITS_FOR_TRANSFER: u64 = 16;
+
+/// Continues a run whose script has ended, until the follower catches up or no longer makes progress. Returns `None` if
+/// it catches up, or if something other than the Raft may keep it behind.
+pub(super) fn lasting_lag(player: &mut Player, follower: NodeId) -> Option<Lag> {
     let words = format!("The measurement has ended, and {follower} gets more time without load or faults.");
     player.heading(What::Remark { words });
     for step in [Step::StopLoad, Step::Heal, Step::Lift(Messages::default())] {
@@ -24,16 +38,53 @@ pub(super) fn is_stuck(player: &mut Player, follower: NodeId) -> bool {
         _ = take(player, &step);
     }
     let last_entry = |player: &Player| player.cluster().shown(follower).map(|shown| shown.last);
-    loop {
+    let healed = player.cluster().messages().len();
+    let mut waits_for_transfer = 0;
+    while waits_for_transfer < WAITS_FOR_TRANSFER {
         let before = last_entry(player);
+        let began = player.cluster().now();
+        let transfer = end_of_transfer(player.cluster(), follower, healed).max(began) - began;
         let condition = Condition::KeepsUpWith(follower.into(), Server::Leader);
-        let wait = Step::RunUntil { condition, within: patience(player.cluster()) };
+        let wait = Step::RunUntil { condition, within: transfer + patience(player.cluster()) };
         if !matches!(take(player, &wait), Err(Failure::Expectation(_))) {
-            return false;
+            return None;
         }
-        if last_entry(player) == before {
-            return is_owed_entries(player.cluster(), follower) && !is_held_up(player.cluster(), follower);
+        let cluster = player.cluster();
+        if last_entry(player) != before {
+            waits_for_transfer = 0;
+        } else if began < end_of_transfer(cluster, follower, healed) {
+            waits_for_transfer += 1;
+        } else {
+            let is_stuck = is_owed_entries(cluster, follower) && !is_held_up(cluster, follower);
+            return is_stuck.then_some(Lag::Stuck);
         }
+    }
+    Some(Lag::InTransfer)
+}
+
+/// When the last part of a snapshot arrives that the follower may need. A leader that only repeats itself keeps a slow
+/// link busy for ever. `healed` is the number of messages that were sent while they could be lost.
+fn end_of_transfer(cluster: &Cluster, follower: NodeId, healed: usize) -> Time {
+    let mut copies = BTreeMap::<_, u64>::new();
+    let mut end = Time::ZERO;
+    for (position, message) in cluster.messages().iter().enumerate() {
+        if message.to != follower.into() || !message.payload.known_kind().has_snapshot() {
+            continue;
+        }
+        let sent = copies.entry(content(&message.payload)).or_default();
+        *sent += u64::from(healed <= position);
+        if *sent <= NEEDED_COPIES {
+            end = end.max(message.due);
+        }
+    }
+    end
+}
+
+fn content(packet: &Packet) -> Bytes {
+    match &packet.parcel {
+        Parcel::Peer(bytes) => bytes.clone(),
+        // It has no encoding.
+        other => format!("{other:?}").into(),
     }
 }
 
@@ -78,12 +129,11 @@ fn is_owed_entries(cluster: &Cluster, follower: NodeId) -> bool {
 
 /// Whether a slow disk, a slow link or a held message may be the cause.
 fn is_held_up(cluster: &Cluster, follower: NodeId) -> bool {
-    let has_bandwidth = cluster.options().network.bandwidth.is_some();
     let holds_up = |message: &InFlight<Packet>| {
-        let kind = message.payload.known_kind();
-        let is_transfer = has_bandwidth && (kind.has_snapshot() || kind == MessageKind::SnapshotChunkReply);
-        let is_slow = message.sent + cluster.election_timeout() < message.due;
-        [message.from, message.to].contains(&follower.into()) && (message.held || is_transfer || is_slow)
+        // The snapshots that are still in flight only repeat those that have arrived.
+        let is_repeated = message.to == follower.into() && message.payload.known_kind().has_snapshot();
+        let is_slow = !is_repeated && message.sent + cluster.election_timeout() < message.due;
+        [message.from, message.to].contains(&follower.into()) && (message.held || is_slow)
     };
     let is_writing = |server| !cluster.open_requests(server).is_empty();
     cluster.network().in_flight().any(holds_up) || cluster.ids().any(is_writing)

@@ -15,6 +15,7 @@ use wavetank_sim::{
 
 use super::{
     commands::Commands,
+    hidden::{self, Weighed},
     notes::{Notes, Wait},
     reading::{Lag, Reading, Readings, Unreadable},
     requests::Request,
@@ -217,35 +218,58 @@ impl<'a> Measured<'a> {
         let Notes { start, latest, .. } = self.notes;
         let gained =
             |server: &NodeId| latest.server(*server).last.saturating_sub(start.server(*server).commit);
-        let gained = receivers.iter().map(gained).sum();
-        let copies = self.commands_to(receivers, self.messages.iter());
+        let gained = receivers.iter().map(gained).sum::<u64>();
+        let messages = self.weigh(receivers, self.messages.iter());
+        let copies = messages.iter().map(|message| message.commands).sum::<u64>();
         if copies == 0 && 0 < gained {
             return Reading::Unseen("no command was recognised in a message");
         }
         let earlier = self.cluster.messages()[..start.messages].iter();
-        let in_flight_at_start = self.commands_to(receivers, earlier.filter(|it| start.time < it.due));
+        let in_flight = self.weigh(receivers, earlier.filter(|it| start.time < it.due));
+        let in_flight_at_start = in_flight.iter().map(|message| message.commands).sum::<u64>();
         if copies + in_flight_at_start < self.fewest_commands_gained(receivers) {
             return Reading::Unseen("fewer commands were recognised in messages than were replicated");
+        }
+        // An entry without a command may be long too, and may be sent as often as the others.
+        let of_other_entries = self.other_entries() * receivers.len() as u64 * copies.div_ceil(gained.max(1));
+        if of_other_entries < hidden::count_suspects(&messages, self.commands().spread()) {
+            return Reading::Unseen(
+                "some messages are too long for the commands that were recognised in them",
+            );
         }
         Reading::per(copies, gained, "no entry was replicated")
     }
 
-    fn commands_to(&self, receivers: &[NodeId], messages: impl Iterator<Item = &'a InFlight<Packet>>) -> u64 {
-        let commands = self.commands.get_or_init(|| Commands::of(self.cluster.messages()));
-        let is_counted = |message: &&InFlight<Packet>| {
-            matches!(message.to, Endpoint::Server(to) if receivers.contains(&to))
-                && !message.payload.known_kind().has_snapshot()
-        };
-        messages.filter(is_counted).map(|message| commands.count_in(&message.payload)).sum()
+    fn commands(&self) -> &Commands {
+        self.commands.get_or_init(|| Commands::of(self.cluster.messages()))
     }
 
-    /// How many commands these servers must have got. Each answered write has a committed entry, and any other entry
-    /// may have no command.
-    fn fewest_commands_gained(&self, servers: &[NodeId]) -> u64 {
-        let Notes { start, latest, .. } = self.notes;
+    /// Returns those of the messages that may bring entries to these servers.
+    fn weigh(
+        &self,
+        receivers: &[NodeId],
+        messages: impl Iterator<Item = &'a InFlight<Packet>>,
+    ) -> Vec<Weighed<'a>> {
+        let is_counted = |message: &&InFlight<Packet>| {
+            matches!(message.to, Endpoint::Server(to) if receivers.contains(&to))
+                && message.from.server().is_some()
+                && !message.payload.known_kind().has_snapshot()
+        };
+        let packets = messages.filter(is_counted).map(|message| &message.payload);
+        packets.map(|packet| Weighed::of(packet, self.commands().count_in(packet))).collect()
+    }
+
+    /// How many committed entries may have no command. Each answered write has one with a command.
+    fn other_entries(&self) -> u64 {
         let requests = Request::all_since(0, self.cluster);
         let writes = requests.iter().filter(|it| !it.is_read && it.answered.is_some()).count() as u64;
-        let other_entries = latest.commit().saturating_sub(writes);
+        self.notes.latest.commit().saturating_sub(writes)
+    }
+
+    /// How many commands these servers must have got.
+    fn fewest_commands_gained(&self, servers: &[NodeId]) -> u64 {
+        let Notes { start, latest, .. } = self.notes;
+        let other_entries = self.other_entries();
         let gained = |server: &NodeId| {
             let held = latest.server(*server).last.min(latest.commit());
             held.saturating_sub(start.server(*server).last + other_entries)

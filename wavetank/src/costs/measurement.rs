@@ -11,7 +11,7 @@ use wavetank_sim::{
 use super::{
     figure::Figure,
     meter::Meter,
-    reading::{Readings, Unreadable},
+    reading::{Reading, Readings, Unreadable},
 };
 use crate::{
     evidence::{Evidence, features},
@@ -100,7 +100,7 @@ impl Measurement {
         let mut first_trace = None;
         let mut all_readings = Vec::new();
         for run in 0..plan.runs {
-            let (readings, trace) = runs.play(&scenario.measured_run(run));
+            let (readings, trace) = runs.measure(&scenario.measured_run(run));
             match readings {
                 Ok(readings) => all_readings.push(readings),
                 Err(gap) => return (Self::without_figures(scenario, gap), trace),
@@ -154,6 +154,19 @@ struct Runs<'a> {
 }
 
 impl Runs<'_> {
+    fn measure(&mut self, scenario: &Scenario) -> (Result<Readings, Gap>, Vec<Event>) {
+        let (readings, trace) = self.play(scenario);
+        let is_behind = |reading: &Reading| matches!(reading, Reading::Behind(_));
+        if scenario.then.is_empty() || !readings.as_ref().is_ok_and(|it| it.values.iter().any(is_behind)) {
+            return (readings, trace);
+        }
+        // Only a run that ends with its script can continue until it is clear whether the follower is stuck.
+        let mut script = scenario.clone();
+        script.then.clear();
+        script.preconditions.clear();
+        (self.play(&script).0, trace)
+    }
+
     fn play(&mut self, scenario: &Scenario) -> (Result<Readings, Gap>, Vec<Event>) {
         let mut meter = Meter::new(scenario, self.plan);
         let mut take =

@@ -12,7 +12,7 @@ use super::{
     laggard,
     measured::Measured,
     notes::{Notes, Wait},
-    reading::{Lag, Reading, Readings, Unreadable},
+    reading::{Reading, Readings, Unreadable},
 };
 use crate::{
     files::scenario::{
@@ -106,8 +106,11 @@ impl<'a> Meter<'a> {
         for (figure, reading) in self.plan.figures.iter().zip(&mut readings.values) {
             let Measure::CatchUp(Numbered(server)) = figure.measure else { continue };
             let is_behind = self.notes.waits.get(&server).is_some_and(|wait| wait.ended.is_none());
-            if is_behind && may_continue && laggard::is_stuck(player, server) {
-                *reading = Reading::Behind(Lag::Stuck);
+            if is_behind
+                && may_continue
+                && let Some(lag) = laggard::lasting_lag(player, server)
+            {
+                *reading = Reading::Behind(lag);
             }
         }
         Ok(readings)

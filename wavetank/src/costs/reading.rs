@@ -20,6 +20,8 @@ pub(super) enum Lag {
     Slow,
     /// The cluster has served a load meanwhile.
     UnderLoad,
+    /// It keeps getting new messages with snapshots, long after the load and the faults have ended.
+    InTransfer,
     /// It [makes no progress](super::laggard), even without load or faults.
     Stuck,
 }

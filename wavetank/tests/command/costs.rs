@@ -4,7 +4,12 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use super::{examples::Edit, file, sandbox::Sandbox, wavetank};
+use super::{
+    examples::{Edit, edited},
+    file, needs,
+    sandbox::Sandbox,
+    wavetank,
+};
 
 /// Every write waits for the next heartbeat.
 const WAITS_FOR_HEARTBEAT: Edit<'static> =
@@ -148,6 +153,56 @@ fn a_follower_that_never_catches_up_without_load_fails() {
         |more: &[&str]| sandbox.wavetank(&[&["costs", &raft, "--scenario=behind.ron"], more].concat());
     measure(&[]).exited(1).says("idle-catch-up");
     measure(&["--allow-deviation=idle-catch-up"]).exited(0).says(" never ");
+
+    // Later steps must not hide that.
+    let with_then =
+        sandbox.read("behind.ron").replace("], costs:", "], breaks: Liveness, then: [crash(n3)], costs:");
+    sandbox.write("behind.ron", &with_then);
+    measure(&[]).exited(1).says("idle-catch-up");
+}
+
+#[test]
+#[ignore = "needs node"]
+fn a_follower_that_ignores_each_snapshot_on_a_slow_link_fails() {
+    needs::program("node");
+    let sandbox = Sandbox::new("costs-of-ignored-snapshots");
+    let measure = |edits: &[Edit<'_>]| {
+        sandbox.write("raft.js", &edited(include_str!("../../../examples/js-raft/raft.js"), edits));
+        sandbox.wavetank(&["costs", "node ./raft.js", "--scenario=behind.ron"])
+    };
+    // A transfer takes longer than the wait, and than the patience with a follower that gets nothing.
+    sandbox.write(
+        "behind.ron",
+        r#"Scenario(story: "A follower needs a snapshot.", cluster: (
+            snapshots: (snapshot_every_entries: 1000000, pretended_bytes: 3000000), bandwidth: 1000000,
+        ), script: [
+            elect(n1), settle, crash(n3), start_open_load(interval: "1ms", requests: 30), run_for("100ms"),
+            snapshot(n1), run_for("2ms"), reset_counts, restart(n3),
+            run_until(condition: keeps_up_with(n3, leader), within: "100ms"),
+        ], costs: (figures: [(measure: catch_up(n3))]))"#,
+    );
+    measure(&[]).exited(0).says("too slow");
+    measure(&[(
+        "    const snapshot = request.meta;\n",
+        "    const snapshot = request.meta;\n    if (snapshot) return;\n",
+    )])
+    .exited(1)
+    .says("idle-catch-up");
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn copies_are_not_observed_if_only_the_repetitions_are_compressed() {
+    let sandbox = Sandbox::with_python("costs-of-hidden-copies");
+    const SENT: &str = "            self.next[peer] = len(self.log)  # If";
+    let repeats = format!(
+        "            tail = base64.b64encode(zlib.compress(json.dumps(self.log[-3:]).encode())).decode()
+            self.send(peer, 'AppendEntries', early=True, previous=0, previous_term=0, entries=[], commit=0, tail=tail)
+{SENT}"
+    );
+    let raft = sandbox.raft("raft.py", &[("import json\n", "import base64, json, zlib\n"), (SENT, &repeats)]);
+    let told = sandbox.wavetank(&["costs", &raft, "--only=steady-writes"]).exited(0);
+    assert!(told.says("not observed").unwrapped().contains("too long for the commands"), "{told:?}");
 }
 
 #[test]
