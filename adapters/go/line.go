@@ -71,7 +71,7 @@ type answer struct {
 	Reads    []read            `json:"reads,omitempty"`
 	Refuse   string            `json:"refuse,omitempty"`
 	Pending  bool              `json:"pending,omitempty"`
-	Refused  []string          `json:"refused,omitempty"`
+	Refused  []refusal         `json:"refused,omitempty"`
 	Reached  []string          `json:"reached,omitempty"`
 	Threads  []preempt.Thread  `json:"threads,omitempty"`
 	Progress []Progress        `json:"progress,omitempty"`
@@ -108,6 +108,13 @@ type send struct {
 }
 
 type read struct {
-	Read  uint64  `json:"read"`
-	Index *uint64 `json:"index,omitempty"`
+	Read   uint64  `json:"read"`
+	Index  *uint64 `json:"index,omitempty"`
+	Reason string  `json:"reason,omitempty"`
+}
+
+// A refusal concerns a command of an earlier input.
+type refusal struct {
+	Command string `json:"command"`
+	Reason  string `json:"reason"`
 }

@@ -182,14 +182,17 @@ func (s *Server) request(in input, number int) {
 		defer func() { s.openRequests-- }()
 	}
 	err := s.dispatch(&in)
+	if err == nil {
+		return
+	}
+	reason := address.ReplaceAllString(err.Error(), "0x…")
 	switch {
-	case err == nil:
 	case s.inputCount == number:
-		s.out.Refuse = address.ReplaceAllString(err.Error(), "0x…")
+		s.out.Refuse = reason
 	case in.Propose != nil:
-		s.out.Refused = append(s.out.Refused, *in.Propose)
+		s.out.Refused = append(s.out.Refused, refusal{Command: *in.Propose, Reason: reason})
 	case in.Read != nil:
-		s.out.Reads = append(s.out.Reads, read{Read: *in.Read})
+		s.out.Reads = append(s.out.Reads, read{Read: *in.Read, Reason: reason})
 	}
 }
 

@@ -75,7 +75,7 @@ func TestAnswers(t *testing.T) {
 		{"a change that is undone is a write", []string{`"propose":"undo"`}, `"log":{"after":1,"entries":[]}`},
 		{"a refusal has no address", []string{`"propose":"refuse"`}, `"refuse":"no, 0x…"`},
 		{"a call asks for its timeout", []string{`"propose":"call"`}, `"ticks":10}`},
-		{"a refusal may come later", []string{`"propose":"call"`, `"ticks":9`, `"ticks":1`}, `"refused":["call"]`},
+		{"a refusal may come later", []string{`"propose":"call"`, `"ticks":9`, `"ticks":1`}, `"refused":[{"command":"call","reason":"`},
 		{"a sync waits for its own write", []string{`"propose":"bb"`, request, `"durable":2`, `"durable":2`}, `"answers":5`},
 		{"what a Raft lacks is refused", []string{`"campaign":true`}, `no method Campaign()`},
 	}

@@ -179,6 +179,7 @@ pub enum Unserved {
 
 impl<C: Types> From<RaftError<C, ClientWriteError<C>>> for Unserved {
     fn from(error: RaftError<C, ClientWriteError<C>>) -> Self {
+        wavetank_tokio::explain_refusal(&error);
         // `forward_to_leader` also matches a discarded entry, which another leader may still commit.
         match error {
             RaftError::APIError(ClientWriteError::ForwardToLeader(to)) => {
@@ -191,6 +192,7 @@ impl<C: Types> From<RaftError<C, ClientWriteError<C>>> for Unserved {
 
 impl<C: Types> From<RaftError<C, LinearizableReadError<C>>> for Unserved {
     fn from(error: RaftError<C, LinearizableReadError<C>>) -> Self {
+        wavetank_tokio::explain_refusal(&error);
         Self::Refused { leader: error.forward_to_leader().and_then(|to| to.leader_id) }
     }
 }

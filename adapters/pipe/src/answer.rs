@@ -38,7 +38,7 @@ pub(crate) struct ProgramAnswer<'a> {
     /// Whether an operator request is neither completed nor refused yet.
     pub(crate) pending: bool,
     /// Commands that were proposed earlier, and will not be appended.
-    pub(crate) refused: Vec<String>,
+    pub(crate) refused: Vec<LateRefusal>,
     /// Values of the program's own that are written with the rest of this answer. `None` removes one.
     pub(crate) store: StoredValues<'a>,
     /// The coverage points that the server has come to.
@@ -78,6 +78,20 @@ pub(crate) struct ReadAnswer {
     pub(crate) read: u64,
     /// The index that has to be applied before the read is served. `None` if it never will be.
     pub(crate) index: Option<u64>,
+    /// Why it will never be served.
+    pub(crate) reason: Option<String>,
+}
+
+/// A command that was proposed earlier, and will not be appended.
+#[derive(Debug, Deserialize)]
+#[serde(
+    untagged,
+    deny_unknown_fields,
+    expecting = "a command, or an object with its `command` and a `reason`"
+)]
+pub(crate) enum LateRefusal {
+    Plain(String),
+    Explained { command: String, reason: String },
 }
 
 /// Entries that replace everything after an index.

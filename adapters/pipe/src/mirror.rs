@@ -4,12 +4,12 @@ use bytes::Bytes;
 use raft_types::{Configuration, EntryId, HardState, LogIndex, LogSlice, SnapshotMeta, Term};
 use wavetank_process::{
     Committed, FollowerProgress, Observation, Outputs, Persist, Role, SnapshotSend, Values, branches,
-    preemption::Preemption, service::Thread,
+    logging, preemption::Preemption, service::Thread, unframe_command,
 };
 use xxhash_rust::xxh3::xxh3_128;
 
 use crate::{
-    answer::{NewEntries, Outgoing, OwnState, ProgramAnswer},
+    answer::{LateRefusal, NewEntries, Outgoing, OwnState, ProgramAnswer},
     declaration::{Extra, ProgramDeclaration},
     input::ProgramInput,
     log::ProgramLog,
@@ -146,8 +146,8 @@ impl Mirror {
         for read in answer.reads {
             self.undrained.outputs.reads.extend(self.reads.close(read)?);
         }
-        for command in &answer.refused {
-            self.refuse_late(command)?;
+        for refusal in &answer.refused {
+            self.refuse_late(refusal)?;
         }
         for moment in &answer.reached {
             self.reach(moment)?;
@@ -268,10 +268,15 @@ impl Mirror {
         Ok(())
     }
 
-    fn refuse_late(&mut self, command: &str) -> Result<(), String> {
+    fn refuse_late(&mut self, refusal: &LateRefusal) -> Result<(), String> {
+        let (LateRefusal::Plain(command) | LateRefusal::Explained { command, .. }) = refusal;
         let bytes = hex::decode(command)
             .map_err(|_| format!("`refused` contains {command:?}, which was never proposed"))?;
-        self.undrained.refused.push(bytes.into());
+        let bytes = Bytes::from(bytes);
+        if let (LateRefusal::Explained { reason, .. }, Some((id, _))) = (refusal, unframe_command(&bytes)) {
+            logging::explain_refusal(id.client, reason);
+        }
+        self.undrained.refused.push(bytes);
         Ok(())
     }
 

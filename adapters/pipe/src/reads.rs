@@ -2,7 +2,7 @@
 
 use litemap::LiteMap;
 use raft_types::LogIndex;
-use wavetank_process::{ClientId, ReadOutcome, RequestId};
+use wavetank_process::{ClientId, ReadOutcome, RequestId, logging};
 
 use crate::answer::ReadAnswer;
 
@@ -44,7 +44,7 @@ impl OpenReads {
     /// # Errors
     /// When the read is not open.
     pub(crate) fn close(&mut self, answer: ReadAnswer) -> Result<Option<(RequestId, ReadOutcome)>, String> {
-        let ReadAnswer { read, index } = answer;
+        let ReadAnswer { read, index, reason } = answer;
         let client = ClientId(read >> SEQUENCE_BITS);
         let request = if self.repeats_numbers && client.0 != 0 {
             Some(RequestId { client, sequence: read % (1 << SEQUENCE_BITS) })
@@ -61,7 +61,12 @@ impl OpenReads {
             Some(index) => Some((request, ReadOutcome::At(LogIndex(index)))),
             // The client has asked again, and its later request may still be answered.
             None if has_later_attempt() => None,
-            None => Some((request, ReadOutcome::Lost)),
+            None => {
+                if let Some(reason) = reason {
+                    logging::explain_refusal(request.client, reason);
+                }
+                Some((request, ReadOutcome::Lost))
+            }
         })
     }
 }
@@ -75,9 +80,9 @@ mod tests {
         let request = RequestId { client: ClientId(2), sequence: 7 };
         let mut reads = OpenReads::new(false);
         let [_forgotten, second, last] = [(); 3].map(|()| reads.open(request));
-        assert_eq!(reads.close(ReadAnswer { read: second, index: None }), Ok(None));
+        assert_eq!(reads.close(ReadAnswer { read: second, index: None, reason: None }), Ok(None));
         let refusal = Some((request, ReadOutcome::Lost));
-        assert_eq!(reads.close(ReadAnswer { read: last, index: None }), Ok(refusal));
+        assert_eq!(reads.close(ReadAnswer { read: last, index: None, reason: None }), Ok(refusal));
     }
 
     #[test]
@@ -94,6 +99,6 @@ mod tests {
             let closed = reads.close(ReadAnswer { read, index: Some(3) });
             assert_eq!(closed, Ok(Some((request, ReadOutcome::At(LogIndex(3))))));
         }
-        assert!(reads.close(ReadAnswer { read: 1, index: None }).is_err());
+        assert!(reads.close(ReadAnswer { read: 1, index: None, reason: None }).is_err());
     }
 }

@@ -4,7 +4,7 @@ use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use wavetank_process::{
-    Control, Input, Output, RequestId, StateMachine as _, frame_command,
+    Control, Input, Outcome, Output, RequestId, StateMachine as _, frame_command,
     logging::{self, Level},
     message,
     raft_core::NodeId,
@@ -15,6 +15,7 @@ use crate::{
     application::{Application, NO_SUCH_REQUEST},
     network,
     operator::Reply,
+    refusal::with_reason,
     wire::{Arrival, Wire},
 };
 #[cfg(feature = "tonic")]
@@ -80,8 +81,14 @@ impl<A: Application> Parts<A> {
     async fn serve(&self, id: RequestId, request: &Bytes) {
         let Some(server) = self.server.get() else { return };
         let command = frame_command(id, request);
-        let outcome =
-            if Kv::is_query(request) { server.read(command).await } else { server.propose(command).await };
+        let (outcome, reason) = if Kv::is_query(request) {
+            with_reason(server.read(command)).await
+        } else {
+            with_reason(server.propose(command)).await
+        };
+        if let (Some(Outcome::Refused { .. }), Some(reason)) = (&outcome, reason) {
+            logging::explain_refusal(id.client, reason);
+        }
         if let Some(outcome) = outcome {
             self.wire.emit(Output::Reply { id, outcome });
         }

@@ -139,6 +139,17 @@ fn a_panic_is_reported_although_the_raft_sets_a_hook() {
 }
 
 #[test]
+fn a_report_shows_the_reason_for_a_refusal() {
+    struct Refuses;
+    impl Design for Refuses {
+        const REFUSAL: Option<&str> = Some("over-the-quota");
+    }
+    let _shared = HOOK.read();
+    let told = correct::<Refuses>().try_play("run_for(\"2s\"), recover").unwrap_err().to_string();
+    assert!(told.contains("over-the-quota"), "{told}");
+}
+
+#[test]
 fn a_request_that_hangs_on_a_candidate_breaks_a_rule() {
     struct Hangs;
     impl Design for Hangs {

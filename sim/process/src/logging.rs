@@ -117,7 +117,8 @@ pub fn refusal_target(client: impl fmt::Display) -> String {
 
 /// Notes why a client's request is refused. A reply carries no reason, so this is how reports learn it. Traces omit
 /// the line.
-pub(crate) fn explain_refusal(client: impl fmt::Display, reason: impl fmt::Display) {
+#[doc(hidden)]
+pub fn explain_refusal(client: impl fmt::Display, reason: impl fmt::Display) {
     if is_collecting() {
         write(Level::Info, &refusal_target(client), reason);
     }

@@ -32,6 +32,8 @@ pub(crate) trait Design: Send + Sync + 'static {
     const ANSWERS_WITH_EARLIER_TERM: bool = false;
     /// Whether a request for a leadership transfer hangs, instead of being refused.
     const TRANSFER_HANGS: bool = false;
+    /// The reason with which every command is refused, if any.
+    const REFUSAL: Option<&str> = None;
 
     /// Whether the server with this id waits until its writer has written this.
     fn waits_for(_write: &Persist, _id: NodeId) -> bool {
@@ -284,6 +286,10 @@ impl<D: Design> Application for Server<D> {
     async fn propose(&self, command: Bytes) -> Option<Outcome> {
         let (reply, replied) = oneshot::channel();
         D::on_proposal();
+        if let Some(reason) = D::REFUSAL {
+            wavetank_tokio::explain_refusal(reason);
+            return Some(Outcome::Refused { leader: None });
+        }
         self.inputs.send(Input::Propose(command, reply)).ok()?;
         replied.await.ok()
     }
