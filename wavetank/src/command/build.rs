@@ -40,6 +40,8 @@ pub(super) struct Build {
     pub(super) digest: String,
     /// The hashes of the other files that runs have read: for each version of a binary, and then for all other programs.
     pub(super) files: Vec<BTreeMap<String, u64>>,
+    /// The hashes of the [host's files](inputs) that programs have read. They may differ between the shards of a build.
+    pub(super) host_files: BTreeMap<String, u64>,
 }
 
 /// A digest of some bytes.
@@ -117,7 +119,7 @@ impl Build {
         let mut digests = linkers_digest(&this).unwrap_or_else(|| of_file(&this));
         digests.extend(BTreeSet::from_iter(native::own_libraries().iter().map(|path| of_file(path))));
         digests.extend(named_files(programs).iter().map(|path| of_file(path)));
-        Ok(Self { digest: digest(digests.as_bytes()), files: Vec::new() })
+        Ok(Self { digest: digest(digests.as_bytes()), ..Self::default() })
     }
 
     /// Returns a file that both have read, with different contents.
@@ -128,6 +130,13 @@ impl Build {
                 .find(|(path, hash)| own.get(*path).is_some_and(|own| own != *hash))
                 .map(|(path, _)| path)
         })
+    }
+
+    /// Returns a file of the host that both have read, with different contents.
+    pub(super) fn differing_host_file<'b>(&self, other: &'b Self) -> Option<&'b String> {
+        let differs =
+            |(path, hash): &(&String, &u64)| self.host_files.get(*path).is_some_and(|own| own != *hash);
+        other.host_files.iter().find(differs).map(|(path, _)| path)
     }
 
     /// Adds the files of other results if those are of the same build, and returns whether they are.
@@ -141,7 +150,8 @@ impl Build {
 
     /// Returns a file that these results have read in two versions.
     pub(super) fn edited_file(&self) -> Option<&String> {
-        self.files.iter().flatten().find(|(_, hash)| **hash == imports::EDITED).map(|(path, _)| path)
+        let mut all = self.files.iter().flatten().chain(&self.host_files);
+        all.find(|(_, hash)| **hash == imports::EDITED).map(|(path, _)| path)
     }
 
     /// Returns a file whose content at the time of the runs is not known. Two such files may differ.
@@ -152,6 +162,12 @@ impl Build {
     fn add_files(&mut self, other: &Self) {
         self.files.resize(self.files.len().max(other.files.len()), BTreeMap::new());
         self.files.iter_mut().zip(&other.files).for_each(|(own, other)| own.extend(other.clone()));
+        for (path, hash) in &other.host_files {
+            // The files of another shard must not hide an edit.
+            if self.host_files.get(path) != Some(&imports::EDITED) {
+                self.host_files.insert(path.clone(), *hash);
+            }
+        }
     }
 
     /// Adds this to the same build in a list, or else to the list.

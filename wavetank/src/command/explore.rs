@@ -149,7 +149,6 @@ pub(super) fn explore(arguments: &Arguments, output: &mut Output) -> Result<Exit
             let cutoff = &interrupt.cutoff(*until);
             let (journal, stored) =
                 ExplorationJournal::open(folder, tested, running, &seeds, arguments.shard, cutoff)?;
-            journal.announce_resumed(folder, &stored.runs);
             (build, Some(journal), stored)
         }
         None => (Build::of(&programs)?, None, Stored::default()),

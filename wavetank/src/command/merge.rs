@@ -159,6 +159,9 @@ fn record_folders(implementation: &str, merged: &Merged, weight: Weight, evidenc
     if let Some(text) = merged.mixed_builds() {
         lack(Topic::Build, weight, text);
     }
+    if let Some(text) = merged.different_hosts() {
+        lack(Topic::Build, Weight::Warning, text);
+    }
     let explored = &merged.tasks[0].implementation;
     if implementation != explored {
         let text =

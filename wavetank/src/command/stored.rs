@@ -87,6 +87,9 @@ struct Block {
     /// Its files that no earlier block of this folder has read.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     files: Vec<BTreeMap<String, u64>>,
+    /// The same for its [`Build::host_files`].
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    host_files: BTreeMap<String, u64>,
     wall: Duration,
     summary: Summary,
     /// See [`Runs::ahead`].
@@ -207,14 +210,27 @@ impl Stored {
     fn add(&mut self, mut block: Block) -> Result<(), String> {
         block.recognise_ended_runs();
         let has_results = block.has_results();
-        let Block { task, build, files, wall, summary, ahead, repeated, sample, code, status, .. } = block;
+        let Block {
+            task,
+            build,
+            files,
+            host_files,
+            wall,
+            summary,
+            ahead,
+            repeated,
+            sample,
+            code,
+            status,
+            ..
+        } = block;
         match &self.task {
             Some(earlier) if !self.builds.is_empty() => earlier.check_alike(&task)?,
             // An attempt without results does not bind the folder.
             _ => self.next_seed = task.seeds.0,
         }
         if has_results {
-            Build { digest: build, files }.add_to(&mut self.builds);
+            Build { digest: build, files, host_files }.add_to(&mut self.builds);
         }
         _ = self.code.merge(code);
         self.has_gap = self.next_seed < summary.first_seed;

@@ -17,7 +17,10 @@ use wavetank_sim::{
     random::{explore::Summary, fault_injector::FaultKind},
 };
 
-use super::{Findings, seeds::Runs};
+use super::{
+    Findings,
+    seeds::{Runs, TakenOver},
+};
 use crate::{
     evidence::{Evidence, JobVerdict, Missing, Reason, Topic, Weight},
     figures::{count, duration, number, rate},
@@ -146,8 +149,12 @@ fn verdict(found: &Findings, runs: &Runs, implementation: &str) -> Line {
     Line::new(tone, word, format!(": {seeds} of {implementation}: {outcomes}"))
 }
 
-fn figures(Runs { summary, wall, .. }: &Runs, program: Option<&dyn Implementation>) -> Vec<String> {
+fn figures(
+    Runs { summary, wall, taken_over, .. }: &Runs,
+    program: Option<&dyn Implementation>,
+) -> Vec<String> {
     let mut lines = vec![work(summary, *wall)];
+    lines.extend(taken_over.as_ref().map(TakenOver::line));
     let Some(program) = program else { return lines };
     if matches!(program.audit(), Audit::ByItself) {
         // The durability checks relied on what the implementation itself read from its disks.

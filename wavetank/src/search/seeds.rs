@@ -88,6 +88,29 @@ pub(crate) struct Runs {
     /// The seeds that were cut off after far more time than others take, with that time. They may be in an endless loop.
     pub(crate) unfinished: Vec<(u64, Duration)>,
     pub(crate) unrepeatable: Option<Unrepeatable>,
+    /// `None` unless a resumed search has results of earlier processes.
+    pub(crate) taken_over: Option<TakenOver>,
+}
+
+/// The results of earlier processes on which a resumed search rests.
+#[derive(Clone, Debug, serde::Serialize)]
+pub(crate) struct TakenOver {
+    pub(crate) folder: String,
+    pub(crate) results: u64,
+    /// How many of their runs were made again.
+    pub(crate) repeated: u64,
+    /// Whether the implementation may read files other than its code without wavetank noticing.
+    pub(crate) has_unseen_inputs: bool,
+}
+
+impl TakenOver {
+    pub(crate) fn line(&self) -> String {
+        let Self { folder, repeated, .. } = self;
+        let results = crate::figures::count(self.results, "result");
+        format!(
+            "took over {results} from {folder}, and repeated {repeated} of them to check that the runs are unchanged"
+        )
+    }
 }
 
 /// A seed that gave two different runs.

@@ -56,6 +56,39 @@ fn python_modules_count_wherever_and_whenever_they_are_imported() {
 #[test]
 #[cfg(target_os = "linux")]
 #[ignore = "needs python3"]
+fn a_changed_file_in_etc_prevents_resuming_but_not_merging() {
+    const FILE: &str = "/etc/passwd";
+    let sandbox = Sandbox::with_python("host-files");
+    let program =
+        sandbox.raft("raft.py", &[("servers = {}\n", &format!("open('{FILE}').close()\nservers = {{}}\n"))]);
+    let shard = |shard, folder| {
+        sandbox.wavetank(&[
+            "explore",
+            &program,
+            "--seeds=2",
+            "--without=all",
+            "--shard",
+            shard,
+            "--output",
+            folder,
+        ])
+    };
+    shard("1/2", "one").exited(0);
+    shard("2/2", "other").exited(0);
+    shard("2/2", "other").exited(0);
+
+    // A test cannot edit that file, so the results get another hash of it.
+    let journal = sandbox.read("other/explored.jsonl");
+    let block: serde_json::Value = serde_json::from_str(journal.lines().next().unwrap()).unwrap();
+    let hash = block["host_files"][FILE].as_u64().expect("the file is listed");
+    sandbox.write("other/explored.jsonl", &journal.replace(&hash.to_string(), "7"));
+    shard("2/2", "other").exited(2).complains(&format!("{FILE} differs now"));
+    sandbox.wavetank(&["merge", "one", "other"]).exited(0).says(&format!("different versions of {FILE}"));
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+#[ignore = "needs python3"]
 fn the_files_that_any_process_reads_count_unless_the_program_writes_them() {
     let sandbox = Sandbox::with_python("read-files");
     fs::create_dir(sandbox.0.join("conf")).unwrap();

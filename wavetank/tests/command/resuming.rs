@@ -205,7 +205,12 @@ fn a_resumed_search_repeats_a_bounded_sample_of_all_its_runs() {
     let later = Vec::from_iter(sample.iter().filter(|(_, seed)| **seed != 0));
     assert_eq!(sample.len(), 7);
     let announced = format!("took over 20 results from night, and repeated {}", later.len() + 1);
-    sandbox.wavetank(&explore).exited(0).complains(&announced);
+    sandbox.wavetank(&explore).exited(0).complains(&announced).says(&announced);
+    for report in ["night/summary.md", "night/index.html"] {
+        assert!(sandbox.read(report).contains(&announced), "{report}");
+    }
+    let summary = sandbox.wavetank(&[&explore[..], &["--json"]].concat()).last_json();
+    assert_eq!(summary["taken_over"]["results"], 20);
 
     let (hash, seed) = later.last().expect("a seed");
     sandbox.write("night/explored.jsonl", &journal.replace(*hash, "1"));

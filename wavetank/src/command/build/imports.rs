@@ -27,7 +27,7 @@ use wavetank_pipe::{
 
 use super::{
     ChangeTime, change_time, digest_of_file,
-    inputs::Inputs,
+    inputs::{Inputs, ReadFiles},
     native::{self, Compiled},
 };
 use crate::command::mistake::Mistake;
@@ -64,6 +64,8 @@ pub(super) struct Imports {
     inputs: Option<Inputs>,
     /// `None` until the list is read for the first time.
     loaded: Option<Hashes>,
+    /// The host's files that were read up to the last call of [`loaded`](Self::loaded).
+    pub(super) host_files: Hashes,
 }
 
 /// A file to which processes append paths.
@@ -101,7 +103,16 @@ impl Imports {
             first("NODE_OPTIONS", format!("--require \"{}\"", for_node.display()), Some(' ')),
         ]);
         watch_loaded_code(true);
-        Ok(Self { folder, start, listed, modules, native: BTreeMap::new(), inputs: None, loaded: None })
+        Ok(Self {
+            folder,
+            start,
+            listed,
+            modules,
+            native: BTreeMap::new(),
+            inputs: None,
+            loaded: None,
+            host_files: Hashes::new(),
+        })
     }
 
     /// Whether all the code of a program is reported. This starts the program once more.
@@ -164,6 +175,18 @@ impl Imports {
         paths
     }
 
+    fn note_host_file(&mut self, path: &Path) {
+        let Some(now) = hash_of(path) else { return };
+        let name = path.to_string_lossy().into_owned();
+        let hash = match self.host_files.get(&name) {
+            Some(&before) if before == now => now,
+            Some(_) => EDITED,
+            None if self.is_untouched(path) => now,
+            None => UNKNOWN,
+        };
+        self.host_files.insert(name, hash);
+    }
+
     /// All files that were loaded so far. Make the first call as soon as a program has started.
     pub(super) fn loaded(&mut self) -> &Hashes {
         let is_first_call = self.loaded.is_none();
@@ -171,7 +194,8 @@ impl Imports {
         let here = env::current_dir().unwrap_or_default();
         let mut paths = self.new_native_code(is_first_call);
         paths.extend(self.listed.new_paths().into_iter().chain(self.modules.new_paths()));
-        let inputs = self.inputs.as_mut().map(Inputs::take).unwrap_or_default();
+        let ReadFiles { inputs, of_host } = self.inputs.as_mut().map(Inputs::take).unwrap_or_default();
+        of_host.iter().for_each(|path| self.note_host_file(path));
         paths.extend(inputs.into_iter().filter(|path| !path.starts_with(self.folder.path())));
         for path in paths {
             // Another machine may have the same project in another folder.

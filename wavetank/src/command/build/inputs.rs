@@ -2,6 +2,9 @@
 //!
 //! Every file that it reads is one, unless the program has changed it, or it belongs to the system or to a cache.
 //! Those differ between machines that have the same build.
+//!
+//! Some folders, such as /etc, have the files of both the system and the program. These are the *host's files*: a search
+//! resumes only while they are unchanged, but its shards need not agree on them.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -14,8 +17,23 @@ use wavetank_pipe::{end_programs, inspect_answerers, set_launcher};
 
 use super::{ChangeTime, change_time, native};
 
-/// The system's folders, apart from those for code.
-const OF_SYSTEM: [&str; 7] = ["/dev", "/etc", "/proc", "/run", "/sys", "/usr/share", "/var/cache"];
+/// The system's folders apart from those for code, and the files that differ in each container of one image or change
+/// with every installed package.
+const OF_SYSTEM: [&str; 10] = [
+    "/dev",
+    "/proc",
+    "/run",
+    "/sys",
+    "/var/cache",
+    "/etc/hostname",
+    "/etc/hosts",
+    "/etc/ld.so.cache",
+    "/etc/machine-id",
+    "/etc/resolv.conf",
+];
+
+/// The folders with the host's files.
+const OF_HOST: [&str; 2] = ["/etc", "/usr/share"];
 
 /// The names of folders in which tools keep their own state.
 const CACHES: [&str; 3] = [".cache", ".git", "__pycache__"];
@@ -38,6 +56,12 @@ pub(super) struct Inputs {
     versions: BTreeMap<PathBuf, Option<ChangeTime>>,
 }
 
+#[derive(Default)]
+pub(super) struct ReadFiles {
+    pub(super) inputs: BTreeSet<PathBuf>,
+    pub(super) of_host: BTreeSet<PathBuf>,
+}
+
 impl Inputs {
     /// Begins to watch, and starts each program once more. Returns `None` if that fails, as with one that needs `sudo`.
     ///
@@ -53,8 +77,8 @@ impl Inputs {
         programs.iter().all(|program| inspect_answerers(program, |_| true)).then_some(inputs)
     }
 
-    /// The inputs that were read since the last call, if they are new or changed.
-    pub(super) fn take(&mut self) -> BTreeSet<PathBuf> {
+    /// The files that were read since the last call, if they are new or changed.
+    pub(super) fn take(&mut self) -> ReadFiles {
         let Opened { mut read, written } = opens::take();
         self.writable.extend(written);
         // Temporary files would pile up.
@@ -69,7 +93,8 @@ impl Inputs {
             // Every process reads the same files, which may be large.
             self.versions.insert(path.clone(), version) != Some(version)
         });
-        read
+        let (of_host, inputs) = read.into_iter().partition(|path| is_below(&OF_HOST, path, &here));
+        ReadFiles { inputs, of_host }
     }
 
     fn is_in_cache(&self, path: &Path, here: &Path) -> bool {
@@ -91,11 +116,18 @@ impl Drop for Inputs {
 }
 
 fn is_of_system(path: &Path, here: &Path) -> bool {
-    let is_below_system = |path: &Path| {
+    with_target(path).any(|path| native::is_of_system(&path)) || is_below(&OF_SYSTEM, path, here)
+}
+
+fn is_below(folders: &[&str], path: &Path, here: &Path) -> bool {
+    with_target(path).any(|path| {
         // The project itself may be in such a folder.
-        let is_foreign = |folder: &&str| !(here.starts_with(folder) && path.starts_with(here));
-        native::is_of_system(path)
-            || OF_SYSTEM.into_iter().filter(is_foreign).any(|folder| path.starts_with(folder))
-    };
-    is_below_system(path) || fs::canonicalize(path).is_ok_and(|target| is_below_system(&target))
+        let is_foreign = |folder: &&&str| !(here.starts_with(folder) && path.starts_with(here));
+        folders.iter().filter(is_foreign).any(|folder| path.starts_with(folder))
+    })
+}
+
+/// A path, and the one to which its links lead.
+fn with_target(path: &Path) -> impl Iterator<Item = PathBuf> {
+    [path.to_owned()].into_iter().chain(fs::canonicalize(path))
 }

@@ -144,7 +144,7 @@ impl RunningBuild {
         for (new, known) in files.iter_mut().zip(&self.build.files) {
             new.retain(|path, hash| known.get(path) != Some(hash));
         }
-        let new = Build { digest: self.build.digest.clone(), files };
+        let new = Build { digest: self.build.digest.clone(), files, ..Build::default() };
         let edited = new.edited_file().or_else(|| self.build.differing_file(&new));
         self.edited = self.edited.take().or_else(|| edited.cloned());
         let was_resumable = self.obstacle().is_none();
@@ -153,6 +153,17 @@ impl RunningBuild {
             self.announce_obstacle();
         }
         if new.files.iter().all(Hashes::is_empty) { Vec::new() } else { new.files }
+    }
+
+    /// The same for the host's files. Call it after [`new_files`](Self::new_files).
+    pub(in crate::command) fn new_host_files(&mut self) -> Hashes {
+        let mut host_files = self.imports.host_files.clone();
+        host_files.retain(|path, hash| self.build.host_files.get(path) != Some(hash));
+        let new = Build { host_files, ..Build::default() };
+        let edited = new.edited_file().or_else(|| self.build.differing_host_file(&new));
+        self.edited = self.edited.take().or_else(|| edited.cloned());
+        self.build.add_files(&new);
+        new.host_files
     }
 
     /// An option may also name a file that runs write, such as a log. By the first block, they have changed it.
@@ -178,7 +189,9 @@ impl RunningBuild {
             Some(service) => service.hash_of(path).map(|now| now.hash),
             None => imports::hash_of(path),
         };
-        stored.files.iter().enumerate().find_map(|(place, files)| {
+        // No service has that place.
+        let of_host = (services.len(), &stored.host_files);
+        stored.files.iter().enumerate().chain([of_host]).find_map(|(place, files)| {
             files.iter().find(|(path, hash)| hash_now(place, path) != Some(**hash)).map(|(path, _)| path)
         })
     }

@@ -43,6 +43,7 @@ pub(super) fn print_json(
     let line = Object::default()
         .with("seeds", summary.runs())
         .with_any("requested_seeds", found.runs.wanted)
+        .with_any("taken_over", found.runs.taken_over.as_ref())
         .with("interrupted", found.runs.is_interrupted)
         .with("passed", summary.passed)
         .with("failed", summary.failed.len())

@@ -31,6 +31,8 @@ pub(in crate::command) struct Merged {
     pub(in crate::command) statuses: Vec<Status>,
     /// Whether a version without fingerprints of searches has saved any failures.
     pub(in crate::command) has_early_failures: bool,
+    /// The host's files that differ between the folders.
+    differing_host_files: BTreeSet<String>,
     /// The folders in which nothing is stored yet.
     empty: Vec<PathBuf>,
     /// Those whose exploration has run all its seeds, but has no verdict.
@@ -100,6 +102,8 @@ impl Merged {
         self.runs.is_interrupted |= runs.is_interrupted;
         self.runs.unfinished.extend(runs.unfinished);
         for build in builds {
+            let differing = self.builds.iter().filter_map(|(known, _)| known.differing_host_file(&build));
+            self.differing_host_files.extend(differing.cloned());
             if !self.builds.iter_mut().any(|(known, _)| known.add(&build)) {
                 self.builds.push((build, folder.to_owned()));
             }
@@ -166,6 +170,15 @@ impl Merged {
             }
         }
         awaited.map(|(shard, _)| shard)
+    }
+
+    /// Points out a file that may belong to the system or to the implementation, if the folders disagree on it.
+    pub(in crate::command) fn different_hosts(&self) -> Option<String> {
+        let path = self.differing_host_files.first()?;
+        Some(format!(
+            "the runs of these folders have read different versions of {path}. If that file configures the \
+             implementation, merge only the folders of one version"
+        ))
     }
 
     /// Says why the code of the runs is not known, if so.

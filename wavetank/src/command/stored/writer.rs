@@ -25,12 +25,11 @@ use crate::{
         implementations,
         journal::{Journal, problem},
         mistake::Mistake,
-        render::count,
     },
     evidence::{Missing, Topic, Weight},
     search::{
         Findings,
-        seeds::{Runs, Seeds},
+        seeds::{Runs, Seeds, TakenOver},
     },
     tested::Tested,
 };
@@ -52,8 +51,6 @@ pub(in crate::command) struct ExplorationJournal {
     written_status: Option<Status>,
     /// The hashes of the runs of the present batch, by seed.
     hashes: Mutex<BTreeMap<u64, Fingerprint>>,
-    /// How many stored runs were repeated at the start.
-    repeated_runs: u64,
 }
 
 impl ExplorationJournal {
@@ -87,7 +84,14 @@ impl ExplorationJournal {
             stored = Stored { next_seed: task.seeds.0, ..Stored::default() };
         }
         check_same(&stored, &task, &mut build).map_err(|why| problem(folder, &why))?;
-        let repeated_runs = repeat_sample(&stored, tested, cutoff).map_err(|why| problem(folder, &why))?;
+        let repeated = repeat_sample(&stored, tested, cutoff).map_err(|why| problem(folder, &why))?;
+        if let results @ 1.. = stored.runs.summary.runs() {
+            let (folder, has_unseen_inputs) = (folder.display().to_string(), build.has_unseen_inputs);
+            let taken_over = TakenOver { folder, results, repeated, has_unseen_inputs };
+            // The summary repeats this, but may be hours away.
+            note(&taken_over.line());
+            stored.runs.taken_over = Some(taken_over);
+        }
         build.announce_obstacle();
         let is_alike = stored.task.as_ref().is_some_and(|last| last.is_timed == task.is_timed);
         let journal = Self {
@@ -95,32 +99,11 @@ impl ExplorationJournal {
             next: Block { task, build: build.build.digest.clone(), ..Block::default() },
             build,
             hashes: Mutex::default(),
-            repeated_runs,
             next_seed: stored.next_seed,
             ahead: stored.runs.ahead.keys().copied().collect(),
             written_status: (is_alike && !stored.has_gap).then(|| stored.status.clone()),
         };
         Ok((journal, stored))
-    }
-
-    /// Says how many results of earlier processes the verdict will rest on.
-    pub(in crate::command) fn announce_resumed(&self, folder: &Path, stored: &Runs) {
-        let results = stored.summary.runs();
-        if results == 0 {
-            return;
-        }
-        note(&format!(
-            "took over {} from {}, and repeated {} of them to check that the runs are unchanged",
-            count(results, "result"),
-            folder.display(),
-            self.repeated_runs,
-        ));
-        if self.build.has_unseen_inputs {
-            note(
-                "wavetank cannot see here which files the implementation reads apart from its code. If one has \
-                 changed, use a new folder",
-            );
-        }
     }
 
     /// Remembers the hash of a run, which may become part of the sample.
@@ -168,6 +151,7 @@ impl ExplorationJournal {
             return Ok(());
         }
         self.next.files = self.build.new_files();
+        self.next.host_files = self.build.new_host_files();
         self.write(Status {
             has_time_left: self.next.task.is_timed,
             awaits_conclusion: true,
