@@ -159,6 +159,7 @@ enum Subcommands {
 pub fn main() -> ExitCode {
     wavetank_loader::take_over_if_asked();
     invocation::detect_built_in();
+    crate::report::address_user_of_command();
     let words = std::env::args_os().collect::<Vec<_>>();
     let json = words.iter().any(|word| word == "--json");
     let arguments = usage::read(&words).unwrap_or_else(|error| {

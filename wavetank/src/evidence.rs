@@ -19,6 +19,7 @@ pub(crate) mod features;
 pub(crate) mod black_box;
 mod extent;
 mod recovery;
+pub(crate) mod state;
 pub(crate) mod runs;
 mod single;
 mod seed;

@@ -16,6 +16,8 @@ pub(crate) use cause::stall;
 pub(crate) use line::{Line, Tone, inert};
 pub(crate) use waits::waits;
 
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use cause::cause;
 use textwrap::{Options, WordSplitter};
 use wavetank_process::{DeclarationSyntax, log_line};
@@ -76,6 +78,19 @@ pub(crate) fn deviations(
         let times = counted(summary.allowed.get(&rule).copied().unwrap_or(0), "time");
         format!("rule {rule} was broken {times}, which is allowed: {reason}")
     })
+}
+
+/// Whether this process is the command, whose user has flags and may have no `Harness`.
+static IS_OF_COMMAND: AtomicBool = AtomicBool::new(false);
+
+/// Makes all later advice name the command's flags.
+#[cfg(feature = "cli")]
+pub(crate) fn address_user_of_command() {
+    IS_OF_COMMAND.store(true, Ordering::Relaxed);
+}
+
+pub(crate) fn is_of_command() -> bool {
+    IS_OF_COMMAND.load(Ordering::Relaxed)
 }
 
 /// Returns the advice for a test whose result is inconclusive.
@@ -195,7 +210,7 @@ pub(crate) fn whole(options: &RunOptions, run: &Report) -> Vec<Line> {
         Verdict::Fail(violation) => complete(cause(violation, trace), violation),
         Verdict::Pass => complete(paragraph("no violation was found"), &at_the_end),
         Verdict::Inconclusive(doubt) => {
-            let advice = paragraph(&how_to_allow(doubt.reason));
+            let advice = if is_of_command() { Vec::new() } else { paragraph(&how_to_allow(doubt.reason)) };
             complete([paragraph(&shortened(&doubt.message)), advice].concat(), &at_the_end)
         }
     }
@@ -243,10 +258,11 @@ fn named_rule(rule: &str) -> String {
     format!("the broken invariant is named `{rule}`")
 }
 
-/// The line of code that declares a deviation from a rule.
+/// The line of code or the flag that declares a deviation from a rule.
 pub(crate) fn to_allow(rule: &str, is_program: bool, syntax: DeclarationSyntax) -> String {
     let reason = "why this is safe";
     match syntax {
+        _ if !is_program && is_of_command() => format!("--allow-deviation {rule}"),
         _ if !is_program => format!(r#"harness.allow_deviation("{rule}", "{reason}")"#),
         DeclarationSyntax::Go => {
             format!(

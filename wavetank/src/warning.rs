@@ -62,7 +62,7 @@ pub(crate) struct Warning {
     message: String,
     /// The steps that lead to it, if the run was shrunk to a scenario.
     steps: Vec<String>,
-    /// The line of the implementation or of its test that makes the warning a failure.
+    /// The flag, or the line of the implementation or of its test, that makes the warning a failure.
     to_fail: String,
     /// The line that allows it.
     to_allow: String,
@@ -115,6 +115,7 @@ impl Warning {
         let declared = implementation.declaration();
         let syntax = declared.vocabulary.declarations;
         let to_fail = match syntax {
+            _ if !declared.is_program() && report::is_of_command() => format!("--enforce {rule}"),
             _ if !declared.is_program() => format!(r#"harness.enforce("{rule}")"#),
             DeclarationSyntax::Go => format!(r#"Enforces: []string{{"{rule}"}}"#),
             _ => format!(r#""enforces": ["{rule}"]"#),

@@ -9,7 +9,7 @@ use std::{
 };
 
 use crate::{
-    evidence::{Evidence, Topic},
+    evidence::{Evidence, Topic, features},
     files::{
         page::{self, Drawing, Row},
         scenario::{self, Scenario, folder},
@@ -150,6 +150,9 @@ pub(super) fn run(arguments: &Arguments, output: &mut Output) -> Result<Exit, Mi
         counts.add(&played);
         if let (Some(target), Ok(verdict)) = (&played.target, &played.outcome.verdict) {
             evidence.append(target.evidence(verdict));
+            if let Some(scenario) = target.scenario().filter(|_| played.has_passed()) {
+                features::list_other_values_of(scenario, &target.tested, &mut evidence);
+            }
         }
         if !played.has_passed() {
             memory::note(counts.exit(&evidence));
@@ -168,7 +171,8 @@ pub(super) fn run(arguments: &Arguments, output: &mut Output) -> Result<Exit, Mi
         let left_out = evidence.missing().filter(|missing| missing.topic == Topic::File);
         let left_out = Vec::from_iter(left_out.map(|missing| missing.name));
         let line = counts.to_json().with_list("left_out", &left_out).with_any("objection", objection);
-        output.json(&line.with_known(&known));
+        let unused_values = Vec::from_iter(BTreeSet::from_iter(features::about_values(&evidence)));
+        output.json(&line.with_list("unused_values", &unused_values).with_known(&known));
     } else {
         output.report(&known.lines());
         render::warnings(output, &warnings.into_values().collect::<Vec<_>>());

@@ -17,7 +17,7 @@ use wavetank_process::{
 use wavetank_sim::{
     cluster::{
         implementation::Capability,
-        profile::{self, Scope},
+        profile::{self, Profile, Scope},
     },
     limits::cutoff::Cutoff,
     random::{
@@ -31,7 +31,7 @@ use wavetank_sim::{
 };
 
 use super::{Evidence, Lack, Reason, Topic, Weight};
-use crate::{files::scenario::Scenario, tested::Tested};
+use crate::{files::scenario::Scenario, report, tested::Tested};
 
 /// Each option, the feature that it turns on, and its name in the record.
 const OPTIONS: [(RaftOption, Feature, &str); 3] = [
@@ -107,12 +107,38 @@ pub(crate) fn list_absent(tested: &Tested, evidence: &mut Evidence) {
     if !tested.has_varying_settings() {
         return;
     }
+    list_untried_combinations(tested, evidence);
     // If these work with some values, no check stays idle and no declaration is broken.
     let options = OPTIONS.iter().filter(|(option, ..)| declared.options.contains(option));
     for (feature, name) in options.map(|(_, feature, name)| (*feature, *name)).chain(REQUESTS) {
         if let scope @ Scope::With(_) = absence(feature, tested) {
             list_unsupported(feature, name, &scope, evidence);
         }
+    }
+}
+
+/// Says which values the trials cover, unless they cover all.
+fn list_untried_combinations(tested: &Tested, evidence: &mut Evidence) {
+    if tested.profile().tries_every_combination() {
+        return;
+    }
+    let defaults = profile::describe(&tested.program.declaration().settings_with(&Settings::new()));
+    let text = format!(
+        "whether requests and options take effect if several settings differ from {defaults}: there are too many \
+         combinations, so each value was only tried with the other defaults"
+    );
+    list_values(text, evidence);
+}
+
+/// Lists the membership changes if runs have none because the implementation [is too broken to show whether it has
+/// them](Tested::fails_every_trial). Once the current cutoff is due, no trial is run.
+pub(crate) fn list_failed_trial(tested: &Tested, evidence: &mut Evidence) {
+    let has_failed =
+        |profile: &Profile| tested.fails_every_trial(profile) && !profile.lacks(Feature::MembershipChanges);
+    let scope = Cutoff::current().apply(|| tested.profile().scope(has_failed));
+    if let Some(scope) = scope.filter(|scope| *scope != Scope::Never) {
+        let text = format!("membership changes{scope}, since a trial without faults has failed");
+        evidence.lacks(Topic::Feature, "changes", Reason::NotReached, Lack::listed(text));
     }
 }
 
@@ -129,16 +155,36 @@ pub(crate) fn list_refused(tested: &Tested, evidence: &mut Evidence) {
 /// Lists the values of the implementation's settings that a job leaves out, because it runs with one value of each.
 /// `given` has those that are not the defaults. `subject` names what the job has run.
 pub(crate) fn list_other_values(subject: &str, given: &Settings, tested: &Tested, evidence: &mut Evidence) {
+    let advice = if report::is_of_command() { "" } else { ". `Harness::setting` selects another value" };
+    if let Some(values) = other_values(given, tested) {
+        list_values(format!("{subject} {values}{advice}"), evidence);
+    }
+}
+
+/// The same for a scenario that has passed. Scenarios with the same values share a line.
+pub(crate) fn list_other_values_of(scenario: &Scenario, tested: &Tested, evidence: &mut Evidence) {
+    if let Some(values) = other_values(&scenario.cluster().settings, tested) {
+        list_values(
+            format!("a scenario {values}. `settings` in its `cluster` selects another value"),
+            evidence,
+        );
+    }
+}
+
+fn list_values(text: String, evidence: &mut Evidence) {
+    evidence.lacks(Topic::Feature, SETTINGS, Reason::NotReached, Lack::listed(text));
+}
+
+/// Names the values that are left out, and then those that are used.
+fn other_values(given: &Settings, tested: &Tested) -> Option<String> {
     let declared = tested.program.declaration();
     let mut used = declared.settings_with(given);
     let others = values_except(tested, |name, value| used[name] == *value);
     if others.is_empty() {
-        return;
+        return None;
     }
     used.retain(|name, value| declared.settings[name].iter().any(|other| other != value));
-    let (others, used) = (others.join(" or "), profile::describe(&used));
-    let text = format!("{subject} with {others}, only with {used}. `Harness::setting` selects another value");
-    evidence.lacks(Topic::Feature, SETTINGS, Reason::NotReached, Lack::listed(text));
+    Some(format!("with {}, only with {}", others.join(" or "), profile::describe(&used)))
 }
 
 /// Warns of the values of a Raft's settings that no run has chosen.
@@ -180,8 +226,10 @@ pub(crate) fn broken_declarations(tested: &Tested) -> Evidence {
     let declared = tested.program.declaration();
     let name = tested.name();
     let mut evidence = Evidence::default();
+    // The feature may need a combination of values that was not tried.
+    let weight = if tested.profile().tries_every_combination() { Weight::Failure } else { Weight::Doubt };
     let mut fail = |feature: Feature, reason, text| {
-        evidence.lacks(Topic::Feature, feature.to_string(), reason, Lack::new(Weight::Failure, text));
+        evidence.lacks(Topic::Feature, feature.to_string(), reason, Lack::new(weight, text));
     };
     let is_absent = |feature| whole_absence(feature, tested) == Scope::Always;
     let requests = [

@@ -35,9 +35,6 @@ pub(crate) const OPEN_RUNS: &str = "inconclusive";
 /// application has a few such runs with any affordable budget, because the search is exponential.
 const MOST_UNCHECKED_PERCENT: u64 = 10;
 
-/// Fewer acknowledged operations may all have been reads, or writes that were applied at once.
-const MANY_OPERATIONS: u64 = 20;
-
 /// Returns what the counters of runs without these faults show by themselves.
 pub(crate) fn counted(summary: &Summary, turned_off: &[String]) -> Evidence {
     let mut evidence = seen_in(summary);
@@ -78,13 +75,13 @@ pub(crate) fn of(summary: &Summary, tested: &Tested, earlier: &Evidence) -> Evid
         };
         evidence.lacks(topic, name, reason, lack_for(reason));
     }
+    features::list_failed_trial(tested, &mut evidence);
     features::warn_of_undrawn_values(summary, tested, &mut evidence);
     extent::no_preemption(summary, minimize::is_binary(&*tested.program), &mut evidence);
     extent::turned_off(&tested.model.turned_off, &mut evidence);
-    // A service has its own record of its members and its state.
+    // A service has its own record of its members.
     if tested.program.offers(Capability::VisibleState) {
         extent::one_sided_changes(summary, &mut evidence);
-        constant_state(summary, tested, &mut evidence);
     }
     let supports = |feature| {
         Cutoff::current().apply(|| tested.profile().scope(|it| it.lacks(feature))) == Some(Scope::Never)
@@ -192,37 +189,6 @@ fn assumed_disks(tested: &Tested, evidence: &mut Evidence) {
         let text =
             "disks that keep less than ext4 does, such as the name of a new file. Turn on strict disks";
         evidence.lacks(Topic::Fault, "strict_disks", Reason::Assumed, Lack::listed(text));
-    }
-}
-
-/// The check of the states counts as exercised even if all that it has compared are one constant.
-fn constant_state(summary: &Summary, tested: &Tested, evidence: &mut Evidence) {
-    let acknowledged = summary.figures().total().acknowledged;
-    if summary.has_state_changed || acknowledged == 0 {
-        return;
-    }
-    let integration = tested.program.declaration().integration;
-    if !summary.has_reported_state {
-        if matches!(integration, Integration::Server | Integration::Tokio) {
-            let text = "the state machines, whose states the servers do not report. Set `machine_digest`";
-            evidence.lacks(Topic::Feature, "states", Reason::Unreported, Lack::listed(text));
-        }
-    } else if acknowledged < MANY_OPERATIONS && !tested.is_application {
-        let text = "the state machines, whose state never changed (try more seeds)";
-        evidence.lacks(Topic::Feature, "states", Reason::NotReached, Lack::listed(text));
-    } else {
-        let (subject, remedy) = if tested.is_application {
-            (
-                "the application's `state`",
-                "Return the data itself from `state`, not a lock around it, and generate commands that change it",
-            )
-        } else if integration.is_program() {
-            ("the `state` in `applied`", "Report the data that the entries change, or a hash of it")
-        } else {
-            ("the digest of the state machine", "Compute it from all the data that commands change")
-        };
-        let why = format!("{subject} never changed, so replicas that differ are not noticed. {remedy}");
-        evidence.doubts(Topic::Check, names::STATE_MACHINE_SAFETY, Inconclusive::ConstantState.because(why));
     }
 }
 

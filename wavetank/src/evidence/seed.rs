@@ -2,7 +2,7 @@
 
 use wavetank_sim::random::run::{Report, Verdict};
 
-use super::{Evidence, Topic, features};
+use super::{Evidence, Topic, features, state};
 use crate::tested::Tested;
 
 impl Evidence {
@@ -15,6 +15,9 @@ impl Evidence {
                 evidence.saw(Topic::Check, check, counters.non_trivial);
             }
             features::claim_operations(report.operations.completed, tested, &mut evidence);
+            if !report.tally.has_state_changed {
+                state::doubt_by_trial(tested, &mut evidence);
+            }
         }
         evidence
     }

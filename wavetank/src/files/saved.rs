@@ -11,6 +11,7 @@
 
 use ron::ser::PrettyConfig;
 use serde::{Deserialize, Serialize};
+use wavetank_process::Declaration;
 use wavetank_sim::{
     cluster::{Entry, Journal, Keep, MAX_EVENT, Subject},
     random::swarm::Validate as _,
@@ -96,6 +97,19 @@ impl SavedRun {
 
     pub(crate) fn replay_into(&self, subject: Subject<'_>, journal: Journal) -> Result<Report, Unrunnable> {
         self.validate()?;
+        // A service decides by itself how its servers join.
+        let lacks_learners =
+            |declared: &Declaration| declared.setup.lacks_learners && declared.service.is_none();
+        if 0 < self.options.cluster.learners
+            && let Some(program) =
+                subject.programs.iter().find(|program| lacks_learners(program.declaration()))
+        {
+            let problem = format!(
+                "is not 0, but {} cannot start with learners; run its own seeds instead",
+                program.name()
+            );
+            return Err(Unrunnable::new("learners", problem));
+        }
         let player = Player::for_recording(&self.options.cluster, subject, journal);
         Ok(run::play_on(player, &self.options, &self.done, run::RECOVERY_LIMIT))
     }

@@ -13,15 +13,10 @@ use std::{
 use linearizability::printable::printable;
 use wavetank_sim::{
     checking::{checks::Violation, invariants::Warnings},
-    cluster::{
-        Keep,
-        event::Event,
-        profile::{Profile, Scope},
-    },
+    cluster::{Keep, event::Event},
     random::{
         run::{Inconclusive, Report, Verdict},
-        swarm::{Amount, RunOptions},
-        trial::Feature,
+        swarm::RunOptions,
     },
 };
 
@@ -31,7 +26,7 @@ use super::{
     passed, skipped,
 };
 use crate::{
-    evidence::Evidence,
+    evidence::{Evidence, features},
     files::{
         mistake::plainly,
         scenario::{self, Scenario, folder},
@@ -48,6 +43,9 @@ const KNOWN_FAILURE: &str = "known failure";
 
 /// The subject of the note that runs have no membership changes, because the implementation fails its trials.
 const FAILED_TRIAL: &str = "failed trial";
+
+/// The subject of the note that scenarios run with one value of each setting.
+const OTHER_VALUES: &str = "other values";
 
 thread_local! {
     /// The rules for which this test has had its warning, and the variables that it has obeyed, each with the name of
@@ -219,7 +217,9 @@ impl Harness {
         let mut options = options.clone();
         let profile = self.tested.profile_with(&options.cluster.settings);
         if 0 < options.faults.changes && self.tested.has_fixed_members(&profile) {
-            self.announce_failed_trial();
+            self.announce_untested_once(FAILED_TRIAL, |record| {
+                features::list_failed_trial(&self.tested, record)
+            });
             options.faults.changes = 0;
             options.cluster.learners = 0;
             options.cluster.spares = 0;
@@ -283,22 +283,16 @@ impl Harness {
 
     /// The implementation with the faults that it supports.
     pub(crate) fn supported(&self) -> Tested {
-        if self.tested.model.changes != Amount::NONE {
-            self.announce_failed_trial();
-        }
         self.tested.supported()
     }
 
-    fn announce_failed_trial(&self) {
-        let has_failed = |profile: &Profile| {
-            !profile.lacks(Feature::MembershipChanges) && self.tested.fails_every_trial(profile)
-        };
-        let scope = self.tested.profile().scope(has_failed);
-        if scope != Scope::Never && self.is_first_time(FAILED_TRIAL) {
-            let name = self.tested.name();
-            self.announce(&format!(
-                "not tested in {name}: membership changes{scope}, since a trial without faults has failed"
-            ));
+    /// Prints what `record` lists as not tested, once in a test for each subject.
+    fn announce_untested_once(&self, subject: &'static str, record: impl FnOnce(&mut Evidence)) {
+        let mut evidence = Evidence::default();
+        record(&mut evidence);
+        let lines = evidence.untested_lines();
+        if !lines.is_empty() && self.is_first_time(subject) {
+            lines.iter().for_each(|line| self.announce(&printable(line)));
         }
     }
 
@@ -353,6 +347,9 @@ impl Harness {
             }
             Verdict::Pass | Verdict::Inconclusive(_) => {
                 self.warn_briefly(&report.tally.warnings);
+                self.announce_untested_once(OTHER_VALUES, |record| {
+                    features::list_other_values_of(&scenario, &self.tested, record);
+                });
                 if skipping == Skipping::Impossible
                     && let Some(warning) = skipped::count(self.tested.name(), &scenario, &skipped)
                 {

@@ -10,7 +10,7 @@ use super::{
     seeds::{Enough, Runs},
 };
 use crate::{
-    evidence::{Evidence, JobVerdict, Lack, Reason, Topic, Weight, features},
+    evidence::{Evidence, JobVerdict, Lack, Reason, Topic, Weight, features, state},
     exam::{Answer, Overall, catalogue},
     figures::{count, duration},
 };
@@ -43,9 +43,14 @@ impl Search<'_> {
                         self.tested,
                         &mut tried,
                     );
+                    state::record_runs(&runs.summary, self.tested, &mut tried);
                 }
-                None if is_whole => doubt_basics(&found.asked.answers, &mut tried),
-                None => (),
+                None => {
+                    state::doubt_by_trial(self.tested, &mut tried);
+                    if is_whole {
+                        doubt_basics(&found.asked.answers, &mut tried);
+                    }
+                }
             }
             tried
         });
@@ -129,6 +134,15 @@ fn record_share(done: u64, wanted: u64, evidence: &mut Evidence) {
     }
 }
 
+/// Records what may have changed unnoticed since the results that a resumed search has taken over.
+fn record_unseen_inputs(runs: &Runs, evidence: &mut Evidence) {
+    if runs.taken_over.as_ref().is_some_and(|taken| taken.has_unseen_inputs) {
+        let text = "wavetank cannot see here which files the implementation reads apart from its code. If one has \
+                    changed, use a new folder";
+        evidence.lacks(Topic::Build, "inputs", Reason::Other, Lack::warning(text));
+    }
+}
+
 /// Records the seeds that a signal or a time limit has left without a result.
 fn record_remaining(runs: &Runs, evidence: &mut Evidence) {
     if runs.is_interrupted {
@@ -153,6 +167,7 @@ impl Findings {
     pub(super) fn record_end(&mut self) {
         if let Some(runs) = &self.runs {
             record_remaining(runs, &mut self.evidence);
+            record_unseen_inputs(runs, &mut self.evidence);
         }
         self.known.record_in(&mut self.evidence);
     }

@@ -49,6 +49,8 @@ enum Wrong {
     HidesKinds,
     /// Its votes do not name their candidate, which is correct.
     NamesNoCandidate,
+    /// Its digest is always 0.
+    HasNoDigest,
     /// The method of this name panics.
     PanicsIn(&'static str),
     /// No message reaches it.
@@ -133,7 +135,12 @@ impl Process for FaultyProcess {
 
     fn observe(&self) -> Option<Observation> {
         assert!(self.wrong != Wrong::PanicsIn("observe") || self.handled < 60, "no observe");
-        self.sound.observe()
+        let shown = self.sound.observe()?;
+        Some(if self.wrong == Wrong::HasNoDigest {
+            Observation { machine_digest: 0, ..shown }
+        } else {
+            shown
+        })
     }
 
     fn log(&self) -> Option<LogSlice> {

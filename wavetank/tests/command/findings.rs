@@ -205,3 +205,28 @@ fn an_exploration_says_when_its_time_was_already_used() {
     assert!(!explore("2s").stdout.contains(HINT));
     explore("1s").says(HINT);
 }
+
+#[cfg(feature = "raft-rs")]
+#[test]
+fn a_warning_about_a_built_in_raft_names_the_flags() {
+    let told = wavetank(&["exam", "raft-rs", "--only=follower-probed-for-ever"]).exited(0);
+    told.says("--enforce pipelining-resumed").says("--allow-deviation pipelining-resumed");
+    assert!(!told.stdout.contains("harness."), "{told:?}");
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_report_shows_the_reason_for_a_late_refusal() {
+    let sandbox = Sandbox::with_python("late-refusal");
+    let refuses = "        if command:
+            self.answer['refused'] = [{'command': command, 'reason': 'over the quota'}]
+            return
+        self.write(self.last_index(), [";
+    let raft = sandbox.raft("raft.py", &[("        self.write(self.last_index(), [", refuses)]);
+    sandbox.write(
+        "idle.ron",
+        r#"Scenario(story: "s", cluster: (voters: 1), script: [elect(n1), settle, recover])"#,
+    );
+    let told = sandbox.wavetank(&["run", "idle.ron", "--implementation", &raft]).exited(1);
+    assert!(told.unwrapped().contains("over the quota"), "{told:?}");
+}

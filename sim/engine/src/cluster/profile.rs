@@ -21,7 +21,7 @@ use wavetank_process::{Description, RaftOption, Settings, waiting};
 use super::{
     ClusterOptions, Subject,
     implementation::Implementation,
-    trial::{self, PreVotes},
+    trial::{self, PreVotes, ReportedState},
 };
 use crate::{
     checking::design::{Design, Feature},
@@ -60,6 +60,7 @@ struct Results {
     has: Memo<Feature, OnceLock<Option<bool>>>,
     ignores: Memo<Feature, OnceLock<bool>>,
     pre_votes: OnceLock<Option<PreVotes>>,
+    reported_state: OnceLock<Option<ReportedState>>,
     first_messages: OnceLock<Option<Vec<(Endpoint, Description)>>>,
 }
 
@@ -143,6 +144,11 @@ impl Profile {
     /// How the implementation reports its pre-votes. `None` if it holds none.
     pub fn pre_votes(&self) -> Option<PreVotes> {
         self.result(&self.results.pre_votes, PreVotes::find)
+    }
+
+    /// What the implementation reports of its state machine. `None` if the cluster does not work well enough to tell.
+    pub fn reported_state(&self) -> Option<ReportedState> {
+        self.result(&self.results.reported_state, ReportedState::find)
     }
 
     /// The messages that elect a leader and commit an entry, each with its sender. `None` if the cluster does not get

@@ -20,6 +20,7 @@
 //! result is unknown, and the regular runs that follow reveal the cause.
 
 mod effects;
+mod state;
 
 use wavetank_process::{
     Control, Description, MessageKind, RaftOptions, Role,
@@ -44,6 +45,7 @@ use crate::{
     },
     limits::watchdog::WatchedRun,
 };
+pub use state::ReportedState;
 
 impl Feature {
     /// Returns whether an implementation has this feature, or `None` if the trial cluster did not

@@ -2,11 +2,14 @@
 
 use std::{collections::BTreeSet, env, fs, path::PathBuf};
 
-use planted::adapters::ForgetsVoteAtRestart;
+use planted::{
+    adapters::ForgetsVoteAtRestart,
+    whole::{self, Bug, Design, Variant},
+};
 use serde_json::Value;
-use wavetank::{Failure, Harness};
+use wavetank::{Failure, Harness, harness::Inconclusive};
 
-use super::{assert_says, this_test_with};
+use super::{Wrong, assert_says, harness, this_test_with};
 
 fn temporary(name: &str) -> PathBuf {
     PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(name)
@@ -23,6 +26,12 @@ fn command_in(test: &str, words: &str, more: &[(&str, &str)]) -> Vec<Value> {
     let lines = Vec::from_iter(told.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok()));
     assert!(!lines.is_empty(), "{told}");
     lines
+}
+
+/// The same for its text, without line breaks.
+fn text_in(test: &str, words: &str) -> String {
+    let (_, told) = this_test_with(&format!("search::{test}"), &[("WAVETANK", words)]);
+    Vec::from_iter(told.split_whitespace()).join(" ")
 }
 
 #[test]
@@ -123,10 +132,87 @@ fn a_pass_names_the_values_of_settings_that_it_has_left_out() {
             r#"Scenario(story: "One election.", cluster: (voters: 2, pre_vote: false), may: (campaign: 1))"#;
         fs::write(&scope, text).unwrap();
         harness.exhaustive(scope.path());
+        harness.play("elect(n1)");
         return;
     }
     let name = "search::a_pass_names_the_values_of_settings_that_it_has_left_out";
     let (passed, told) = this_test_with(name, &[("WAVETANK_SHRINK", "0")]);
     assert!(passed, "{told}");
     assert!(told.contains(".ron with chunk=64, only with chunk=16"), "{told}");
+    assert!(told.contains("not tested: a scenario with chunk=64, only with chunk=16"), "{told}");
+}
+
+#[test]
+fn the_command_says_which_values_of_settings_it_covers() {
+    const NAME: &str = "the_command_says_which_values_of_settings_it_covers";
+    let reference = wavetank_built_in::reference();
+    let mut declaration = reference.declaration().clone();
+    declaration.setting("chunk", [1, 2, 3]);
+    declaration.setting("window", [1, 2, 3, 4, 5, 6]);
+    if env::var_os("WAVETANK").is_some() {
+        let program = planted::implementation::with_boot(reference, declaration, |_| ());
+        return drop(Harness::implementation(program).try_run());
+    }
+    let told = text_in(NAME, "explore --seeds 1 --without all");
+    assert_says(&told, &["several settings differ from chunk=1 and window=1"]);
+
+    let scenario = temporary("one-value.ron");
+    fs::write(&scenario, r#"Scenario(story: "An election.", script: [elect(n1), expect(leader(n1))])"#)
+        .unwrap();
+    let summary = command_in(NAME, &format!("run '{}'", scenario.display()), &[]).pop().unwrap();
+    assert_says(&summary["unused_values"].to_string(), &["only with chunk=1 and window=1"]);
+}
+
+#[test]
+fn a_failed_trial_is_in_the_record_of_a_search() {
+    if env::var_os("WAVETANK").is_some() {
+        let program = whole::program(Variant { design: Design::Labelled, bug: Some(Bug::NeverCommits) });
+        return drop(Harness::implementation(program).try_run());
+    }
+    let told =
+        text_in("a_failed_trial_is_in_the_record_of_a_search", "explore --seeds 1 --shrink 0 --verbose");
+    assert_says(&told, &["membership changes, since a trial without faults has failed"]);
+}
+
+#[test]
+fn neither_a_question_nor_a_seed_passes_with_a_constant_digest() {
+    if env::var_os("WAVETANK").is_some() {
+        return drop(Harness::implementation(planted::state_machines::with_constant_digest()).try_run());
+    }
+    for words in ["exam --only no-write", "replay 0 --without all"] {
+        let told = text_in("neither_a_question_nor_a_seed_passes_with_a_constant_digest", words);
+        assert_says(&told, &["inconclusive", "the digest of the state machine never changed"]);
+    }
+}
+
+#[test]
+fn a_digest_that_stays_0_is_inconclusive() {
+    let harness = harness(Wrong::HasNoDigest);
+    for failure in [harness.try_run().unwrap_err(), harness.try_replay(3).unwrap_err()] {
+        assert_says(&failure.to_string(), &["`machine_digest` is 0", "Inconclusive::ConstantState"]);
+    }
+    harness.allow_inconclusive(Inconclusive::ConstantState).replay(3);
+}
+
+#[test]
+fn a_saved_run_does_not_start_learners_of_a_raft_that_cannot_start_with_them() {
+    const NAME: &str = "a_saved_run_does_not_start_learners_of_a_raft_that_cannot_start_with_them";
+    let reference = wavetank_built_in::reference();
+    let mut declaration = reference.declaration().clone();
+    declaration.setup.lacks_learners = env::var_os("LACKS").is_some();
+    if env::var_os("WAVETANK").is_some() {
+        let program = planted::implementation::with_boot(reference, declaration, |_| ());
+        return drop(Harness::implementation(program).try_run());
+    }
+    let [scenario, saved] = ["learner.ron", "learner-run.ron"].map(temporary);
+    fs::write(
+        &scenario,
+        r#"Scenario(story: "s", cluster: (learners: 1), script: [elect(n1), expect(leader(n1))])"#,
+    )
+    .unwrap();
+    _ = fs::remove_file(&saved);
+    command_in(NAME, &format!("replay '{}' --save '{}'", scenario.display(), saved.display()), &[]);
+    let replay = format!("replay '{}'", saved.display());
+    let (_, told) = this_test_with(&format!("search::{NAME}"), &[("WAVETANK", &replay), ("LACKS", "1")]);
+    assert_says(&told, &["cannot start with learners"]);
 }

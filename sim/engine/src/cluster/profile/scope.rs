@@ -26,6 +26,11 @@ impl Profile {
         let tried = combinations(&self.program.declaration().settings).into_iter();
         Scope::of(&Vec::from_iter(tried.map(|settings| (holds(&self.with_settings(&settings)), settings))))
     }
+
+    /// Whether a [scope](Self::scope) rests on all combinations of the values.
+    pub fn tries_every_combination(&self) -> bool {
+        count_combinations(&self.program.declaration().settings) <= MOST_COMBINATIONS
+    }
 }
 
 impl Scope {
@@ -68,7 +73,7 @@ fn combinations(declared: &SettingValues) -> Vec<Settings> {
     // A value may be listed several times, to make it more likely.
     let distinct = declared.iter().map(|(name, values)| (name, BTreeSet::from_iter(values)));
     let varying = Vec::from_iter(distinct.filter(|(_, values)| 1 < values.len()));
-    let count = varying.iter().fold(1, |count: usize, (_, values)| count.saturating_mul(values.len()));
+    let count = count_combinations(declared);
 
     let defaults = varying.iter().map(|(name, _)| ((*name).clone(), declared[*name][0].clone()));
     let mut all = vec![Settings::from_iter(defaults)];
@@ -83,6 +88,10 @@ fn combinations(declared: &SettingValues) -> Vec<Settings> {
         }
     }
     all
+}
+
+fn count_combinations(declared: &SettingValues) -> usize {
+    declared.values().map(|values| BTreeSet::from_iter(values).len()).fold(1, usize::saturating_mul)
 }
 
 #[cfg(test)]
