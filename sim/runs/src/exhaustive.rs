@@ -81,7 +81,7 @@ const RECOVER: &str = "recover";
 /// Why a search proves little if its campaigns were all lost, and the usual cause.
 const NO_ELECTION: &str = "no `campaign` won an election, so no change of leader was checked. Time does not \
     pass in a search, so a server that has a leader may refuse every candidate: set `check_quorum: false` and \
-    `pre_vote: false` in `cluster`";
+    `pre_vote: false` in `cluster`. If the Raft sends its messages only at a tick, add `wake` to `may`";
 
 /// The results of a search so far. Each progress update can be saved to resume the search later.
 /// See [`Begun`].

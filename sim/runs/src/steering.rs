@@ -31,6 +31,9 @@ use wavetank_engine::{
 /// A clock jumps by at least this part of an election timeout. Some Rafts want a timer for each tick.
 const JUMPS_PER_TIMEOUT: u64 = 10;
 
+/// An election needs this many batches: the requests and the replies, for a pre-vote and for the vote.
+const BATCHES_PER_ELECTION: u64 = 4;
+
 /// Which servers run, and for how long.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Among<'s> {
@@ -41,13 +44,28 @@ pub(crate) struct Among<'s> {
     pub(crate) within: Span,
 }
 
+/// When a Raft sends the messages that an input causes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Sending {
+    /// As soon as its writes are durable. This is assumed until an election disproves it.
+    Immediate,
+    /// At a later tick, within a heartbeat interval.
+    Batched,
+}
+
 pub(crate) struct Steering<'a> {
     cluster: &'a mut Cluster,
+    /// The caller can keep this for its next election.
+    pub(crate) sending: Sending,
 }
 
 impl<'a> Steering<'a> {
     pub(crate) fn of(cluster: &'a mut Cluster) -> Self {
-        Self { cluster }
+        Self::knowing(cluster, Sending::Immediate)
+    }
+
+    pub(crate) fn knowing(cluster: &'a mut Cluster, sending: Sending) -> Self {
+        Self { cluster, sending }
     }
 
     /// Carries out an action and its immediate consequences. Returns whether it was possible, and
@@ -75,6 +93,7 @@ impl<'a> Steering<'a> {
         };
         let mut passed = Span::ZERO;
         let mut deliveries = 0;
+        let mut late_batches = 0;
         // Responses are sent later, so each search continues after the last delivered message. Otherwise
         // servers that flood the network would make it skip thousands of messages for each delivery.
         let mut last = None;
@@ -91,6 +110,11 @@ impl<'a> Steering<'a> {
                     self.move_leaders_clocks(servers, passed);
                     return Err(Impossible::NeverSettles(deliveries));
                 }
+                continue;
+            }
+            // Without batches, the end of the time never interrupts an election.
+            if within <= passed && late_batches < BATCHES_PER_ELECTION && self.continues_election(servers) {
+                late_batches += 1;
                 continue;
             }
             let Some(jump) = self.jump_to_timer(servers).filter(|_| passed < within) else { break };

@@ -1,4 +1,4 @@
-//! Crosses every job with every correct design that this project has. Each cell must pass, except for the [`GAPS`].
+//! Crosses every job with every correct design that this project has. Each cell must pass.
 //!
 //! A subprocess gets a job through the command, and a Raft in Rust through `Harness`.
 
@@ -62,14 +62,17 @@ const SUBPROCESSES: [Column; 14] = [
     Column::JavaScript(JOINT, "synchronous"),
 ];
 
+/// For the slow jobs, switches that change different parts of a Raft share a column.
+const COMBINED_SUBPROCESSES: [Column; 4] = [
+    Column::Python,
+    Column::JavaScript(SIMPLE, "pre-votes own-names no-role no-campaign no-leader"),
+    Column::JavaScript(SIMPLE, "pull single-ticks learners-first"),
+    Column::JavaScript(JOINT, "synchronous learners-first"),
+];
+
 fn in_rust() -> Vec<Column> {
     [Column::Reference].into_iter().chain(Design::ALL.map(Column::Rust)).collect()
 }
-
-/// The jobs that cannot test a design yet. They must still not pass, so that a fix removes its line here.
-///
-/// `elect` lets no time pass, and this design sends its votes only at its next tick.
-const GAPS: [(Column, &str); 1] = [(Column::Rust(Design::Late), "run")];
 
 /// A job, in the forms that it has.
 struct Row {
@@ -162,7 +165,9 @@ impl Setup {
         let script = r#"elect(n1), put(key: "x", value: "1"), run_for("500ms"), get(key: "x"), run_for("500ms"),
                         expect(converged)"#;
         sandbox.write(SCENARIO, &format!("Scenario(story: \"A write.\", script: [{script}])"));
-        sandbox.write(SCOPE, "Scenario(story: \"An election.\", cluster: (voters: 2), may: (campaign: 1))");
+        // Some designs send the request and the vote only at a tick.
+        let scope = "cluster: (voters: 2, pre_vote: false), may: (campaign: 1, wake: 2)";
+        sandbox.write(SCOPE, &format!("Scenario(story: \"An election.\", {scope})"));
         Self { sandbox, column }
     }
 
@@ -206,11 +211,7 @@ fn check_cells(test: &str, columns: &[Column], are_slow: bool) {
     for (number, column) in columns.iter().enumerate() {
         let setup = Setup::of(&format!("{test}-{number}"), *column);
         for row in ROWS.iter().filter(|row| row.is_slow == are_slow) {
-            let is_gap = GAPS.contains(&(*column, row.subcommand));
-            let objection = match setup.objection(row) {
-                None if is_gap => Some("it passes, so remove it from `GAPS`".to_owned()),
-                objection => objection.filter(|_| !is_gap),
-            };
+            let objection = setup.objection(row);
             wrong.extend(objection.map(|what| format!("{} with {column}: {what}", row.subcommand)));
         }
     }
@@ -236,11 +237,13 @@ fn every_switch_has_a_column() {
     let mut list = Command::new("node");
     list.current_dir(env!("CARGO_MANIFEST_DIR")).args([SWITCHES, SIMPLE].map(|path| format!("../{path}")));
     let all: BTreeSet<String> = serde_json::from_str(&told(list.arg("--list")).stdout).unwrap();
-    let used = SUBPROCESSES.iter().flat_map(|column| match column {
-        Column::JavaScript(_, switches) => switches.split_whitespace(),
-        _ => "".split_whitespace(),
-    });
-    assert_eq!(BTreeSet::from_iter(used.map(str::to_owned)), all);
+    for columns in [&SUBPROCESSES[..], &COMBINED_SUBPROCESSES] {
+        let used = columns.iter().flat_map(|column| match column {
+            Column::JavaScript(_, switches) => switches.split_whitespace(),
+            _ => "".split_whitespace(),
+        });
+        assert_eq!(BTreeSet::from_iter(used.map(str::to_owned)), all);
+    }
 }
 
 #[test]
@@ -251,7 +254,16 @@ fn quick_jobs_pass_each_design_in_rust() {
 #[test]
 #[ignore = "needs minutes"]
 fn slow_jobs_pass_each_design_in_rust() {
-    check_cells("slow-in-rust", &in_rust(), true);
+    let mut columns = in_rust();
+    columns.retain(|column| *column != Column::Rust(Design::Late));
+    check_cells("slow-in-rust", &columns, true);
+}
+
+/// This design is steered in a way of its own.
+#[test]
+#[ignore = "needs many runs"]
+fn slow_jobs_pass_the_design_with_batches() {
+    check_cells("slow-with-batches", &[Column::Rust(Design::Late)], true);
 }
 
 #[test]
@@ -267,5 +279,5 @@ fn quick_jobs_pass_each_subprocess() {
 fn slow_jobs_pass_each_subprocess() {
     needs::program("python3");
     needs::program("node");
-    check_cells("slow-subprocess", &SUBPROCESSES, true);
+    check_cells("slow-subprocess", &COMBINED_SUBPROCESSES, true);
 }

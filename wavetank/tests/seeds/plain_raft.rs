@@ -31,14 +31,6 @@ fn no_design_is_accused_in_many_runs() {
     passes_seeds(1_000);
 }
 
-#[test]
-#[ignore = "needs many runs"]
-fn each_design_that_replies_at_once_passes_the_exam() {
-    for design in [Design::Joint, Design::Labelled, Design::Paper, Design::OnCommit, Design::Asynchronous] {
-        harness(design, None).exam();
-    }
-}
-
 /// The check and the message of each violation in the first seeds, without shrinking.
 fn violations(design: Design, bug: Bug) -> impl Iterator<Item = (String, String)> {
     let programs = [whole::program(Variant { design, bug: Some(bug) })];

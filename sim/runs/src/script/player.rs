@@ -4,6 +4,7 @@ mod action;
 mod black_box;
 mod lasting;
 mod reached;
+mod steered;
 
 use std::{collections::BTreeMap, mem, num::NonZeroUsize};
 
@@ -14,7 +15,7 @@ use super::{
     scene::{PastSteps, Traffic},
     sight,
 };
-use crate::steering::{Among, Defeat, Steering};
+use crate::steering::{Defeat, Sending, Steering};
 use wavetank_engine::{
     checking::{checks::Violation, rules},
     cluster::{
@@ -65,11 +66,12 @@ const FEW_EVENTS: u64 = 20_000;
 /// Disks in a script answer immediately, so a server that writes without end would keep time from passing.
 const FEW_EVENTS_AT_ONCE: u64 = 2_000;
 
+/// A leader may also send its whole log at one tick, with a message for each entry. This covers the delivery, the write,
+/// the sync and the replies at one server.
+const EVENTS_PER_ENTRY: u64 = 5;
+
 /// How many timers may fire before an election begins. Some implementations have one for each tick.
 const MAX_TIMERS: u64 = 100;
-
-/// For how many election timeouts `run_among` waits for its condition.
-const TIMEOUTS_AMONG: u64 = 5;
 
 /// See [`Player::late_refusals`].
 #[derive(Debug)]
@@ -130,6 +132,8 @@ pub struct Player {
     pub late_refusals: Vec<(usize, LateRefusal)>,
     /// Why the candidate did not win, if the last step was such an `elect`.
     defeat: Option<Defeat>,
+    /// What earlier steps `elect` have found out, so that only the first has to fail for it.
+    sending: Sending,
     /// The faults that have to take effect before the script ends.
     injected: Vec<Injected>,
     preemptions: Vec<PreemptStep>,
@@ -205,6 +209,7 @@ impl Player {
             awaited_request: None,
             late_refusals: Vec::new(),
             defeat: None,
+            sending: Sending::Immediate,
             injected: Vec::new(),
             preemptions: Vec::new(),
             together: false,
@@ -254,7 +259,11 @@ impl Player {
     pub fn stop_sooner(&mut self) {
         self.most_events = FEW_EVENTS;
         self.cluster.scheduler_mut().settle_sooner();
-        self.cluster.scheduler_mut().limit_events_at_once(FEW_EVENTS_AT_ONCE);
+        let logs = self.cluster.servers().iter().filter_map(|server| Some(server.observation?.last.index.0));
+        // A faulty Raft may report any index.
+        let entries = logs.max().unwrap_or(0).min(FEW_EVENTS_AT_ONCE);
+        let burst = EVENTS_PER_ENTRY * entries * self.cluster.options().servers();
+        self.cluster.scheduler_mut().limit_events_at_once(FEW_EVENTS_AT_ONCE + burst);
     }
 
     /// Takes a step and processes its immediate consequences.
@@ -464,6 +473,7 @@ impl Player {
                 self.run_until_disk(*server, begins, nth.map_or(1, NonZeroUsize::get), *within)
             }
             Step::Elect { server, by, even_if_refused } => self.elect(*server, by, *even_if_refused),
+            Step::Settle => self.settle(),
             Step::RunAmong { servers, until } => self.run_among(servers, until.as_ref()),
             // The recovery phase runs after the last step, in `run::conclude`.
             Step::Recover => {
@@ -513,36 +523,6 @@ impl Player {
         let words = format!("This breaks the rule {}: {instead}.", rule.name);
         self.heading(What::Remark { words });
         Ok(())
-    }
-
-    fn elect(&mut self, server: Server, by: &[Server], may_lose: bool) -> Played {
-        let candidate = self.scene().id(server)?;
-        let mut voters = self.scene().named_or_all(by)?;
-        voters.retain(|voter| *voter != candidate);
-        let mut steering = Steering::of(&mut self.cluster);
-        let result = if may_lose && !self.insists {
-            steering.try_to_elect(candidate, &voters)
-        } else {
-            steering.elect(candidate, &voters)
-        };
-        let Err(defeat) = result else { return Ok(()) };
-        let played = possible(may_lose, &format!("{candidate} was not elected: {defeat}"));
-        self.defeat = Some(defeat).filter(|_| self.cluster.violation().is_none());
-        played
-    }
-
-    fn run_among(&mut self, servers: &[Server], until: Option<&Condition>) -> Played {
-        until.and_then(sight::futile_wait).map_or(Ok(()), |why| possible(false, why))?;
-        let servers = &self.scene().named_or_all(servers)?;
-        let timeout = self.cluster.election_timeout();
-        let within = if until.is_some() { timeout * TIMEOUTS_AMONG } else { timeout * 3 / 4 };
-        let holds = |cluster: &Cluster| {
-            let scene = Scene { cluster, past: &self.past };
-            until.is_some_and(|condition| sight::holds(condition, &scene))
-        };
-        let ran = Steering::of(&mut self.cluster).run_among(Among { servers, after: None, within }, holds);
-        ran.map_err(|endless| self.scene().cannot(&endless))?;
-        until.map_or(Ok(()), |condition| self.expect(condition))
     }
 
     /// Takes a step that is one action.

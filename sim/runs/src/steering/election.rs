@@ -2,13 +2,15 @@
 //!
 //! Users keep snapshots of the events of an election. So [`Steering::campaign`] never changes for a Raft
 //! that it elects. What another design needs comes after it has failed, in [`Steering::elect`].
+//!
+//! One such design sends its messages in [batches](Sending::Batched), so time must pass before each of them.
 
 use wavetank_process::{
     Control, MessageKind, Observation, Promise, Role,
     raft_core::{NodeId, Term},
 };
 
-use super::{Defeat, Steering};
+use super::{Defeat, Sending, Steering};
 use wavetank_engine::{
     cluster::{Packet, action::Action, position},
     environment::{network::InFlight, time::Span},
@@ -31,6 +33,18 @@ impl Steering<'_> {
     /// # Errors
     /// Returns the reason why it has not won.
     pub(crate) fn elect(&mut self, candidate: NodeId, voters: &[NodeId]) -> Result<(), Defeat> {
+        let Err(defeat) = self.elect_despite_leaders(candidate, voters) else { return Ok(()) };
+        // An inevitable defeat is no reason to doubt the way in which an earlier leader was elected.
+        let is_explained = defeat.is_inevitable() && 0 < self.cluster.elections();
+        if is_explained || self.sending == Sending::Batched || !self.finds_batches(candidate, voters) {
+            return Err(defeat);
+        }
+        self.sending = Sending::Batched;
+        self.elect_despite_leaders(candidate, voters)
+    }
+
+    /// Repeats a series of campaigns after removing each earlier leader that was in its way.
+    fn elect_despite_leaders(&mut self, candidate: NodeId, voters: &[NodeId]) -> Result<(), Defeat> {
         let mut result = self.try_to_elect(candidate, voters);
         if let Err(Defeat::StillLeads) = result {
             self.depose_by_replies(candidate, voters);
@@ -55,6 +69,8 @@ impl Steering<'_> {
     pub(crate) fn try_to_elect(&mut self, candidate: NodeId, voters: &[NodeId]) -> Result<(), Defeat> {
         let has_campaigned = self.campaign(candidate, voters, ATTEMPTS);
         if self.cluster.leader() == Some(position(candidate)) {
+            // The next steps expect its first entries in flight.
+            self.await_batch(candidate);
             Ok(())
         } else if has_campaigned {
             Err(Defeat::after_campaign(candidate, voters, self.cluster))
@@ -191,6 +207,9 @@ impl Steering<'_> {
     /// Delivers what a candidate has sent since this event, and the replies, until it leads.
     fn ask_for_votes(&mut self, candidate: NodeId, voters: &[NodeId], began: u64) {
         for _ in 0..ELECTION_ROUNDS {
+            if !self.cluster.believes_to_lead(candidate) {
+                self.await_batch(candidate);
+            }
             for voter in voters {
                 if self.cluster.believes_to_lead(candidate) {
                     return;
@@ -204,7 +223,65 @@ impl Steering<'_> {
     fn exchange(&mut self, asker: NodeId, other: NodeId, after: u64) {
         let before_requests = self.cluster.events();
         self.deliver_new(asker, other, after);
+        if before_requests < self.cluster.events() {
+            self.await_batch(other);
+        }
         self.deliver_new(other, asker, before_requests);
+    }
+
+    /// Lets a server send its next batch, if it is known to send in batches.
+    fn await_batch(&mut self, server: NodeId) {
+        if self.sending == Sending::Batched {
+            self.tick_until_it_sends(server);
+        }
+    }
+
+    /// Lets these servers send their next batches, if one of them campaigns. Returns whether they have sent anything.
+    pub(super) fn continues_election(&mut self, servers: &[NodeId]) -> bool {
+        let role = |server: &NodeId| Some(self.cluster.shown(*server)?.role);
+        let campaigns = |role| matches!(role, Role::PreCandidate | Role::Candidate);
+        if !servers.iter().filter_map(role).any(campaigns) {
+            return false;
+        }
+        let before = self.cluster.events();
+        let others = Vec::from_iter(servers.iter().filter(|server| !self.cluster.believes_to_lead(**server)));
+        for server in &others {
+            self.await_batch(**server);
+        }
+        others.into_iter().any(|server| self.sent_by(*server, before).next().is_some())
+    }
+
+    /// Lets time pass for one server until it sends anything, for at most a heartbeat interval. No time passes if its
+    /// next timer is later than that.
+    fn tick_until_it_sends(&mut self, server: NodeId) {
+        let began = self.cluster.events();
+        let tick = self.cluster.options().tick;
+        for ticks_left in (1..=self.cluster.options().raft.heartbeat_ticks).rev() {
+            let is_due = self.cluster.until_timer(position(server)).is_some_and(|it| it <= tick * ticks_left);
+            if !is_due || self.sent_by(server, began).next().is_some() {
+                return;
+            }
+            self.pass_time_alone(server, tick);
+        }
+    }
+
+    /// Whether the requests or the replies of a lost election are still waiting for a tick. They are dropped.
+    fn finds_batches(&mut self, candidate: NodeId, voters: &[NodeId]) -> bool {
+        let mut is_found = false;
+        for &server in [candidate].iter().chain(voters) {
+            // A leader sends at its ticks in every design.
+            if self.cluster.believes_to_lead(server) {
+                continue;
+            }
+            let before = self.cluster.events();
+            self.tick_until_it_sends(server);
+            let sent_to = |to: NodeId| self.sent_by(server, before).filter(|it| it.to == to.into()).count();
+            let to_others = self.cluster.ids().filter(|id| *id != candidate).map(sent_to).max().unwrap_or(0);
+            // A voter may also begin its own election, which sends every server the same.
+            is_found |= if server == candidate { 0 < to_others } else { to_others < sent_to(candidate) };
+            self.drop_sent_by(server, before);
+        }
+        is_found
     }
 
     /// Deposes a leader of an old term, if one of these servers knows a later term.
@@ -219,6 +296,7 @@ impl Steering<'_> {
                 self.pass_time_alone(*other, self.cluster.election_timeout() / 2);
             } else {
                 self.begin_election(*other);
+                self.await_batch(*other);
             }
             self.deliver_new(*other, server, before);
         }
