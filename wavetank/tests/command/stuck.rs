@@ -1,7 +1,8 @@
 //! The report of a cluster that is stuck says where progress stops, and blames no correct server.
 
-use std::sync::Arc;
+use std::{fs, path::Path, sync::Arc};
 
+use serde_json::Value;
 use wavetank::{implementation::Implementation, internal, scenario};
 use wavetank_sim::failure::story::Stall;
 use wavetank_sim::{
@@ -125,6 +126,57 @@ fn snapshots_members_and_transfers_are_named() {
 }
 
 #[test]
+#[ignore = "needs python3 and node"]
+fn each_mutant_gets_the_diagnosis_that_its_file_names() {
+    needs::program("node");
+    let sandbox = Sandbox::with_python("stuck-mutants");
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../quality/mutants/others");
+    let mut wrong = Vec::new();
+    let mut checked = 0;
+    for entry in fs::read_dir(folder).unwrap() {
+        let path = entry.unwrap().path();
+        let text = fs::read_to_string(&path).unwrap();
+        let (header, diff) = text.split_once("\n--- ").expect("it has a diff");
+        // A field continues in indented lines.
+        let header = header.replace("\n  ", " ");
+        let field = |key| header.lines().find_map(|line| line.strip_prefix(key));
+        let Some(diagnosis) = field("Diagnosis: ") else { continue };
+        let name = path.file_stem().unwrap().display().to_string();
+        sandbox.write("mutant", &examples::patched(&name));
+        let raft = if diff.contains("raft.py") { "python3 ./mutant" } else { "node ./mutant" };
+        let told = if let Some(fields) = field("Stalls in: ") {
+            sandbox.write("stall.ron", &format!(r#"Scenario(story: "A stall.", {fields})"#));
+            sandbox.wavetank(&["run", "stall.ron", "--implementation", raft, "--json"])
+        } else {
+            let question = field("Question: ").expect("it says where it stalls");
+            sandbox.wavetank(&["exam", raft, "--only", question, "--shrink=0", "--json"])
+        };
+        let first: Value = serde_json::from_str(told.stdout.lines().next().unwrap_or("null")).unwrap();
+        if first["violation"]["about"]["diagnosis"]["name"] != diagnosis {
+            wrong.push(format!("{name} does not get {diagnosis}: {first}{}", told.stderr));
+        }
+        checked += 1;
+    }
+    assert!(0 < checked && wrong.is_empty(), "{checked} mutants were checked:\n{}", wrong.join("\n"));
+}
+
+#[test]
+#[ignore = "needs node"]
+fn a_voter_that_hides_its_rising_term_is_not_said_to_refuse_a_stranger() {
+    let ignores_earlier_terms = (
+        "    if (message.term > this.term) this.follow(message.term, null);",
+        "    if (message.term < this.term) return;\n    if (message.term > this.term) this.follow(message.term, null);",
+    );
+    // n3 does not know n4, and stays a few terms ahead of it by campaigning in vain.
+    let steps = r#"elect(n1), settle, crash(n3), change(add: [n4]), run_for("300ms"), change(remove: [n2]), run_for("300ms"),
+        crash(n1), crash(n2), crash(n4), drop(), restart(n3), run_for("900ms"), restart(n4),
+        run_until(condition: not(no_leader), within: "1200ms")"#;
+    let cluster = "spares: 1, pre_vote: false, check_quorum: false";
+    let stall = stall_in(&javascript("stuck-rising-term.js", &[ignores_earlier_terms]), cluster, steps);
+    assert_eq!(stall.map(|stall| stall.name), Some("later-term-not-reported"));
+}
+
+#[test]
 #[ignore = "needs node"]
 fn a_diagnosis_names_no_cause_that_the_trace_disproves() {
     let quota = ("    this.append({ command });", "    if (this.role === 'leader') return 'out of space';");
@@ -241,7 +293,12 @@ fn javascript(name: &str, edits: &[Edit<'_>]) -> Arc<dyn Implementation> {
 
 /// The stall that the report would name after these steps, of which the last must fail.
 fn stall(program: &Arc<dyn Implementation>, steps: &str) -> Option<Stall> {
-    let text = format!(r#"Scenario(story: "A test.", script: [{steps}])"#);
+    stall_in(program, "", steps)
+}
+
+/// The same in a cluster with these fields.
+fn stall_in(program: &Arc<dyn Implementation>, cluster: &str, steps: &str) -> Option<Stall> {
+    let text = format!(r#"Scenario(story: "A test.", cluster: ({cluster}), script: [{steps}])"#);
     let scenario = scenario::parse("test.ron", &text).unwrap_or_else(|mistake| panic!("{mistake}"));
     let outcome = internal::play(&scenario, Subject::new(&[Arc::clone(program)]));
     let Ok(Verdict::Fail(violation)) = outcome.verdict else { panic!("{steps}: {:?}", outcome.verdict) };

@@ -7,8 +7,8 @@ use rayon::prelude::*;
 
 use crate::{
     any_language::workspace,
-    examples::edited,
-    mutants::{ask, patched},
+    examples::{edited, patched},
+    mutants::ask,
     needs,
     timers::answers,
 };

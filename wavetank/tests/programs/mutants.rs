@@ -17,22 +17,10 @@ use wavetank_sim::{
     swarm::RunOptions,
 };
 
-use crate::{any_language::workspace, examples::edited, needs};
-
-/// The source of the Raft that the mutant of this name changes, with its bug.
-pub(crate) fn patched(name: &str) -> String {
-    let read = |path: &str| fs::read_to_string(workspace(path)).expect("it is there");
-    let patch = read(&format!("quality/mutants/others/{name}.patch"));
-    let mut source = read(patch.lines().find_map(|line| line.strip_prefix("+++ b/")).expect("it is a diff"));
-    for hunk in patch.split("\n@@").skip(1) {
-        let without = |mark| {
-            let lines = hunk.lines().skip(1).filter(|line| !line.starts_with(mark));
-            lines.map(|line| format!("\n{}", &line[1..])).collect::<String>() + "\n"
-        };
-        source = edited(&source, &[(&without('+'), &without('-'))]);
-    }
-    source
-}
+use crate::{
+    examples::{edited, patched},
+    needs,
+};
 
 /// The command line of `joint-raft.js` with the bug of this name, and without this part of its
 /// declarations.

@@ -7,6 +7,9 @@ use crate::tree::File;
 /// The table of the files that `.ci/update_seeds` updates.
 const TABLE: &str = ".ci/parts/known.sh";
 
+/// The table of the diagnoses of stalls.
+const DIAGNOSES: &str = "sim/src/failure/story/stall/diagnoses.rs";
+
 /// The files in this folder are inputs of tests, and stay as they are.
 const TEST_INPUTS: &str = "wavetank/tests/";
 
@@ -50,6 +53,41 @@ fn undiagnosed_stalls(files: &[File]) -> Vec<String> {
 #[test]
 fn each_known_stall_of_a_raft_names_its_diagnosis() {
     super::assert_tidy(undiagnosed_stalls);
+}
+
+/// A diagnosis that no stall has ever got is an untested guess.
+fn unproven_diagnoses(files: &[File]) -> Vec<String> {
+    let table = files.iter().find(|file| file.path == DIAGNOSES).expect("it is tracked");
+    let names = Vec::from_iter(table.text.lines().filter_map(|line| {
+        let (constant, rest) = line.trim().split_once(": \"")?;
+        let is_row = constant.chars().all(|letter| letter.is_ascii_uppercase() || letter == '_');
+        rest.split('"').next().filter(|_| is_row)
+    }));
+    assert!(!names.is_empty(), "the table in {DIAGNOSES} was not understood");
+    let is_produced = |name: &str| {
+        let mut mutants = files.iter().filter(|file| file.path.starts_with("quality/mutants/others/"));
+        mutants.any(|file| file.text.contains(&format!("\nDiagnosis: {name}\n")))
+            || gates(files).any(|file| file.text.contains(&format!("diagnosis: {name:?}")))
+    };
+    let unproven = names.into_iter().filter(|name| !is_produced(name));
+    unproven
+        .map(|name| format!("{name} is in no known failure: add a mutant with that `Diagnosis:`"))
+        .collect()
+}
+
+#[test]
+fn each_diagnosis_has_a_mutant_or_a_known_failure() {
+    super::assert_tidy(unproven_diagnoses);
+}
+
+#[test]
+fn a_diagnosis_that_nothing_produces_is_found() {
+    let files = [
+        File::new(DIAGNOSES, "A: \"planted\",\nB: \"known\",\nC_D: \"guessed\", \"a rule\";"),
+        File::new("quality/mutants/others/a.patch", "A bug.\n\nDiagnosis: planted\n"),
+        File::new("a/known.ron", "KnownFailures(\n    signature: (diagnosis: \"known\"),\n)\n"),
+    ];
+    assert!(matches!(&unproven_diagnoses(&files)[..], [only] if only.starts_with("guessed ")));
 }
 
 #[test]

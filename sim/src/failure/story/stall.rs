@@ -65,8 +65,7 @@ const FOR_MEMBERS: [FindingForMember; 7] = [
 ];
 
 /// What is looked for in a leader whose members follow.
-const FOR_LEADER: [Finding; 3] =
-    [requests::entry_is_not_committed, requests::entries_are_not_applied, requests::stays_joint];
+const FOR_LEADER: [Finding; 2] = [requests::entry_is_not_committed, requests::stays_joint];
 
 /// A diagnosis of where progress stopped.
 #[derive(Clone, Debug, PartialEq, Eq)]

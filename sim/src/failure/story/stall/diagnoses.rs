@@ -2,6 +2,9 @@
 //!
 //! A diagnosis stands for a cause, so the findings that one bug can lead to share one. Files of known failures
 //! store the names, so they must not change.
+//!
+//! Each diagnosis needs a real stall: a known failure of this project, or a mutant in `quality/mutants/others` with a
+//! `Diagnosis:` line. A tidy rule requires that.
 
 /// One way to be stuck.
 #[derive(Clone, Copy)]
@@ -102,7 +105,6 @@ diagnoses! {
     ENTRY_NOT_COMMITTED: "entry-not-committed",
         "a leader commits an entry from its own term once a majority of voters, including itself, has stored it \
          (paper, §5.3)";
-    ENTRY_NOT_APPLIED: "entry-not-applied", "a server applies every committed entry, in order (paper, Figure 2)";
     JOINT_NOT_LEFT: "joint-configuration-not-left",
         "once a joint configuration is committed, the current leader appends the new configuration (paper, §6)";
     REQUEST_UNANSWERED: "request-unanswered",

@@ -205,22 +205,62 @@ pub(super) fn votes_are_split(period: &Period<'_>, candidate: &HealthyServer) ->
 pub(super) fn term_is_behind(period: &Period<'_>, candidate: &HealthyServer) -> Option<Stall> {
     let id = candidate.id;
     free_voters(period, candidate).find_map(|voter| {
-        let own_term = period.first_state(voter.id).term;
-        let asked = period.arrived(id, voter.id).into_iter().filter(|message| asks_for_vote(message));
-        let terms = asked.map(|request| request.term).collect::<Option<Vec<_>>>()?;
-        let latest = *terms.iter().max().filter(|latest| REPEATED <= terms.len() && **latest < own_term)?;
-        let (diagnosis, culprit, reaction) = if period.learns_term(id, voter.id, own_term) {
-            (stuck::TERM_NOT_ADOPTED, id, format!("{id} does not adopt that term from its messages"))
-        } else {
-            (stuck::TERM_NOT_REPORTED, voter.id, format!("{} never replies with that term", voter.id))
-        };
+        let StaleRequests { latest, voters_term, is_told } = StaleRequests::find(period, id, voter.id)?;
+        let first_term = period.first_state(voter.id).term;
+        let (diagnosis, culprit, reaction) =
+            if latest < first_term && period.learns_term(id, voter.id, first_term) {
+                (stuck::TERM_NOT_ADOPTED, id, format!("{id} does not adopt that term from its messages"))
+            } else if is_told {
+                // The candidate may adopt each term, while the voter moves on to the next.
+                return None;
+            } else {
+                (stuck::TERM_NOT_REPORTED, voter.id, format!("{} never replies with that term", voter.id))
+            };
         let seen = format!(
-            "the term of {id} is behind: it requests votes for at most {latest}, but {} is in {own_term}, and \
+            "the term of {id} is behind: it requests votes for at most {latest}, but {} is in {voters_term}, and \
              {reaction}",
             voter.id
         );
         Some(Stall::new(diagnosis, culprit, seen).during(period).between(period, id, voter.id))
     })
+}
+
+/// Repeated requests for a vote or a pre-vote, each of which has found its voter in a later term.
+struct StaleRequests {
+    /// The highest term of a request.
+    latest: Term,
+    /// The voter's term when the last one arrives. It rises if the voter campaigns too.
+    voters_term: Term,
+    /// Whether the candidate then gets an answer from the voter with a higher term than it has asked for.
+    is_told: bool,
+}
+
+impl StaleRequests {
+    fn find(period: &Period<'_>, candidate: NodeId, voter: NodeId) -> Option<Self> {
+        let mut voters_term = period.first_state(voter).term;
+        let mut found = None::<Self>;
+        for event in period.events() {
+            let is_on = |message: &Message, from: NodeId, to: NodeId| {
+                (message.from, message.to) == (from.into(), to.into())
+            };
+            match &event.what {
+                What::State { server, now, .. } if *server == voter => voters_term = now.term,
+                What::Message(request) if is_on(request, candidate, voter) && asks_for_vote(request) => {
+                    let term = request.term.filter(|term| *term < voters_term)?;
+                    let stale = found.get_or_insert(Self { latest: term, voters_term, is_told: false });
+                    stale.latest = stale.latest.max(term);
+                    stale.voters_term = voters_term;
+                }
+                What::Message(reply) if is_on(reply, voter, candidate) && !asks_for_vote(reply) => {
+                    if let Some(stale) = &mut found {
+                        stale.is_told |= Some(stale.latest) < reply.term;
+                    }
+                }
+                _ => (),
+            }
+        }
+        found.filter(|_| REPEATED <= requests(period, candidate, voter))
+    }
 }
 
 pub(super) fn voter_is_silent(period: &Period<'_>, candidate: &HealthyServer) -> Option<Stall> {
@@ -344,6 +384,14 @@ pub(super) fn pre_votes_lead_nowhere(period: &Period<'_>, candidate: &HealthySer
         return Some(stall.unless(format_args!("the replies of {voter} are refusals")));
     }
     let voter = asked.into_iter().find(|voter| !grants(voter))?;
+    // A pre-vote for the voter's own term is rightly refused.
+    let (own, later) = (candidate.state.term, period.first_state(voter.id).term);
+    if own < later && period.learns_term(id, voter.id, later) {
+        let seen = format!("{id} remains in {own}, although {} refuses its pre-votes with {later}", voter.id);
+        return Some(
+            Stall::new(stuck::TERM_NOT_ADOPTED, id, seen).during(period).between(period, id, voter.id),
+        );
+    }
     let seen = format!(
         "{} does not grant a pre-vote to {id}, although it has no active leader. Its log ends at {}, and {id}'s \
          log ends at {}",

@@ -139,9 +139,12 @@ impl<'t> Period<'t> {
         Event::backdrop(self.trace)?.reason_for_refusal(event)
     }
 
-    /// Whether a server gets a message from another one that has at least this term.
+    /// Whether a server gets an answer from another one that has at least this term. A request for a vote does not
+    /// count, since it may be a pre-vote, whose term must not be adopted.
     pub(super) fn learns_term(&self, server: NodeId, from: NodeId, term: Term) -> bool {
-        self.arrived(from, server).into_iter().any(|message| Some(term) <= message.term)
+        self.arrived(from, server)
+            .into_iter()
+            .any(|message| !asks_for_vote(message) && Some(term) <= message.term)
     }
 
     /// Whether a server sends any server, healthy or not, a message that may be a request for a vote or a

@@ -1,4 +1,4 @@
-//! Diagnoses a leader that fails to commit entries, apply them, reply to clients, or carry out an
+//! Diagnoses a leader that fails to commit entries, reply to clients, or carry out an
 //! operator's request.
 
 use wavetank_engine::{
@@ -86,19 +86,6 @@ pub(super) fn entry_is_not_committed(period: &Period<'_>, leader: &HealthyServer
 /// Whether any message shows what it acknowledges. Otherwise a missing acknowledgement proves nothing.
 fn describes_acknowledgements(period: &Period<'_>) -> bool {
     period.trace.iter().filter_map(|event| event.what.message()).any(|it| acknowledged(it).is_some())
-}
-
-pub(super) fn entries_are_not_applied(period: &Period<'_>, leader: &HealthyServer) -> Option<Stall> {
-    let HealthyServer { id, state, .. } =
-        [leader].into_iter().chain(period.peers(leader)).find(|server| {
-            let first = period.first_state(server.id);
-            server.state.applied == first.applied && first.applied < first.commit
-        })?;
-    let seen = format!(
-        "{id}'s applied index is stuck at {}, although its commit index is {}",
-        state.applied, state.commit
-    );
-    Some(Stall::new(stuck::ENTRY_NOT_APPLIED, *id, seen).during(period))
 }
 
 pub(super) fn stays_joint(period: &Period<'_>, leader: &HealthyServer) -> Option<Stall> {
