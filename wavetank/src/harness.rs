@@ -633,7 +633,7 @@ impl Harness {
     ) -> Result<(), Failure> {
         let breakpoint = shows_trace.then(Breakpoint::from_environment).transpose()?;
         let (Outcome { verdict, trace, events, .. }, tally) =
-            play::play_warned(scenario, self.tested.subject(), play::TRACE.into());
+            play::play_with(scenario, self.tested.subject(), play::TRACE.into(), &mut play::as_written);
         if shows_trace {
             print_trace(&trace);
         }

@@ -163,20 +163,3 @@ fn inconclusive_if_endless(mistake: Mistake) -> Result<Verdict, Mistake> {
         Cause::File | Cause::Refusal => Err(mistake),
     }
 }
-
-/// [`play_with`] for the steps as they are written.
-pub(crate) fn play_warned(scenario: &Scenario, subject: Subject<'_>, journal: Journal) -> (Outcome, Tally) {
-    play_with(scenario, subject, journal, &mut as_written)
-}
-
-impl Scenario {
-    /// See [`play_to_report`].
-    pub(crate) fn play_in_test(
-        &self,
-        subject: Subject<'_>,
-        skipping: Skipping,
-        keep: Keep,
-    ) -> Result<(Report, Vec<usize>), Mistake> {
-        play_to_report(self, subject, keep.into(), skipping)
-    }
-}

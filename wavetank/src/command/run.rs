@@ -348,7 +348,7 @@ impl PlayedFile {
             }
             let (outcome, tally) = match target.scenario() {
                 Some(scenario) => printer.stream(output, play::TRACE, |journal| {
-                    play::play_warned(scenario, target.subject(), journal)
+                    play::play_with(scenario, target.subject(), journal, &mut play::as_written)
                 }),
                 None => {
                     let report = printer.stream(output, play::TRACE, |journal| target.play(journal));

@@ -56,22 +56,12 @@ impl Evidence {
         evidence
     }
 
-    /// The doubts about a scenario that was played with this trace: a step has missed its aim, or the Raft has done
-    /// nothing.
+    /// The doubt about a scenario that was played with this trace, if the Raft has done nothing.
     pub(crate) fn of_trace(scenario: &Scenario, tested: &Tested, verdict: &Verdict, trace: &[Event]) -> Self {
-        let mut evidence = Self::of_aims(scenario, trace);
+        let mut evidence = Self::default();
         if *verdict == Verdict::Pass
             && let Some(doubt) = idle::idle_raft(scenario, tested, trace)
         {
-            evidence.doubts(Topic::Run, scenario.path(), doubt);
-        }
-        evidence
-    }
-
-    /// The same if the Raft may do nothing. This needs no trial.
-    pub(crate) fn of_aims(scenario: &Scenario, trace: &[Event]) -> Self {
-        let mut evidence = Self::default();
-        if let Some(doubt) = idle::missed_preemption(scenario, trace) {
             evidence.doubts(Topic::Run, scenario.path(), doubt);
         }
         evidence

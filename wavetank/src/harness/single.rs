@@ -33,7 +33,7 @@ use crate::{
     },
     known::Source,
     minimize::Account,
-    play::Skipping,
+    play::{Skipping, play_to_report},
     tested::Tested,
     warning::Warning,
 };
@@ -321,8 +321,8 @@ impl Harness {
     ) -> Result<Run, Failure> {
         let scenario = self.fitted(case);
         let keep = Keep { trace: true, ..Keep::default() };
-        let (report, skipped) =
-            scenario.play_in_test(self.tested.subject(), skipping, keep).map_err(Failure::of_script)?;
+        let (report, skipped) = play_to_report(&scenario, self.tested.subject(), keep.into(), skipping)
+            .map_err(Failure::of_script)?;
         if is_shown {
             super::print_trace(&report.trace);
         }
@@ -367,7 +367,7 @@ impl Harness {
         evidence.doubt(verdict)
     }
 
-    /// The same for a scenario that was played with this trace, which must also show what the scenario is about.
+    /// The same for a scenario that was played with this trace, in which the Raft must also have done something.
     pub(super) fn confirmed_by_trace(
         &self,
         scenario: &Scenario,
@@ -375,12 +375,10 @@ impl Harness {
         trace: &[Event],
     ) -> Verdict {
         let verdict = self.confirmed(scenario, verdict);
-        let evidence = if self.inconclusive.contains(&Inconclusive::IdleRaft) {
-            Evidence::of_aims(scenario, trace)
-        } else {
-            Evidence::of_trace(scenario, &self.tested, &verdict, trace)
-        };
-        evidence.doubt(verdict)
+        if self.inconclusive.contains(&Inconclusive::IdleRaft) {
+            return verdict;
+        }
+        Evidence::of_trace(scenario, &self.tested, &verdict, trace).doubt(verdict)
     }
 
     /// The failure of a scenario. One without a file gets a file, and a generated one is shrunk first.
@@ -410,8 +408,11 @@ impl Harness {
         violation: &Violation,
     ) -> Option<(Scenario, Account, ShrinkNotes)> {
         let shrunk = self.shrink_once(violation, || {
-            let play =
-                |keep| Some(scenario.play_in_test(self.tested.subject(), Skipping::Impossible, keep).ok()?.0);
+            let play = |keep: Keep| {
+                let played =
+                    play_to_report(scenario, self.tested.subject(), keep.into(), Skipping::Impossible);
+                played.ok().map(|(report, _)| report)
+            };
             let options = scenario.run_options(vec![self.tested.name().to_owned()]);
             self.shrink(&options, play, None, Some(&scenario.whole_script()))
         })?;

@@ -549,6 +549,25 @@ fn no_scenario_passes_if_its_preemption_holds_nothing() {
     assert!(played.is_err_and(|failure| failure.to_string().contains("held nothing")));
 }
 
+#[test]
+#[ignore = "needs python3"]
+fn a_preemption_in_a_class_of_places_counts_if_it_holds_a_thread() {
+    let sandbox = Sandbox::with_python("preempted-class");
+    let holds_thread = format!(
+        "        if 'preempt' in event:
+            self.answer['preempted'] = [{{'place': 'Start+7', 'before': 'the lock at raft.py:7'}}]
+{START}            self.answer['supports'] = ['preempt']\n"
+    );
+    sandbox.raft("raft.py", &[(START, &holds_thread)]);
+    let raft = format!("python3 '{}'", sandbox.0.join("raft.py").display());
+    let steps = r#"elect(n1), preempt(n1, "?rare 17"), resume(n1), settle, expect(leader(n1))"#;
+    for breaks in ["", "breaks: Panic,"] {
+        sandbox.write("race.ron", &format!(r#"Scenario(story: "A race.", {breaks} script: [{steps}])"#));
+        let told = sandbox.wavetank(&["run", "race.ron", "--implementation", &raft]).exited(0);
+        assert!(!told.unwrapped().contains("skipping"), "{}", told.stdout);
+    }
+}
+
 /// Returns the reasons why a search of these seeds is inconclusive in a test.
 #[track_caller]
 fn doubts_of(harness: Harness, seeds: u64) -> Vec<(Inconclusive, String)> {

@@ -1,12 +1,10 @@
-//! Doubts a scenario that has passed without coming to what it is about.
+//! Doubts a scenario that has passed because its Raft was idle.
 //!
-//! No check fails for a Raft that does nothing, and none for a race whose thread was never held. Only the trace shows
-//! that. A `run_until_disk` that waits in vain leaves its own doubt in the run.
+//! No check fails for a Raft that does nothing. Only the trace shows that.
 
 use wavetank_process::Role;
 use wavetank_sim::{
     cluster::{
-        action::Action,
         event::{Event, What},
         implementation::Capability,
     },
@@ -18,26 +16,6 @@ use wavetank_sim::{
 };
 
 use crate::{files::scenario::Scenario, tested::Tested};
-
-/// The doubt about a `preempt` in `script` that has held no thread. Those in `then` may have needed the bug.
-pub(super) fn missed_preemption(scenario: &Scenario, trace: &[Event]) -> Option<Doubt> {
-    let is_scripted = |place: &String| {
-        let mut steps = scenario.script.iter().flat_map(|scripted| scripted.step.all());
-        steps.any(|step| matches!(step, Step::Preempt(_, named) if named == place))
-    };
-    trace.iter().find_map(|event| {
-        let What::Done { action: Action::Preempt { server, place }, .. } = &event.what else { return None };
-        let is_hit = |event: &Event| {
-            matches!(&event.what, What::Preempted { server: held, place: at, .. } if (held, at) == (server, place))
-        };
-        (is_scripted(place) && !trace.iter().any(is_hit)).then(|| {
-            Inconclusive::UnmetPrecondition.because(format!(
-                "no thread of {server} reached {place:?}, so the step `preempt` held nothing. Correct the step, or \
-                 remove it if a fix has removed that place"
-            ))
-        })
-    })
-}
 
 /// The doubt about a run in which no server has taken part in Raft.
 pub(super) fn idle_raft(scenario: &Scenario, tested: &Tested, trace: &[Event]) -> Option<Doubt> {
