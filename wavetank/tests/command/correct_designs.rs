@@ -106,7 +106,7 @@ const ROWS: &[Row] = &[
         Some(("run", |harness, _| drop(harness.seeds(0..30).run()))),
     ),
     // The row above has stored these results.
-    slow("merge", &["merge night --shrink=0"], None),
+    slow("merge", &["merge night --shrink=0 --implementation RAFT"], None),
     slow("costs", &["costs RAFT"], Some(("costs", |harness, _| drop(harness.costs())))),
     slow(
         "diff",
