@@ -2,5 +2,5 @@
 
 #[doc(inline)]
 pub use wavetank_sim::checking::checks::{
-    About, Answer, Check, Fact, FactKind, Finding, ObservedServer, Violation, ViolationDetails,
+    About, Answer, Check, Fact, FactKind, FailureCause, Finding, ObservedServer, Violation, ViolationDetails,
 };

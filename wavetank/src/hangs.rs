@@ -12,7 +12,7 @@ use std::{
 use linearizability::printable::printable;
 use wavetank_process::waiting::earlier_hangs;
 use wavetank_sim::{
-    checking::{checks::Violation, names},
+    checking::checks::{CrashKind, FailureCause, Violation},
     limits::cutoff::Cutoff,
     random::run::{Inconclusive, Report, Verdict},
 };
@@ -49,7 +49,7 @@ pub(crate) fn with_shortcut(
 
 /// A loop in a binary is reported as unsupported if it keeps another thread from running.
 fn may_be_hang(violation: &Violation) -> bool {
-    violation.about.kind.as_deref() == Some(names::HUNG) || violation.check == names::UNSUPPORTED
+    violation.cause.crash_kind() == Some(&CrashKind::Hung) || violation.cause == FailureCause::Unsupported
 }
 
 /// Counts the runs in which a program has hung.

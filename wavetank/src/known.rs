@@ -1,6 +1,6 @@
 //! Known failures: violations that a user has reviewed and accepted, so that only new ones fail CI.
 //!
-//! A file lists the [stable signature](StableSignature) of each known failure (`file.rs`). A [`Gate`]
+//! A file lists the [signature](Signature) of each known failure (`file.rs`). A [`Gate`]
 //! holds that file while one command or test runs. It decides which violations are known, counts them
 //! for the summary, and updates the file if the user accepts the results (`accept.rs`).
 //!
@@ -46,13 +46,13 @@ use std::{
 };
 
 use wavetank_sim::{
-    checking::{checks::Violation, names},
+    checking::checks::{FailureCause, Violation},
     random::{
         explore::{Outcome, Summary},
         run::Verdict,
         swarm::FaultModel,
     },
-    signature::StableSignature,
+    signature::{KeyFor, Signature},
 };
 
 use crate::{files::mistake::Mistake, report};
@@ -159,12 +159,14 @@ impl Gate {
     pub(crate) fn excuses(&self, violation: &Violation, source: Source<'_>) -> bool {
         let Some(file) = &self.file else { return false };
         // These two violations are never excused, because they make all other results unreliable.
-        if [names::DETERMINISM, names::UNSUPPORTED].contains(&&*violation.check) {
+        if violation.cause == FailureCause::Nondeterminism || violation.cause.is_limitation() {
             return false;
         }
         let is_listed = || file.entries.iter().any(|entry| file.matches(entry, violation, source));
         match (self.accept, source) {
-            (Some(Accept::All), _) => accept::is_acceptable(&StableSignature::of(violation)) || is_listed(),
+            (Some(Accept::All), _) => {
+                accept::is_acceptable(&Signature::of(violation, KeyFor::Storing)) || is_listed()
+            }
             (Some(Accept::Known), _) => file.entries.iter().any(|entry| entry.may_list(violation, source)),
             (None, Source::Question(name, _)) if file.only_others_fail(name, &self.seen().examiner) => false,
             (None, _) => is_listed(),
@@ -180,13 +182,13 @@ impl Gate {
     pub(crate) fn admits(&self, violation: &Violation, source: Source<'_>) -> bool {
         if !self.excuses(violation, source) {
             if self.accept == Some(Accept::Known) {
-                self.seen().unaccepted.insert(StableSignature::of(violation));
+                self.seen().unaccepted.insert(Signature::of(violation, KeyFor::Storing));
             }
             return false;
         }
         let mut seen = self.seen();
         self.note_doubts(violation, source, &mut seen);
-        let occurrences = seen.failures.entry(StableSignature::of(violation)).or_default();
+        let occurrences = seen.failures.entry(Signature::of(violation, KeyFor::Storing)).or_default();
         let entries = self.file.iter().flat_map(|file| &file.entries).map(|entry| &entry.signature);
         occurrences.matched_by.extend(entries.filter(|entry| entry.matches(violation)).cloned());
         if occurrences.example.is_empty() {
@@ -198,7 +200,7 @@ impl Gate {
                 occurrences.cases.extend(case.map(|case| (name.to_owned(), case.to_owned())));
             }
             // Only an expectation needs its test's name, since unrelated tests have the same ones.
-            Source::Property(_) if violation.check != names::EXPECTATION => (),
+            Source::Property(_) if !matches!(violation.cause, FailureCause::Step(_)) => (),
             Source::Property(test) => _ = occurrences.scenarios.insert(ScenarioName::of_property(test)),
             Source::Scenario(scenario) => _ = occurrences.scenarios.insert(scenario.clone()),
             Source::Seed(seed) => {
@@ -217,7 +219,7 @@ impl Gate {
         let matching =
             Vec::from_iter(file.entries.iter().filter(|entry| file.matches(entry, violation, source)));
         if !matching.iter().any(|entry| entry.has_diagnosis_of(violation)) {
-            seen.unlisted_stalls.insert(StableSignature::of(violation));
+            seen.unlisted_stalls.insert(Signature::of(violation, KeyFor::Storing));
         }
         let Source::Scenario(scenario) = source else { return };
         if !matching.iter().any(|entry| scenario.is_in(&entry.scenarios)) {
@@ -316,7 +318,7 @@ impl Gate {
                 Verdict::Pass => summary.passed += 1,
                 Verdict::Inconclusive(_) => summary.inconclusive.push(outcome),
                 Verdict::Fail(violation) => {
-                    seen.new_failures.insert(StableSignature::of(violation));
+                    seen.new_failures.insert(Signature::of(violation, KeyFor::Storing));
                     summary.failed.push(outcome);
                 }
             }

@@ -32,10 +32,7 @@ use std::{
 
 use wavetank_process::Integration;
 use wavetank_sim::{
-    checking::{
-        checks::{About, Violation},
-        names,
-    },
+    checking::checks::{About, FailureCause, Violation},
     cluster::{
         Subject,
         event::{Event, What},
@@ -139,7 +136,7 @@ pub(crate) fn is_binary(program: &dyn Implementation) -> bool {
 /// answers are wrong. The violation already shows them, and shrinking would start the process anew
 /// for each of many runs.
 pub(crate) fn is_wrong_from_the_start(whole: &Report, programs: &[Arc<dyn Implementation>]) -> bool {
-    whole.verdict.violation().is_some_and(|violation| violation.check == names::PANIC)
+    whole.verdict.violation().is_some_and(|violation| matches!(violation.cause, FailureCause::Crash(_)))
         && programs.iter().any(|program| program.declaration().integration.shares_subprocess())
         && whole.tally.elections == 0
 }

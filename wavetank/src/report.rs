@@ -22,7 +22,7 @@ use cause::cause;
 use textwrap::{Options, WordSplitter};
 use wavetank_process::{DeclarationSyntax, log_line};
 #[cfg(feature = "cli")]
-use wavetank_sim::signature::Signature;
+use wavetank_sim::signature::{KeyFor, Signature};
 use wavetank_sim::{
     checking::{checks::Violation, invariants, names},
     cluster::{
@@ -125,7 +125,10 @@ impl ShrunkFailure {
     #[cfg(feature = "cli")]
     pub(crate) fn other_failures_among(&self, is_wanted: impl Fn(&Signature) -> bool) -> Vec<String> {
         let violations = self.others.iter().map(|other| &other.violation);
-        violations.filter(|other| is_wanted(&Signature::of(other))).map(other_failure).collect()
+        violations
+            .filter(|other| is_wanted(&Signature::of(other, KeyFor::Comparing)))
+            .map(other_failure)
+            .collect()
     }
 }
 
@@ -233,7 +236,7 @@ pub(crate) fn message_lines(message: &str, longest: usize) -> Vec<Line> {
 /// paste, since that would be the easiest way to turn a bug green.
 fn rule(violation: &Violation, trace: &[Event]) -> Vec<Line> {
     if let Some(remedy) = &violation.about.remedy {
-        let named = violation.about.rule.iter().flat_map(|rule| paragraph(&named_rule(rule)));
+        let named = violation.cause.rule().into_iter().flat_map(|rule| paragraph(&named_rule(rule)));
         return named.chain(paragraph(&format!("check the adapter: {remedy}"))).collect();
     }
     let Some(rule) = violation.rule() else { return Vec::new() };
@@ -516,7 +519,7 @@ mod tests {
         let trace = [Event { event: 0, time: Time::ZERO, cause: None, what: opened }];
         let advice = |name: Option<&str>| {
             let mut violation = account("Own", "it is wrong", &[]).violation;
-            violation.about.rule = name.map(str::to_owned);
+            violation.cause.set_rule(name);
             texts(&rule(&violation, &trace)).join(" ")
         };
         for name in ["term-by-election", "leadership-kept"] {

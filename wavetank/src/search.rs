@@ -19,7 +19,7 @@ pub(crate) mod overview;
 use std::{ops::ControlFlow, time::Duration};
 
 use wavetank_sim::{
-    checking::names,
+    checking::checks::FailureCause,
     cluster::Keep,
     failure::shrink::Progress,
     limits::{cutoff::Cutoff, stopwatch::Stopwatch},
@@ -243,7 +243,7 @@ impl Search<'_> {
         let for_trials = for_trials.filter(|_| !self.is_of_test() || !found.groups.is_empty());
         let trials = self.cutoff(for_trials).delayed(TIME_FOR_TRIALS);
         // An implementation that has only crashed or hung is not tried.
-        let is_no_crash = |outcome: &Outcome| outcome.check() != Some(names::PANIC);
+        let is_no_crash = |outcome: &Outcome| !matches!(outcome.cause(), Some(FailureCause::Crash(_)));
         let has_worked = 0 < summary.passed + summary.known || summary.failed.iter().any(is_no_crash);
         if has_worked && self.questions.is_empty() {
             found.evidence.append(trials.apply(|| messages::of(self.tested)).unwrap_or_default());

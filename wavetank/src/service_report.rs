@@ -4,7 +4,11 @@ use std::collections::BTreeMap;
 
 use wavetank_process::{MessageKind, raft_core::NodeId};
 use wavetank_sim::{
-    checking::{checks::Violation, members::listed, names},
+    checking::{
+        checks::{Complaint, ComplaintKind, CrashKind, FailureCause, Violation},
+        members::listed,
+        names,
+    },
     cluster::{
         action::Action,
         backdrop::Backdrop,
@@ -27,49 +31,46 @@ pub(crate) fn is_of_service(trace: &[Event]) -> bool {
 /// Returns the first line of a report.
 pub(crate) fn headline(violation: &Violation, trace: &[Event]) -> Option<String> {
     let backdrop = backdrop(trace)?;
-    let about = &violation.about;
-    let servers = listed(&about.servers);
-    Some(match (&*violation.check, about.kind.as_deref()) {
-        (names::PANIC, Some(names::CLIENT)) => format!("the client of {servers} fails"),
-        (names::PANIC, kind) => how_it_ends(*about.servers.first()?, kind, backdrop, trace),
-        (names::LIVENESS, Some(names::stuck::CHANGE_UNFINISHED)) => {
-            "a membership change never completes".to_owned()
+    let blamed = &violation.about.servers;
+    let servers = listed(blamed);
+    Some(match &violation.cause {
+        FailureCause::Crash(crash) if crash.kind == CrashKind::Client => {
+            format!("the client of {servers} fails")
         }
-        (names::LIVENESS, Some(Unsettled::NO_FAILOVER)) => {
-            format!("the cluster does not serve without {servers}")
-        }
-        (names::LIVENESS, Some("write-lost")) => format!("{servers} has lost an acknowledged write"),
-        (names::LIVENESS, Some("members-disagree")) => {
-            format!("the members do not converge, because of {servers}")
-        }
-        (names::LIVENESS, _) if about.servers.is_empty() => {
-            "the cluster does not serve, although all faults are healed".to_owned()
-        }
-        (names::LIVENESS, _) => format!("{servers} does not serve, although all faults are healed"),
-        (names::LINEARIZABILITY, _) => {
+        FailureCause::Crash(crash) => how_it_ends(*blamed.first()?, &crash.kind, backdrop, trace),
+        FailureCause::Stall(stuck) => match stuck.kind.as_deref() {
+            Some(names::stuck::CHANGE_UNFINISHED) => "a membership change never completes".to_owned(),
+            Some(Unsettled::NO_FAILOVER) => format!("the cluster does not serve without {servers}"),
+            Some("write-lost") => format!("{servers} has lost an acknowledged write"),
+            Some("members-disagree") => format!("the members do not converge, because of {servers}"),
+            _ if blamed.is_empty() => "the cluster does not serve, although all faults are healed".to_owned(),
+            _ => format!("{servers} does not serve, although all faults are healed"),
+        },
+        FailureCause::Answer(_) => {
             "a client gets a result that no order of the operations explains".to_owned()
         }
-        (names::STATE_MACHINE_SAFETY, _) => format!("the state diverges on {servers}"),
-        (names::HISTORY, _) => format!("your check rejects the history: {}", about.reason.as_deref()?),
-        (names::ASSERTION, Some("operation-failed")) => {
-            format!("an operation on {servers} fails the run: {}", about.reason.as_deref()?)
+        FailureCause::Invariant(_) if violation.check == names::STATE_MACHINE_SAFETY => {
+            format!("the state diverges on {servers}")
         }
-        (names::ASSERTION, Some("values-differ")) => {
-            format!("operations on {servers} disagree on {}", about.reason.as_deref()?)
-        }
-        (names::ASSERTION, Some(_)) => format!("{servers} logs a forbidden line"),
-        (names::ASSERTION, None) => format!("an assertion fails on {servers}"),
-        (names::UNSUPPORTED, _) => "wavetank cannot continue this run".to_owned(),
+        FailureCause::Complaint(Complaint { kind, words, .. }) => match kind {
+            ComplaintKind::History => format!("your check rejects the history: {words}"),
+            ComplaintKind::FailedOperation => format!("an operation on {servers} fails the run: {words}"),
+            ComplaintKind::DifferentValues => format!("operations on {servers} disagree on {words}"),
+            ComplaintKind::ForbiddenLog => format!("{servers} logs a forbidden line"),
+            ComplaintKind::Assertion => format!("an assertion fails on {servers}"),
+            ComplaintKind::Halt | ComplaintKind::ImpossibleMessage => return None,
+        },
+        FailureCause::Unsupported | FailureCause::Host => "wavetank cannot continue this run".to_owned(),
         _ => return None,
     })
 }
 
-fn how_it_ends(server: NodeId, kind: Option<&str>, backdrop: &Backdrop, trace: &[Event]) -> String {
+fn how_it_ends(server: NodeId, kind: &CrashKind, backdrop: &Backdrop, trace: &[Event]) -> String {
     let verb = match kind {
-        Some(names::EXITED) => "exits",
-        Some(names::HUNG) => "hangs",
-        Some(names::OUT_OF_MEMORY) => "runs out of memory",
-        _ => "crashes",
+        CrashKind::Exited => "exits",
+        CrashKind::Hung => "hangs",
+        CrashKind::OutOfMemory => "runs out of memory",
+        CrashKind::Panicked | CrashKind::Client | CrashKind::Excused(_) => "crashes",
     };
     // How the previous process has ended, and what was done to the present one.
     let mut previous_end = None;
@@ -106,9 +107,9 @@ fn how_it_ends(server: NodeId, kind: Option<&str>, backdrop: &Backdrop, trace: &
 /// Returns the invariant, if the usual one is worded for libraries.
 pub(crate) fn invariant(violation: &Violation, trace: &[Event]) -> Option<String> {
     backdrop(trace)?;
-    match &*violation.check {
-        names::PANIC => Some("a server never crashes, hangs or exits unexpectedly.".to_owned()),
-        names::ASSERTION => Some(format!("{}.", violation.about.clause.as_ref()?)),
+    match &violation.cause {
+        FailureCause::Crash(_) => Some("a server never crashes, hangs or exits unexpectedly.".to_owned()),
+        FailureCause::Complaint(complaint) => Some(format!("{}.", complaint.clause.as_ref()?)),
         _ => None,
     }
 }

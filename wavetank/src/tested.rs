@@ -4,7 +4,7 @@ use std::{slice, sync::Arc};
 
 use wavetank_process::{Integration, Settings};
 use wavetank_sim::{
-    checking::checks::MakeCheck,
+    checking::checks::{FailureCause, MakeCheck},
     cluster::{
         ClusterOptions, Keep, Subject,
         implementation::{Capability, Implementation},
@@ -124,7 +124,11 @@ impl Tested {
         match &mut report.verdict {
             Verdict::Fail(stall) if is_raft && !keep.trace && Stall::is_unexplained(stall) => {
                 let traced = diagnosed(run(Keep { trace: true, ..Keep::default() }));
-                stall.about.diagnosis = traced.verdict.violation().and_then(|it| it.about.diagnosis.clone());
+                if let (FailureCause::Stall(stuck), Some(again)) =
+                    (&mut stall.cause, traced.verdict.violation())
+                {
+                    stuck.diagnosis.clone_from(again.cause.diagnosis());
+                }
                 report
             }
             _ => diagnosed(report),

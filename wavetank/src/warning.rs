@@ -185,7 +185,7 @@ impl Warning {
             }
         }
         // The warning itself says how to allow the rule.
-        shrunk_failure.account.violation.about.rule = None;
+        shrunk_failure.account.violation.cause.set_rule(None);
         self.report = shrunk_failure.report();
     }
 

@@ -161,7 +161,9 @@ fn a_request_that_hangs_on_a_candidate_breaks_a_rule() {
         let question = scenario::parse("question.ron", question).unwrap();
         match internal::examine(&question, Subject::new(&[raft])).verdict.unwrap() {
             Verdict::Pass => None,
-            Verdict::Fail(violation) => Some(violation.about.rule.expect("only a rule is broken")),
+            Verdict::Fail(violation) => {
+                Some(violation.cause.rule().expect("only a rule is broken").to_owned())
+            }
             inconclusive => panic!("{inconclusive}"),
         }
     }

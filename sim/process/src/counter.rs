@@ -1,7 +1,8 @@
 //! Counters that carry data, such as the text of a service's warning.
 //!
 //! A coverage point has only a name. JSON reports and stored explorations list both in one map, `branches`,
-//! in which the key of a counter is its text. Only the loading of a stored exploration reads such a key.
+//! in which the key of a counter is its text. Stored explorations also have the counters as data, so the names of
+//! these variants and fields must not change.
 
 use std::fmt;
 
@@ -9,7 +10,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::lack::{Lack, Weight};
 
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
 pub enum Counter {
     /// See [`Notice::Lack`](crate::service::Notice::Lack).
     Lack(Lack),
@@ -50,7 +52,7 @@ pub enum Gap {
 }
 
 impl fmt::Display for Counter {
-    /// Writes its key in `branches`, which is a stored format.
+    /// Writes its key in `branches`, which scripts may read.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Lack(lack) if lack.weight < Weight::Doubt => write!(f, "warning: {lack}"),
@@ -72,49 +74,12 @@ impl fmt::Display for Counter {
 }
 
 impl Counter {
-    /// Reads a key of `branches` in a stored exploration. Returns `None` for a coverage point.
-    pub fn from_stored_key(key: &str) -> Option<Self> {
-        let (kind, data) = key.split_once(": ")?;
-        Some(match kind {
-            "warning" => Self::Lack(stored_lack(Weight::Warning, data)),
-            "doubt" => Self::Lack(stored_lack(Weight::Doubt, data)),
-            "refused" => Self::Gap(match data.strip_prefix("unmounted ") {
-                Some(path) => Gap::Unmounted(path.into()),
-                None => Gap::Feature(data.into()),
-            }),
-            "assertion_wanted" => Self::AssertionWanted(data.into()),
-            "assertion_held" => Self::AssertionHeld(data.into()),
-            "logged_problem" => Self::LoggedProblem(data.into()),
-            "client_error" => Self::ClientError(data.into()),
-            "tried" => Self::Tried(data.into()),
-            "call_succeeded" => Self::CallSucceeded(data.into()),
-            "input" => Self::Input(data.into()),
-            "crash_place" => Self::CrashPlace(u64::from_str_radix(data, 16).ok()?),
-            "served_without" => {
-                let (server, founders) = data.strip_prefix('n')?.split_once(" of ")?;
-                Self::ServedWithout { server: server.parse().ok()?, founders: founders.parse().ok()? }
-            }
-            "setting" => {
-                let (name, value) = data.split_once('=')?;
-                Self::Setting { name: name.into(), value: value.into() }
-            }
-            _ => return None,
-        })
-    }
-
     pub fn lack(&self) -> Option<&Lack> {
         if let Self::Lack(lack) = self { Some(lack) } else { None }
     }
 
     pub fn gap(&self) -> Option<&Gap> {
         if let Self::Gap(gap) = self { Some(gap) } else { None }
-    }
-}
-
-fn stored_lack(weight: Weight, stored: &str) -> Lack {
-    match stored.split_once(": ") {
-        Some((text, detail)) => Lack::new(weight, text).with_detail(detail),
-        None => Lack::new(weight, stored),
     }
 }
 
@@ -134,34 +99,4 @@ pub fn lines_about_gaps<'a>(gaps: impl IntoIterator<Item = &'a Gap>) -> Vec<Stri
     ];
     let filled = lists.iter().filter(|(_, items)| !items.is_empty());
     filled.map(|(heading, items)| format!("{heading}: {}", items.join(", "))).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn counters_keep_their_stored_keys() {
-        for (counter, key) in [
-            (Counter::Lack(Lack::warning("slow").with_detail("n1")), "warning: slow: n1"),
-            (Counter::Lack(Lack::doubt("a")), "doubt: a"),
-            (Counter::Gap(Gap::Feature("fork".into())), "refused: fork"),
-            (Counter::Gap(Gap::Unmounted("/etc/a".into())), "refused: unmounted /etc/a"),
-            (Counter::AssertionWanted("a".into()), "assertion_wanted: a"),
-            (Counter::AssertionHeld("a".into()), "assertion_held: a"),
-            (Counter::LoggedProblem("a".into()), "logged_problem: a"),
-            (Counter::ClientError("Get: a".into()), "client_error: Get: a"),
-            (Counter::Tried("a".into()), "tried: a"),
-            (Counter::CallSucceeded("Watch".into()), "call_succeeded: Watch"),
-            (Counter::CrashPlace(255), "crash_place: ff"),
-            (Counter::ServedWithout { server: 2, founders: 3 }, "served_without: n2 of 3"),
-            (Counter::Setting { name: "a".into(), value: "b=c".into() }, "setting: a=b=c"),
-        ] {
-            assert_eq!(counter.to_string(), key);
-            assert_eq!(Counter::from_stored_key(key), Some(counter));
-        }
-        for plain in ["final_restart", "crash_place: x", "served_without: n of"] {
-            assert_eq!(Counter::from_stored_key(plain), None);
-        }
-    }
 }

@@ -23,7 +23,10 @@ use std::{collections::BTreeSet, ops::ControlFlow};
 use rayon::prelude::*;
 use serde::Serialize;
 use wavetank_engine::{
-    checking::{checks::Violation, names},
+    checking::{
+        checks::{FailureCause, Violation},
+        names,
+    },
     cluster::{Cluster, Entry, Keep, Subject, action::Action, event::Event},
     limits::cutoff::Cutoff,
 };
@@ -246,8 +249,8 @@ impl<'a, 'r, S: Fn() -> Subject<'a> + Sync> RunToExplain<'r, S> {
         run.reseed(seed);
         let all = self.places.last().map_or(kept, |end| end.kept);
         // Only the end of a run shows whether the cluster recovers.
-        let until = match self.violation.check.as_str() {
-            names::LIVENESS => u64::MAX,
+        let until = match self.violation.cause {
+            FailureCause::Stall(_) => u64::MAX,
             _ => run.cluster().events() + (all - kept) + MORE_EVENTS,
         };
         while run.cluster().events() < until && run.step() {}
@@ -278,7 +281,7 @@ fn is_same(one: &Violation, other: &Violation) -> bool {
         one.is_empty() || !one.is_disjoint(other)
     }
     let (one_about, other_about) = (&one.about, &other.about);
-    let same_thing = if one.check == names::LIVENESS {
+    let same_thing = if matches!(one.cause, FailureCause::Stall(_)) {
         // It is chance which server falls behind.
         true
     } else if one_about.indexes.is_empty() || names::is_about_one_server(&one.check) {

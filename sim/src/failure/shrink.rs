@@ -51,7 +51,7 @@ pub use oracle::FailingRun;
 pub(crate) use oracle::Oracle;
 pub use oracle::{Shrunk, signature_of, violates};
 use wavetank_engine::{
-    checking::{checks::Violation, names},
+    checking::checks::{FailureCause, Violation},
     cluster::{Entry, MAX_EVENT, Subject},
     limits::cutoff::{self, Cutoff},
 };
@@ -60,7 +60,7 @@ use wavetank_runs::{
     script::{ScenarioCluster, Script, Step},
 };
 
-use crate::signature::Signature;
+use crate::signature::{KeyFor, Signature};
 
 /// How long after the cutoff a script may still be renumbered. A scenario cannot name high numbers, so
 /// without this, a search that is interrupted could lose its result.
@@ -126,16 +126,16 @@ pub fn reduce_run(
     go_on: &mut dyn FnMut(Progress<'_>) -> ControlFlow<()>,
 ) -> Option<Searched> {
     let options = &scripted(&recovery::with_same_steps(run.options, run.recording));
-    let signature = Signature::detailed(run.violation);
-    let mut oracle = Oracle::new(options, run.subject, signature.check(), run::RECOVERY_LIMIT)
+    let signature = Signature::of(run.violation, KeyFor::Shrinking);
+    let mut oracle = Oracle::new(options, run.subject, &signature.check, run::RECOVERY_LIMIT)
         .only(&signature)
         .stuck_as_in(run.violation);
     oracle.reference = Some(run.reference);
     // A scenario was written to show one anomaly. Without its first write, a stale read would look like a
     // lost write. The script of a service may come from a seed.
     let is_scenario = run.script.is_some() && Method::of(run.subject).builds_other_runs;
-    if is_scenario && signature.check() == names::LINEARIZABILITY {
-        oracle.symptom = run.violation.about.symptom.as_deref();
+    if is_scenario && matches!(run.violation.cause, FailureCause::Answer(_)) {
+        oracle.symptom = run.violation.cause.symptom();
     }
     let budget = &mut Budget::new(work, go_on);
     if oracle.has_quick_events() {
@@ -143,7 +143,7 @@ pub fn reduce_run(
     }
     let searched = search(run.recording, run.script, &oracle, budget)?;
     let confirmed = |other: &Failing| {
-        let oracle = Oracle::new(options, run.subject, other.signature.check(), run::RECOVERY_LIMIT);
+        let oracle = Oracle::new(options, run.subject, &other.signature.check, run::RECOVERY_LIMIT);
         let Failing { violation, script, .. } =
             oracle.only(&other.signature).attempt(&other.script).failing?;
         Some(OtherFailure { violation, script })

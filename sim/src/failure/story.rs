@@ -29,7 +29,7 @@ pub use stall::Stall;
 use topic::EarlyArrivals;
 pub use wavetank_engine::checking::invariants::checks;
 use wavetank_engine::{
-    checking::{checks::Violation, names},
+    checking::checks::Violation,
     cluster::{
         action::Effect,
         event::{Event, Message, What},
@@ -132,7 +132,7 @@ fn with_effects<'t>(
         steps.iter_mut().for_each(|step| step.consequences.retain(is_event));
     }
     if are_too_many(&steps) {
-        let is_stuck = names::is_about_inaction(&violation.check);
+        let is_stuck = violation.is_inaction();
         steps.iter_mut().for_each(|step| step.join(is_stuck));
         keep_nearest(&mut steps, effects);
     }
@@ -186,7 +186,7 @@ fn explaining(
     let places = violation.causes(trace);
     let causes = places.iter().map(|place| &trace[*place]).collect::<Vec<_>>();
     // If something does not happen, the last events are like any others.
-    let is_idle = names::is_about_inaction(&violation.check);
+    let is_idle = violation.is_inaction();
     let last = trace.last().map(|event| event.event).filter(|_| !is_idle);
     let further = if is_idle { 2 * MERE_CAUSE } else { MERE_CAUSE };
     let of_others = topic::of_other_requests(violation, trace);
@@ -306,7 +306,7 @@ fn build_steps<'t>(violation: &Violation, trace: &'t [Event], selected: Selected
             }
         }
     }
-    let silent = names::is_about_inaction(&violation.check).then(|| silence(violation, trace));
+    let silent = violation.is_inaction().then(|| silence(violation, trace));
     let last = act.into_iter().chain(silent.into_iter().flatten());
     let last = last.map(|text| StoryLine::new(Line { text, event: None }, 0, None));
     steps.last_mut().expect("there is one").consequences.extend(last);
@@ -331,7 +331,7 @@ fn act(violation: &Violation, needed: &[&Event]) -> Option<String> {
         )
     };
     let is_shown = before.iter().rev().take_while(|event| event.event == last.event).any(is_act);
-    let is_idle = names::is_about_inaction(&violation.check);
+    let is_idle = violation.is_inaction();
     let has_acted = matches!(last.what, What::Violation { .. }) && !violation.about.servers.is_empty();
     if !has_acted || is_shown || is_idle {
         return None;

@@ -1,8 +1,10 @@
 //! Runs many seeds in parallel on all cores. Each seed runs on a single thread, and the result does
 //! not depend on the number of threads.
 
+mod earlier;
 mod branches;
 mod figures;
+mod outcome;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -11,7 +13,7 @@ use std::{
 };
 
 use rayon::prelude::*;
-use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
+use serde::{Deserialize, Serialize};
 use wavetank_engine::{
     checking::{
         checks::{CheckCounters, RuleWarning},
@@ -27,39 +29,11 @@ use wavetank_runs::random::{
     totals::{self, merge},
 };
 
-use crate::signature::Signature;
+use crate::signature::{KeyFor, Signature};
 pub use branches::Branches;
 pub use figures::Figures;
-
-/// The information that a summary stores about a single run.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Outcome {
-    /// The run's seed.
-    pub seed: u64,
-    /// The result of the run.
-    pub verdict: Verdict,
-    /// The fingerprint of all events in the run.
-    #[serde(serialize_with = "to_text", deserialize_with = "from_text")]
-    pub hash: Fingerprint,
-    /// The number of events in the run.
-    pub events: u64,
-    /// The rules of the known failures after which the run continued. They must be allowed to repeat it.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub after: Vec<String>,
-}
-
-impl Outcome {
-    /// Returns the outcome of this seed's run, which was allowed to break these rules.
-    pub fn of(seed: u64, report: &Report, after: &[String]) -> Self {
-        let Report { hash, events, .. } = *report;
-        Self { seed, verdict: report.verdict.clone(), hash, events, after: after.to_vec() }
-    }
-
-    /// Returns the name of the check that found a violation, if any.
-    pub fn check(&self) -> Option<&str> {
-        self.verdict.violation().map(|violation| violation.check.as_str())
-    }
-}
+pub use outcome::Outcome;
+use outcome::{from_text, to_text};
 
 /// After the first failure, this many more seeds are run, plus the number of seeds that it took to
 /// find the failure.
@@ -73,14 +47,6 @@ fn is_zero(number: &u64) -> bool {
 /// Summaries of earlier versions have no hash of all runs.
 fn is_unknown(hash: &Fingerprint) -> bool {
     *hash == Fingerprint::default()
-}
-
-fn to_text<S: Serializer>(hash: &Fingerprint, serializer: S) -> Result<S::Ok, S::Error> {
-    serializer.collect_str(hash)
-}
-
-fn from_text<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Fingerprint, D::Error> {
-    u128::from_str_radix(&String::deserialize(deserializer)?, 16).map(Fingerprint).map_err(D::Error::custom)
 }
 
 /// A summary of many runs. When a summary is loaded from a file, missing counters default to zero
@@ -154,6 +120,7 @@ pub struct Summary {
     #[serde(skip_serializing_if = "is_zero")]
     pub installed_snapshots: u64,
     /// The number of times each coverage point was reached, and the sums of the runs' counters.
+    #[serde(flatten, with = "branches::of_all_runs")]
     pub branches: Branches,
     /// How often each kind of input has reached a Raft in each state.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
@@ -172,7 +139,7 @@ pub struct Summary {
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub client_errors: BTreeMap<String, Warned>,
     /// The parts of a service's `branches` and `checks` that come from passing runs.
-    #[serde(skip_serializing_if = "Branches::is_empty")]
+    #[serde(flatten, with = "branches::of_passed_runs", skip_serializing_if = "Branches::is_empty")]
     pub passed_branches: Branches,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub passed_checks: BTreeMap<String, CheckCounters>,
@@ -302,7 +269,8 @@ impl Summary {
     pub fn failures_by_kind(&self) -> Vec<Vec<&Outcome>> {
         let mut by_signature = BTreeMap::<_, Vec<_>>::new();
         for outcome in self.failures_looked_at() {
-            by_signature.entry(outcome.verdict.violation().map(Signature::of)).or_default().push(outcome);
+            let signature = outcome.verdict.violation().map(|it| Signature::of(it, KeyFor::Comparing));
+            by_signature.entry(signature).or_default().push(outcome);
         }
         let mut kinds = Vec::from_iter(by_signature.into_values());
         kinds.sort_by_key(|alike| alike[0].seed);
@@ -598,6 +566,8 @@ fn first_and_last(seeds: &impl RangeBounds<u64>) -> Option<(u64, u64)> {
 
 #[cfg(test)]
 mod tests {
+    use wavetank_process::lack::Lack;
+
     use super::*;
 
     #[test]
@@ -637,6 +607,39 @@ mod tests {
         let summary = Summary::of(1, report);
         assert_eq!(summary.branches.count("input: too long"), 2);
         assert_eq!(summary.inputs.get("too long"), None);
+    }
+
+    fn stored_and_read(summary: &Summary) -> Summary {
+        serde_json::from_str(&serde_json::to_string(summary).unwrap()).unwrap()
+    }
+
+    #[test]
+    fn stored_counters_do_not_depend_on_their_texts() {
+        let branches = Branches {
+            points: [("tried: a point".to_owned(), 1)].into(),
+            counters: [(Counter::Lack(Lack::listed("a: b").with_detail("c")), 2)].into(),
+        };
+        let summary = Summary { branches: branches.clone(), passed_branches: branches, ..Summary::default() };
+        let read = stored_and_read(&summary);
+        assert_eq!((read.branches, read.passed_branches), (summary.branches, summary.passed_branches));
+    }
+
+    #[test]
+    fn counters_of_other_versions_are_read() {
+        let read = |json| serde_json::from_str::<Summary>(json).unwrap().branches;
+        let earlier = read(r#"{"branches": {"tried: a": 2, "b": 3}}"#);
+        assert_eq!(earlier.counters, [(Counter::Tried("a".to_owned()), 2)].into());
+        assert_eq!(earlier.points, [("b".to_owned(), 3)].into());
+        let later = read(r#"{"branches": {"new: a": 2}, "counters": [[{"new": "a"}, 2]]}"#);
+        assert_eq!((later.count("new: a"), later.counters.len()), (2, 0));
+    }
+
+    #[test]
+    fn a_stored_doubt_keeps_its_reason() {
+        let verdict = Verdict::Inconclusive(Inconclusive::EventLimit.because("it never ends"));
+        let outcome = Outcome { seed: 3, verdict, hash: Fingerprint(7), events: 9, after: Vec::new() };
+        let summary = Summary { inconclusive: vec![outcome], ..Summary::default() };
+        assert_eq!(stored_and_read(&summary).inconclusive[0].verdict, summary.inconclusive[0].verdict);
     }
 
     #[test]

@@ -1,6 +1,7 @@
-//! Matches the entries of known failures that have no `version`: those of file versions 1 to 3, and those without text.
+//! Matches and updates the entries of known failures that earlier versions have written. No other module knows how
+//! those versions described a failure.
 //!
-//! Such an entry cannot be converted, because it stores only some words of its failure. Those often come from another
+//! An entry of file versions 1 to 3 has no `version`. It cannot be converted, because it stores only some words of its failure. Those often come from another
 //! line than the one that today's signature quotes. So this module looks for them in the violation, and in the
 //! [last output](LastOutput) of a crash. It parses no stacks, and no run depends on it.
 //!
@@ -8,6 +9,7 @@
 //! |---|---|---|
 //! | without a `context` (versions 1 and 2) | the words of one line | the line that those versions quoted has these words |
 //! | with a `context` (version 3) | the templates of several lines | each has occurred, and today's signature has no other |
+//! | for a stall, without a `diagnosis` | the kind of the final state | the stall has that kind, whatever its diagnosis |
 //! | for a service's promise, without a `kind` | the rule | its release could find that kind of violation |
 //!
 //! Words are compared in both directions, so `log not found` does not match `log file not found`.
@@ -15,14 +17,18 @@
 
 mod words;
 
-use wavetank_engine::checking::{checks::Violation, names};
+use wavetank_engine::checking::checks::{CrashKind, FailureCause, Violation};
 use wavetank_process::{
     LastOutput,
     log_line::{TIMEOUT, level_of, root_cause, template_of},
     logging::Level,
 };
 
-use super::stable::{self, ANY, StableSignature, allows};
+use super::{
+    Signature,
+    entry::{ANY, allows},
+    texts,
+};
 use words::{error_words, identifiers, is_same_template, message_words};
 
 /// How many lines before the error of an exit version 3 has kept.
@@ -31,26 +37,105 @@ const LINES_BEFORE_ERROR: usize = 3;
 /// A line names a failed assertion if it has all words of one of these groups.
 const ASSERTION_WORDS: [&[&str]; 3] = [&["assert", "fail"], &["check failed"], &["what():"]];
 
-/// Returns `true` if an entry without a version applies to this violation, whose current signature is `seen`.
-pub(super) fn matches(entry: &StableSignature, violation: &Violation, seen: StableSignature) -> bool {
-    if (&entry.check, &entry.rule) != (&seen.check, &seen.rule) {
-        return false;
+/// The kinds of broken promises that earlier releases found in a service's facts, and reported without a kind.
+const ONCE_UNNAMED_KINDS: [&str; 14] = [
+    "term-not-synced",
+    "vote-not-synced",
+    "entries-not-synced",
+    "snapshot-not-synced",
+    "term-not-reported",
+    "vote-not-reported",
+    "entries-not-reported",
+    "snapshot-not-reported",
+    "term-lost",
+    "vote-lost",
+    "entries-lost",
+    "snapshot-lost",
+    "vote-withdrawn",
+    "vote-changed",
+];
+
+impl Signature {
+    /// Returns `true` if an earlier version has written this entry, and describes such a failure differently.
+    pub fn is_outdated(&self, seen: &Self) -> bool {
+        let has_texts =
+            self.at.is_some() || self.message.is_some() || self.error.is_some() || self.context.is_some();
+        let predates_texts = self.version.is_none() && seen.version.is_some() && has_texts;
+        let predates_diagnosis = self.diagnosis.is_none() && seen.diagnosis.is_some();
+        predates_texts || predates_diagnosis || self.predates_kind_of(seen)
     }
-    if entry.predates_kind_of(&seen) {
-        return entry.covers(&StableSignature { kind: None, symptom: None, error: None, ..seen });
+
+    /// Whether this entry is for the same rule, and from a release in which such a violation had no kind.
+    fn predates_kind_of(&self, seen: &Self) -> bool {
+        let was_unnamed = seen.kind.as_deref().is_some_and(|kind| ONCE_UNNAMED_KINDS.contains(&kind));
+        was_unnamed && self.kind.is_none() && (&self.check, &self.rule) == (&seen.check, &seen.rule)
     }
-    let no_output = LastOutput::default();
-    let output = violation.about.last_output.as_deref().unwrap_or(&no_output);
-    let failure = Failure { violation, seen, output };
-    match &entry.context {
-        Some(context) => failure.has_templates(entry, context),
-        None => failure.has_words(entry) || failure.exceeds_memory_as_in(entry),
+
+    /// Returns the entry that replaces this outdated one for a failure. Each `"*"` is deliberate, and stays.
+    #[must_use]
+    pub fn updated_to(&self, seen: &Self) -> Self {
+        let is_any = |own: &Option<String>| own.as_deref() == Some(ANY);
+        let updated =
+            |own: &Option<String>, seen: &Option<String>| if is_any(own) { own } else { seen }.clone();
+        let any = ANY.to_owned();
+        let context = match &self.context {
+            Some(items) if items.contains(&any) => {
+                let kept = seen.context.iter().flatten().filter(|item| items.contains(item));
+                Some(kept.cloned().chain([any]).collect())
+            }
+            // Before there were contexts, the error had all that tells failures with one message apart.
+            None if is_any(&self.error) => Some(vec![any]),
+            _ => seen.context.clone(),
+        };
+        Self {
+            at: updated(&self.at, &seen.at),
+            caller: updated(&self.caller, &seen.caller),
+            symptom: updated(&self.symptom, &seen.symptom),
+            error: updated(&self.error, &seen.error),
+            context,
+            after: self.after.clone(),
+            ..seen.clone()
+        }
     }
 }
 
-struct Failure<'v> {
+/// Returns the message of an entry, masked by the rules that have produced `seen`.
+pub(super) fn current_message(entry: &Signature, seen: &Signature) -> Option<String> {
+    if entry.is_outdated(seen) { entry.message.as_deref().map(template_of) } else { entry.message.clone() }
+}
+
+/// Returns `true` if an earlier version would have accepted this violation with this entry.
+pub(super) fn matches(entry: &Signature, violation: &Violation) -> bool {
+    if entry.diagnosis.is_some() {
+        return false;
+    }
+    let seen = Signature::without_diagnosis(violation);
+    if entry.covers(&seen) {
+        return true;
+    }
+    let has_later_fields = entry.version.is_some() || !entry.after.is_empty();
+    if has_later_fields || (&entry.check, &entry.rule) != (&seen.check, &seen.rule) {
+        return false;
+    }
+    if entry.predates_kind_of(&seen) {
+        return entry.covers(&Signature { kind: None, symptom: None, error: None, ..seen });
+    }
+    let no_output = LastOutput::default();
+    let output = match &violation.cause {
+        FailureCause::Crash(crash) => crash.last_output.as_ref().unwrap_or(&no_output),
+        _ => &no_output,
+    };
+    let occurrence = QuotedFailure { violation, seen, output };
+    match &entry.context {
+        Some(context) => occurrence.has_templates(entry, context),
+        None => occurrence.has_words(entry) || occurrence.exceeds_memory_as_in(entry),
+    }
+}
+
+/// What an entry without a version is compared with.
+struct QuotedFailure<'v> {
     violation: &'v Violation,
-    seen: StableSignature,
+    seen: Signature,
     /// It is empty unless a program has crashed.
     output: &'v LastOutput,
 }
@@ -68,11 +153,11 @@ impl<'v> Quote<'v> {
 }
 
 /// Versions 1 and 2.
-impl Failure<'_> {
-    fn has_words(&self, entry: &StableSignature) -> bool {
+impl QuotedFailure<'_> {
+    fn has_words(&self, entry: &Signature) -> bool {
         let has_words = |Quote { message, error }: &Quote<'_>| {
             let error = error.as_deref().map(error_words);
-            let error = error.or_else(|| stable::empty_error(self.violation));
+            let error = error.or_else(|| texts::empty_error(&self.violation.cause));
             entry.message == message_words(message)
                 && (allows(&entry.error, &error) || self.is_timeout(entry))
         };
@@ -80,8 +165,8 @@ impl Failure<'_> {
     }
 
     /// Returns the texts that such an entry would have for this failure. Version 2 has changed its choice once.
-    fn quotes(&self, entry: &StableSignature) -> Vec<Quote<'_>> {
-        let (message, error) = stable::own_words(self.violation);
+    fn quotes(&self, entry: &Signature) -> Vec<Quote<'_>> {
+        let (message, error) = texts::own_words(self.violation);
         let error = self.client_error().or(error);
         let own = Quote { message: message.unwrap_or_default(), error: error.map(str::to_owned) };
         let lines = &self.output.lines;
@@ -112,15 +197,15 @@ impl Failure<'_> {
 
     /// Whether a program has ended by itself, and has not exceeded a limit.
     fn is_plain_crash(&self) -> bool {
-        self.seen.check == names::PANIC && self.seen.kind.as_deref().is_none_or(|kind| kind == names::EXITED)
+        matches!(self.violation.cause.crash_kind(), Some(CrashKind::Panicked | CrashKind::Exited))
     }
 
-    fn has_place(&self, entry: &StableSignature) -> bool {
+    fn has_place(&self, entry: &Signature) -> bool {
         let has_kind = entry.kind == self.seen.kind;
-        match (entry.kind.as_deref(), &entry.at) {
+        match (CrashKind::named(entry.kind.as_deref()), &entry.at) {
             // These versions did not look for the place of a hang, nor for a stack before most exits of services.
-            (Some(names::HUNG), None) => has_kind,
-            (Some(names::EXITED), None) if self.output.is_exit_of_service => self.is_plain_crash(),
+            (CrashKind::Hung, None) => has_kind,
+            (CrashKind::Exited, None) if self.output.is_exit_of_service => self.is_plain_crash(),
             (_, Some(at)) if !self.has_same_place(entry) => {
                 has_kind && (self.has_innermost_function(entry) || self.has_skipped_frame(at, entry))
             }
@@ -130,9 +215,9 @@ impl Failure<'_> {
 
     /// Whether the entry names a printed frame that today's signature skips: one of a library, of a deferred function,
     /// or of an exception that wraps the first cause.
-    fn has_skipped_frame(&self, at: &str, entry: &StableSignature) -> bool {
+    fn has_skipped_frame(&self, at: &str, entry: &Signature) -> bool {
         let lines = &self.output.lines;
-        let panic = self.violation.about.panic.as_ref();
+        let panic = self.violation.cause.panic();
         let place = panic.and_then(|panic| lines.iter().position(|line| line.contains(&panic.place)));
         let Some((headline, place)) = self.headline().zip(place) else { return false };
         let caller = entry.caller.as_deref().filter(|caller| *caller != ANY).unwrap_or_default();
@@ -151,32 +236,32 @@ impl Failure<'_> {
         is_named_in(between, at) && is_named_in(lines, caller)
     }
 
-    fn has_symptom(&self, entry: &StableSignature) -> bool {
+    fn has_symptom(&self, entry: &Signature) -> bool {
         // These versions did not read the key again, so the first answer alone gave the symptom.
         let first_answer = self.seen.context.iter().flatten().next().map(String::as_str);
-        let symptom = match first_answer.filter(|_| self.seen.check == names::LINEARIZABILITY) {
+        let symptom = match first_answer.filter(|_| matches!(self.violation.cause, FailureCause::Answer(_))) {
             Some("no value" | "misplaced or missing appends") => Some("lost-write".to_owned()),
             Some("an older value" | "a deleted value") => Some("stale-read".to_owned()),
             _ => self.seen.symptom.clone(),
         };
         match entry.symptom.as_deref() {
             // Entries had an empty symptom before anomalies had names.
-            Some("") => symptom.is_none_or(|it| it.is_empty() || stable::is_anomaly(self.violation)),
+            Some("") => symptom.is_none_or(|it| it.is_empty() || texts::is_anomaly(&self.violation.cause)),
             _ => allows(&entry.symptom, &symptom),
         }
     }
 
     /// In version 1, exceeding the memory limit is a crash at the allocation that happened to fail.
-    fn exceeds_memory_as_in(&self, entry: &StableSignature) -> bool {
+    fn exceeds_memory_as_in(&self, entry: &Signature) -> bool {
         let message = entry.message.as_deref().unwrap_or_default();
         let says_so = message.contains("out of memory") || message.contains("cannot allocate memory");
-        says_so && entry.error.is_none() && self.seen.kind.as_deref() == Some(names::OUT_OF_MEMORY)
+        says_so && entry.error.is_none() && self.violation.cause.crash_kind() == Some(&CrashKind::OutOfMemory)
     }
 }
 
 /// Version 3.
-impl Failure<'_> {
-    fn has_templates(&self, entry: &StableSignature, context: &[String]) -> bool {
+impl QuotedFailure<'_> {
+    fn has_templates(&self, entry: &Signature, context: &[String]) -> bool {
         let seen = &self.seen;
         let is_alike = entry.kind == seen.kind && allows(&entry.symptom, &seen.symptom);
         let has_place = self.has_same_place(entry) || self.has_innermost_function(entry);
@@ -213,7 +298,7 @@ impl Failure<'_> {
         context.iter().all(has_occurred) && seen_context.iter().all(is_foreseen)
     }
 
-    fn has_own_error(&self, entry: &StableSignature) -> bool {
+    fn has_own_error(&self, entry: &Signature) -> bool {
         let error = self.client_error().map(template_of).or_else(|| self.seen.error.clone());
         let error = if self.is_timeout(entry) { entry.error.clone() } else { error };
         has_texts(entry, self.seen.message.as_deref(), &error.unwrap_or_default())
@@ -259,20 +344,20 @@ impl Failure<'_> {
     fn is_later_addition(&self, item: &str) -> bool {
         let names_function = item.starts_with("in ") || item.starts_with("through ");
         names_function && !self.output.functions.is_empty()
-            || stable::further_lines(self.violation).is_some_and(|lines| lines == item)
+            || texts::further_lines(&self.violation.cause).is_some_and(|lines| lines == item)
     }
 }
 
 /// All versions.
-impl Failure<'_> {
-    fn has_same_place(&self, entry: &StableSignature) -> bool {
+impl QuotedFailure<'_> {
+    fn has_same_place(&self, entry: &Signature) -> bool {
         // Files of version 1 may contain the addresses that Go prints after a fatal error.
-        let at = entry.at.as_deref().map(stable::without_registers);
+        let at = entry.at.as_deref().map(texts::without_registers);
         (at.as_deref() == Some(ANY) || at == self.seen.at) && allows(&entry.caller, &self.seen.caller)
     }
 
     /// Whether the entry names the top of an unwound stack. Today's place skips functions that only end the program.
-    fn has_innermost_function(&self, entry: &StableSignature) -> bool {
+    fn has_innermost_function(&self, entry: &Signature) -> bool {
         let (Some(at), [function, callers @ ..]) = (&entry.at, &self.output.functions[..]) else {
             return false;
         };
@@ -285,19 +370,19 @@ impl Failure<'_> {
 
     /// Returns the part of the clients' error in an outage that earlier versions kept.
     fn client_error(&self) -> Option<&str> {
-        let error = self.violation.about.error.as_deref().filter(|_| self.seen.check == names::LIVENESS)?;
-        error.lines().next()?.rsplit(": ").next()
+        let FailureCause::Stall(stuck) = &self.violation.cause else { return None };
+        stuck.outage.error.as_ref()?.lines().next()?.rsplit(": ").next()
     }
 
     /// Whether the clients have timed out in both. The violation no longer has the wording of that.
-    fn is_timeout(&self, entry: &StableSignature) -> bool {
+    fn is_timeout(&self, entry: &Signature) -> bool {
         self.client_error() == Some(TIMEOUT)
             && entry.error.as_deref().is_some_and(|it| root_cause(it) == TIMEOUT)
     }
 }
 
 /// Compares an entry of version 3 with the templates of a message and an error.
-fn has_texts(entry: &StableSignature, message: Option<&str>, error: &str) -> bool {
+fn has_texts(entry: &Signature, message: Option<&str>, error: &str) -> bool {
     let has_message =
         words::is_same_message(entry.message.as_deref().unwrap_or_default(), message.unwrap_or_default());
     has_message && entry.error.as_ref().is_none_or(|own| own == ANY || is_same_template(own, error))

@@ -2,15 +2,39 @@
 
 use serde_json::{Value, json};
 
-use super::{stable::ANY, *};
+use wavetank_engine::checking::{
+    checks::{CrashSite, CrashedProcess, Panicked},
+    names,
+};
+
+use super::*;
 
 fn violation(check: &str, message: &str, about: Value) -> Violation {
-    let about = serde_json::from_value(about).unwrap();
-    Violation { about, ..Violation::new(check, 1, message.to_owned()) }
+    let mut stored = json!({"check": check, "event": 1, "message": message});
+    stored["about"] = about;
+    serde_json::from_value(stored).unwrap()
+}
+
+fn stored(violation: &Violation) -> Signature {
+    Signature::of(violation, KeyFor::Storing)
+}
+
+fn compared(violation: &Violation) -> Signature {
+    Signature::of(violation, KeyFor::Comparing)
+}
+
+fn crash_of(violation: &mut Violation) -> &mut CrashedProcess {
+    let FailureCause::Crash(crash) = &mut violation.cause else { panic!("it is no crash") };
+    crash
+}
+
+fn panic_of(violation: &mut Violation) -> &mut Panicked {
+    let CrashSite::Known(panic) = &mut crash_of(violation).site else { panic!("the crash has no place") };
+    panic
 }
 
 fn signature(check: &str, message: &str, about: Value) -> Signature {
-    Signature::of(&violation(check, message, about))
+    compared(&violation(check, message, about))
 }
 
 fn crash(error: &str, place: &str) -> Violation {
@@ -18,7 +42,7 @@ fn crash(error: &str, place: &str) -> Violation {
     violation(names::PANIC, "a report", json!({"panic": panic}))
 }
 
-fn entry(fields: Value) -> StableSignature {
+fn entry(fields: Value) -> Signature {
     serde_json::from_value(fields).unwrap()
 }
 
@@ -42,13 +66,13 @@ fn a_stall_is_identified_by_its_diagnosis_and_earlier_entries_by_its_kind() {
         stuck("no-leader", ""),
         stuck("client-not-served", "vote-refused"),
     ];
-    let matched_by = |entry: &StableSignature| stalls.each_ref().map(|stall| entry.matches(stall));
-    assert_eq!(matched_by(&StableSignature::of(&stalls[0])), [true, false, false, true]);
-    assert_eq!(matched_by(&StableSignature::of(&stalls[2])), [false, false, true, false]);
+    let matched_by = |entry: &Signature| stalls.each_ref().map(|stall| entry.matches(stall));
+    assert_eq!(matched_by(&stored(&stalls[0])), [true, false, false, true]);
+    assert_eq!(matched_by(&stored(&stalls[2])), [false, false, true, false]);
 
     let earlier = entry(json!({"check": "Liveness", "kind": "no-leader"}));
     assert_eq!(matched_by(&earlier), [true, true, true, false]);
-    assert!(earlier.is_outdated(&StableSignature::of(&stalls[0])));
+    assert!(earlier.is_outdated(&stored(&stalls[0])));
 }
 
 #[test]
@@ -57,13 +81,22 @@ fn a_detail_only_counts_for_shrinking() {
         |detail: Option<&str>| violation(names::LIVENESS, "", json!({"kind": "no-leader", "detail": detail}));
     let one = stuck(Some("lone-voter"));
     let other = stuck(None);
-    assert_eq!(Signature::of(&one), Signature::of(&other));
-    assert_ne!(Signature::detailed(&one), Signature::detailed(&other));
+    assert_eq!(compared(&one), compared(&other));
+    assert_ne!(Signature::of(&one, KeyFor::Shrinking), Signature::of(&other, KeyFor::Shrinking));
+}
+
+#[test]
+fn two_crashing_lines_may_share_an_entry_but_not_a_report() {
+    let keys = |purpose| ["a.go:3", "a.go:9"].map(|place| Signature::of(&crash("no key", place), purpose));
+    let ([one_entry, other_entry], [one_group, other_group]) =
+        (keys(KeyFor::Storing), keys(KeyFor::Grouping));
+    assert_eq!(one_entry, other_entry);
+    assert_ne!(one_group, other_group);
 }
 
 #[test]
 fn within_a_build_crashes_are_the_same_if_they_have_one_place() {
-    let of = |error, place| Signature::of(&crash(error, place));
+    let of = |error, place| compared(&crash(error, place));
     assert_ne!(of("x", "src/a.rs:3:5"), of("x", "src/a.rs:7:9"));
     assert_eq!(of("no key", "src/a.rs:3:5"), of("no value", "src/a.rs:3:5"));
 }
@@ -78,19 +111,19 @@ fn across_builds_a_crash_is_named_by_its_file_function_and_message() {
         ("File \"/my code/raft.py\", line 12, in on_vote", "raft.py on_vote"),
         ("io.raft.Node.handle(Node.java:64)", "io.raft.Node.handle Node.java"),
     ] {
-        assert_eq!(StableSignature::of(&crash("", frame)).at.as_deref(), Some(expected));
+        assert_eq!(stored(&crash("", frame)).at.as_deref(), Some(expected));
     }
     let mut in_go = crash("", "/my/raft.go:120 +0x1d");
-    in_go.about.panic.as_mut().unwrap().function = Some("countVote".to_owned());
-    assert_eq!(StableSignature::of(&in_go).at.as_deref(), Some("raft.go countVote"));
-    let of = |error, place| StableSignature::of(&crash(error, place));
+    panic_of(&mut in_go).function = Some("countVote".to_owned());
+    assert_eq!(stored(&in_go).at.as_deref(), Some("raft.go countVote"));
+    let of = |error, place| stored(&crash(error, place));
     assert_eq!(of("index 4 is not in [1 2]", "a.rs:3:5"), of("index 17 is not in []", "a.rs:9:5"));
     assert_ne!(of("no key", "a.rs:3:5"), of("no value", "a.rs:3:5"));
 }
 
 #[test]
 fn panics_with_one_message_in_one_rust_file_differ_by_their_position() {
-    let of = |place: &str| StableSignature::of(&crash("called `Option::unwrap()` on a `None` value", place));
+    let of = |place: &str| stored(&crash("called `Option::unwrap()` on a `None` value", place));
     let entry = of("src/log.rs:30:17");
     let moved = of("src/log.rs:34:17");
     let other = of("src/log.rs:80:41");
@@ -105,20 +138,19 @@ fn panics_with_one_message_in_one_rust_file_differ_by_their_position() {
 fn a_shared_helper_is_told_apart_by_its_caller_and_error_unless_the_entry_is_broad() {
     let of = |error, caller: &str| {
         let mut violation = crash(error, "/my/must.go:3 +0x1d");
-        violation.about.panic.as_mut().unwrap().caller = Some(caller.to_owned());
+        panic_of(&mut violation).caller = Some(caller.to_owned());
         violation
     };
     let first = of("open data/wal: no such file", "load");
     let other_file = of("open data/snapshot: no such file", "load");
     let other_caller = of("open data/wal: no such file", "compact");
-    let matched_by =
-        |entry: &StableSignature| [&first, &other_file, &other_caller].map(|it| entry.matches(it));
-    assert_eq!(matched_by(&StableSignature::of(&first)), [true, false, false]);
+    let matched_by = |entry: &Signature| [&first, &other_file, &other_caller].map(|it| entry.matches(it));
+    assert_eq!(matched_by(&stored(&first)), [true, false, false]);
 
     let of_version_1 = entry(json!({"check": names::PANIC, "at": "must.go", "message": "open no such file"}));
     assert_eq!(matched_by(&of_version_1), [true, true, true]);
 
-    let of_version_2 = |error: &str| StableSignature {
+    let of_version_2 = |error: &str| Signature {
         caller: Some("load".to_owned()),
         error: Some(error.to_owned()),
         ..of_version_1.clone()
@@ -130,7 +162,7 @@ fn a_shared_helper_is_told_apart_by_its_caller_and_error_unless_the_entry_is_bro
 #[test]
 fn an_earlier_entry_matches_neither_more_nor_fewer_words() {
     let of_version_2 = json!({"check": names::HALT, "message": "log not found", "error": "log not found"});
-    let of_version_3 = StableSignature { context: Some(Vec::new()), ..entry(of_version_2.clone()) };
+    let of_version_3 = Signature { context: Some(Vec::new()), ..entry(of_version_2.clone()) };
     for earlier in [entry(of_version_2), of_version_3] {
         let matches = |reason| earlier.matches(&violation(names::HALT, "", json!({"reason": reason})));
         assert!(matches("log not found"));
@@ -145,9 +177,9 @@ fn an_earlier_entry_does_not_match_a_caller_of_its_place() {
     let nil = "panic: nil pointer";
     let lines = [nil, "goroutine 1 [running]:", "main.read()", "\t/my/a.go:3", "main.load()", "\t/my/a.go:9"];
     let mut in_read = crash(nil, "/my/a.go:3");
-    in_read.about.panic.as_mut().unwrap().function = Some("read".to_owned());
+    panic_of(&mut in_read).function = Some("read".to_owned());
     let output = json!({"lines": lines, "recent": lines.len(), "functions": [], "is_exit_of_service": false});
-    in_read.about.last_output = serde_json::from_value(output).unwrap();
+    crash_of(&mut in_read).last_output = serde_json::from_value(output).unwrap();
     let at = |at| entry(json!({"check": names::PANIC, "at": at, "message": nil}));
     assert!(at("a.go read").matches(&in_read) && !at("a.go load").matches(&in_read));
 }
@@ -196,20 +228,19 @@ fn an_earlier_entry_for_a_timeout_matches_only_timeouts() {
 #[test]
 fn an_updated_entry_keeps_its_wildcards() {
     let about = json!({"reason": "bye", "context": ["no metrics", "no port"]});
-    let seen = StableSignature::of(&violation(names::HALT, "", about));
+    let seen = stored(&violation(names::HALT, "", about));
     let earlier =
         entry(json!({"check": names::HALT, "message": "bye", "error": "*", "context": ["no port", "*"]}));
     assert!(earlier.is_outdated(&seen));
     let updated = earlier.updated_to(&seen);
-    assert_eq!(updated, StableSignature { version: Some(StableSignature::VERSION), ..earlier });
+    assert_eq!(updated, Signature { version: Some(Signature::VERSION), ..earlier });
     assert!(updated.covers(&seen) && !updated.omits_fields_of(&seen));
 }
 
 #[test]
 fn a_context_must_be_equal_unless_the_entry_has_a_wildcard() {
-    let of = |context: &[&str]| {
-        StableSignature::of(&violation(names::PANIC, "", json!({"reason": "bye", "context": context})))
-    };
+    let of =
+        |context: &[&str]| stored(&violation(names::PANIC, "", json!({"reason": "bye", "context": context})));
     let seen = of(&["no metrics", "no port"]);
     assert!(of(&["no port", "no metrics"]).covers(&seen) && of(&["no port", ANY]).covers(&seen));
     assert!(!of(&["no port"]).covers(&seen) && !of(&["bad log", ANY]).covers(&seen));
@@ -219,9 +250,9 @@ fn a_context_must_be_equal_unless_the_entry_has_a_wildcard() {
 fn an_entry_is_matched_by_the_rules_that_have_produced_it() {
     let of = |reason| violation(names::HALT, "", json!({"reason": reason}));
     let seen = ["violated", "violated term=3", "violated commit=9"].map(of);
-    let matched_by = |entry: &StableSignature| seen.each_ref().map(|it| entry.matches(it));
-    assert_eq!(matched_by(&StableSignature::of(&seen[0])), [true, false, false]);
-    assert_eq!(matched_by(&StableSignature::of(&seen[1])), [false, true, false]);
+    let matched_by = |entry: &Signature| seen.each_ref().map(|it| entry.matches(it));
+    assert_eq!(matched_by(&stored(&seen[0])), [true, false, false]);
+    assert_eq!(matched_by(&stored(&seen[1])), [false, true, false]);
 
     let of_version_3 =
         json!({"check": names::HALT, "message": "violated", "error": "violated", "context": []});
@@ -232,8 +263,8 @@ fn an_entry_is_matched_by_the_rules_that_have_produced_it() {
 fn all_lines_of_a_panic_count_except_compared_values() {
     let of = |message: &str| {
         let mut violation = crash("cannot open", "a.rs:3:5");
-        violation.about.panic.as_mut().unwrap().message = format!("cannot open\n{message}");
-        StableSignature::of(&violation)
+        panic_of(&mut violation).message = format!("cannot open\n{message}");
+        stored(&violation)
     };
     assert_ne!(of("Caused by:\n  disk full"), of("Caused by:\n  bad checksum"));
     assert_eq!(of("  left: Leader\n right: None"), of("  left: Candidate\n right: None"));
@@ -280,7 +311,7 @@ fn an_entry_without_a_kind_is_updated_to_the_promise_that_was_lost() {
         )
     };
     let earlier = entry(json!({"check": "Promises", "rule": "promise-kept"}));
-    let seen = StableSignature::of(&lost("entries-lost"));
+    let seen = stored(&lost("entries-lost"));
     assert!(earlier.matches(&lost("entries-lost")) && earlier.is_outdated(&seen));
     let updated = earlier.updated_to(&seen);
     assert!(updated.matches(&lost("entries-lost")) && !updated.matches(&lost("vote-lost")));

@@ -11,7 +11,10 @@ use std::io::Write as _;
 
 use linearizability::printable::printable;
 use wavetank_sim::{
-    checking::{checks::Violation, names},
+    checking::{
+        checks::{ComplaintKind, CrashKind, FailureCause, Violation},
+        names,
+    },
     cluster::{Keep, event::Event},
     environment::client::Unsettled,
     random::run::{self, Report},
@@ -36,10 +39,11 @@ pub(super) struct Diagnosis {
 /// Returns the violation of a run in which the service, or one of its members, may never have worked.
 fn failure_to_serve(report: &Report) -> Option<&Violation> {
     let violation = report.verdict.violation()?;
-    let is_suspect = match &*violation.check {
-        names::LIVENESS | names::LINEARIZABILITY | names::STATE_MACHINE_SAFETY | names::HISTORY => true,
-        names::PANIC | names::UNSUPPORTED => !report.tally.has_served,
-        _ => false,
+    let is_suspect = match &violation.cause {
+        FailureCause::Stall(_) | FailureCause::Answer(_) => true,
+        FailureCause::Complaint(complaint) => complaint.kind == ComplaintKind::History,
+        FailureCause::Crash(_) | FailureCause::Unsupported => !report.tally.has_served,
+        _ => violation.check == names::STATE_MACHINE_SAFETY,
     };
     is_suspect.then_some(violation)
 }
@@ -63,12 +67,12 @@ impl Diagnosis {
         let keep = Keep { trace: true, ..Keep::default() };
         let trial = run::run(&options, tested.subject(), seed, keep);
         let violation = failure_to_serve(&trial)?;
-        let is_crash = [names::PANIC, names::UNSUPPORTED].contains(&&*violation.check);
-        let is_wrong_value = !is_crash && violation.check != names::LIVENESS;
-        let problem = match violation.about.kind.as_deref() {
+        let is_crash = matches!(violation.cause, FailureCause::Crash(_) | FailureCause::Unsupported);
+        let is_wrong_value = !is_crash && !matches!(violation.cause, FailureCause::Stall(_));
+        let problem = match violation.cause.kind() {
             _ if is_wrong_value && clues::are_separate(&trial) => "has servers that disagree",
             _ if is_wrong_value || violation.check != original.check => return None,
-            Some(names::CLIENT) => "has a client that fails",
+            _ if violation.cause.crash_kind() == Some(&CrashKind::Client) => "has a client that fails",
             _ if is_crash => "fails before it serves",
             // The seed has shown that it can serve, so it only needs longer to start than the trial allows.
             Some(Unsettled::CLIENT_NOT_SERVED) if report.tally.has_served && !trial.tally.has_served => {
@@ -85,7 +89,12 @@ impl Diagnosis {
         let mut size = count(options.cluster.voters, "server");
         size.extend(options.cluster.settings.iter().map(|(name, value)| format!(", {name}={value}")));
         let heading = format!("{} {problem}, even without faults ({size})", tested.name());
-        let finding = violation.about.message_without_faults.as_deref().unwrap_or(&violation.message);
+        let finding = match &violation.cause {
+            FailureCause::Stall(stuck) => {
+                stuck.outage.message_without_faults.as_ref().unwrap_or(&violation.message)
+            }
+            _ => &violation.message,
+        };
         let message = format!("{}: {finding}", violation.check);
         let mut lines =
             Vec::from_iter(message.lines().map(str::to_owned).chain(clues::lines(&trial, violation)));

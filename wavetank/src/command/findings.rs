@@ -15,10 +15,10 @@ pub(super) use report_files::ReportFiles;
 use serde::Serialize;
 use serde_json::value::RawValue;
 use wavetank_sim::{
-    checking::{checks::Violation, names},
+    checking::checks::{FailureCause, Violation},
     cluster::event::{Event, What},
     failure::story::Stall,
-    signature::{Signature, StableSignature},
+    signature::{KeyFor, Signature},
 };
 
 use super::{implementations, render::count};
@@ -137,13 +137,8 @@ impl Section {
 }
 
 /// Returns the name of the violated check, with the failure mode if the check has several.
-pub(super) fn name_of(violation @ Violation { check, about, .. }: &Violation) -> String {
-    let way = about
-        .rule
-        .as_deref()
-        .or(Stall::name(violation))
-        .or(about.kind.as_deref())
-        .or(about.symptom.as_deref());
+pub(super) fn name_of(violation @ Violation { check, cause, .. }: &Violation) -> String {
+    let way = cause.rule().or(cause.diagnosis().name()).or(cause.kind()).or(cause.symptom());
     way.map_or_else(|| check.clone(), |way| report::in_one_line(&format!("{check} ({way})")))
         + &report::after_known(violation)
 }
@@ -159,17 +154,18 @@ impl Failure {
         };
         let steps = Vec::from_iter(trace.iter().filter_map(step));
         // The first line is the cause, unless a diagnosis has taken its place.
-        let evidence = violation.finding().lines().skip(usize::from(Stall::name(violation).is_none()));
+        let evidence =
+            violation.finding().lines().skip(usize::from(violation.cause.diagnosis().name().is_none()));
         Self {
             cause: match service_report::headline(violation, trace) {
                 // The finding of this check says the same as its headline.
-                Some(headline) if violation.check != names::LINEARIZABILITY => {
+                Some(headline) if !matches!(violation.cause, FailureCause::Answer(_)) => {
                     format!("{}: {finding}", report::shortened(&headline))
                 }
                 _ => finding,
             },
             evidence: evidence.take(MAX_EVIDENCE).map(report::shortened).collect(),
-            kind: Some(Signature::of(violation)),
+            kind: Some(Signature::of(violation, KeyFor::Comparing)),
             signature: signature_of(violation),
             invariant: Stall::of(violation, trace)
                 .map(|it| format!("{}.", it.rule))
@@ -185,7 +181,7 @@ impl Failure {
 
 /// What a file of known failures would record for this violation.
 pub(super) fn signature_of(violation: &Violation) -> String {
-    report::cut(&StableSignature::of(violation).to_string(), report::MAX_SENTENCE)
+    report::cut(&Signature::of(violation, KeyFor::Storing).to_string(), report::MAX_SENTENCE)
 }
 
 impl FindingsText {

@@ -7,7 +7,6 @@ use clap::builder::styling::Style;
 use serde::{Serialize, Serializer};
 use serde_json::value::{RawValue, to_raw_value};
 use wavetank_sim::{
-    checking::checks::{About, Violation},
     cluster::event::{Event, What},
     random::run::{Inconclusive, Verdict},
 };
@@ -77,12 +76,7 @@ impl Object {
     pub(super) fn with_verdict(self, verdict: &Verdict) -> Self {
         match verdict {
             Verdict::Pass => self.with("verdict", "pass"),
-            Verdict::Fail(violation) => {
-                // The fields that are left out are for reports. The message has both.
-                let about = About { sent: None, panic: None, last_output: None, ..violation.about.clone() };
-                let violation = Violation { about, ..violation.clone() };
-                self.with("verdict", "fail").with("violation", violation)
-            }
+            Verdict::Fail(violation) => self.with("verdict", "fail").with("violation", violation.abridged()),
             Verdict::Inconclusive(reason) => self
                 .with("verdict", "inconclusive")
                 .with("reason", reason)

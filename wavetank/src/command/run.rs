@@ -21,9 +21,8 @@ use crate::{
 };
 use clap::Args;
 use wavetank_sim::{
-    checking::names,
+    checking::checks::FailureCause,
     cluster::event::{Event, What},
-    failure::story::Stall,
     random::run::{Report, Verdict},
 };
 
@@ -479,7 +478,7 @@ impl PlayedFile {
                     passed_over.join(", ")
                 )
             }
-            Verdict::Fail(violation) if violation.check == names::EXPECTATION => {
+            Verdict::Fail(violation) if matches!(violation.cause, FailureCause::Step(_)) => {
                 format!(": {}", violation.message)
             }
             Verdict::Fail(violation) => match service_report::headline(violation, trace) {
@@ -489,8 +488,10 @@ impl PlayedFile {
             Verdict::Inconclusive(reason) => format!(": {reason}"),
         };
         // The cause of a stall comes before its consequence.
-        let stall =
-            verdict.violation().filter(|_| !self.is_known).and_then(|it| Some((it, Stall::name(it)?)));
+        let stall = verdict
+            .violation()
+            .filter(|_| !self.is_known)
+            .and_then(|it| Some((it, it.cause.diagnosis().name()?)));
         let why = stall.map_or(why, |(violation, name)| format!(": {name}\n{violation}"));
         let mut why = why.lines();
         output.styled(style, word, format_args!("  {}{}", self.name, why.next().unwrap_or_default()));

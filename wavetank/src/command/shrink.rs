@@ -20,7 +20,7 @@ use crate::{
 use clap::Args;
 use linearizability::printable::printable;
 use wavetank_sim::{
-    checking::{checks::Violation, names},
+    checking::checks::{FailureCause, Violation},
     failure::shrink::{self, Work},
     limits::{cutoff::Cutoff, stopwatch::Stopwatch},
     random::run::{Report, Verdict},
@@ -247,7 +247,7 @@ fn print_unshrunk(
         let longer = longer_command(&arguments.given.target, &target.implementation(), effort);
         return output.hint(format_args!("to allow more time: {longer}"));
     }
-    let is_chance = violation.check == names::LIVENESS;
+    let is_chance = matches!(violation.cause, FailureCause::Stall(_));
     output.report(&report::paragraph(match is_chance {
         true => {
             "this run cannot be shrunk: a shortened run makes new random choices in the recovery phase, and \

@@ -18,7 +18,7 @@ use std::{collections::BTreeMap, path::Path, time::Duration};
 use serde::{Deserialize, Serialize};
 use wavetank_service::coverage::Coverage;
 use wavetank_sim::{
-    checking::{checks::Violation, names},
+    checking::checks::FailureCause,
     cluster::event::Fingerprint,
     random::{
         explore::{Outcome, Summary},
@@ -133,7 +133,7 @@ impl Block {
             summary.inconclusive.sort_by_key(|outcome| outcome.seed);
         }
         // The search has yet to reach these seeds.
-        self.ahead.retain(|outcome| !outcome.verdict.violation().is_some_and(Violation::is_of_host));
+        self.ahead.retain(|outcome| outcome.cause() != Some(&FailureCause::Host));
     }
 }
 
@@ -267,7 +267,7 @@ impl Stored {
 
     fn append(&mut self, summary: Summary, wall: Duration) {
         let is_first_ended = summary.ended_by_host().any(|outcome| outcome.seed == summary.first_seed);
-        if summary.failed.iter().any(|outcome| outcome.check() == Some(names::DETERMINISM)) {
+        if summary.failed.iter().any(|outcome| outcome.cause() == Some(&FailureCause::Nondeterminism)) {
             (self.late_run, self.sample) = (None, Sample::default());
         } else if 0 < summary.runs() && !is_first_ended {
             self.late_run = Some((summary.first_seed, summary.first_hash));

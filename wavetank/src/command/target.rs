@@ -17,7 +17,7 @@ use crate::{
 use clap::Args;
 use linearizability::printable::{printable, revealed};
 use wavetank_sim::{
-    checking::{invariants::Warnings, names},
+    checking::{checks::FailureCause, invariants::Warnings},
     cluster::{Entry, Journal, Keep, Subject, implementation::Implementation},
     failure::explain::Origin,
     limits::cutoff::Cutoff,
@@ -291,7 +291,8 @@ impl Target {
             // The recording would end early, and pass.
             return Ok(Err(report.verdict));
         }
-        if matches!(&report.verdict, Verdict::Fail(violation) if violation.check == names::EXPECTATION) {
+        if matches!(&report.verdict, Verdict::Fail(violation) if matches!(violation.cause, FailureCause::Step(_)))
+        {
             return Err(self.unlisted(
                 "fails one of its own expectations, but only check violations can be shrunk or explained",
             ));

@@ -14,27 +14,30 @@
 use std::{cmp::Reverse, collections::BTreeMap};
 
 use wavetank_sim::{
-    checking::{checks::Violation, names},
+    checking::{
+        checks::{FailureCause, Violation},
+        names,
+    },
     script::Step,
-    signature::Signature,
+    signature::{KeyFor, Signature},
 };
 
 use super::grading::{Answer, is_same_failure};
 
 /// Puts together what has failed in the same way. The order stays, within groups and of their first members.
 pub(crate) fn grouped<'v, T>(failed: impl IntoIterator<Item = (&'v Violation, T)>) -> Vec<Vec<T>> {
-    grouped_by(failed, Signature::of)
+    grouped_by(failed, KeyFor::Comparing)
 }
 
-/// Like [`grouped`], with another key than the signature.
-pub(crate) fn grouped_by<'v, T, K: Ord>(
+/// Like [`grouped`], with the signatures for another purpose.
+pub(crate) fn grouped_by<'v, T>(
     failed: impl IntoIterator<Item = (&'v Violation, T)>,
-    key: fn(&Violation) -> K,
+    purpose: KeyFor,
 ) -> Vec<Vec<T>> {
     let mut groups = Vec::new();
     let mut places = BTreeMap::new();
     for (violation, item) in failed {
-        let place = *places.entry(key(violation)).or_insert_with(|| {
+        let place = *places.entry(Signature::of(violation, purpose)).or_insert_with(|| {
             groups.push(Vec::new());
             groups.len() - 1
         });
@@ -53,8 +56,8 @@ pub(crate) enum Directness {
 }
 
 impl Directness {
-    pub(crate) fn of(check: &str) -> Self {
-        if names::is_about_inaction(check) || check == names::LINEARIZABILITY {
+    pub(crate) fn of(violation: &Violation) -> Self {
+        if violation.is_inaction() || matches!(violation.cause, FailureCause::Answer(_)) {
             Self::Consequence
         } else {
             Self::Act
@@ -94,7 +97,7 @@ pub(super) fn failures(answers: &[Answer]) -> Vec<Failure<'_>> {
         let check = &*violation.check;
         let importance = (Reverse(stopped_by(violation)), !names::is_about_safety(check));
         let fit = (!is_own, !answer.was_decisive, is_explained, steps);
-        (answer.is_listed, is_unfinished, importance, Directness::of(check), fit)
+        (answer.is_listed, is_unfinished, importance, Directness::of(violation), fit)
     });
     failures
 }
@@ -114,15 +117,15 @@ fn fits(answer: &Answer, violation: &Violation) -> bool {
         return false;
     }
     // The later faults and requests of `recover` are not the question's.
-    if violation.check == names::PANIC && answer.has_recovered {
+    if matches!(violation.cause, FailureCause::Crash(_)) && answer.has_recovered {
         return false;
     }
     // Which check fires first depends on what a Raft reports and declares.
-    let names = [Some(&*violation.check), violation.about.rule.as_deref(), violation.about.kind.as_deref()];
+    let names = [Some(&*violation.check), violation.cause.rule(), violation.cause.kind()];
     if names.into_iter().flatten().any(|name| scenario.also_breaks(name)) {
         return true;
     }
-    if violation.check != names::EXPECTATION {
+    if !matches!(violation.cause, FailureCause::Step(_)) {
         return breaks == Some(&*violation.check) && !is_beyond_question(answer, violation);
     }
     // A server that does nothing keeps a rule of safety, so there a wait only leads up to the violation.
@@ -135,10 +138,10 @@ fn fits(answer: &Answer, violation: &Violation) -> bool {
 /// makes its own requests, and injects its own faults.
 fn is_beyond_question(answer: &Answer, violation: &Violation) -> bool {
     let has = |is_meant: fn(&Step) -> bool| answer.question.steps().any(is_meant);
-    let is_of_question = match violation.about.kind.as_deref() {
+    let is_of_question = match violation.cause.kind() {
         Some(names::stuck::TRANSFER_FAILS) => has(|step| matches!(step, Step::Transfer { .. })),
         Some(names::stuck::CHANGE_UNFINISHED) => has(|step| matches!(step, Step::Change(_))),
         _ => false,
     };
-    violation.check == names::LIVENESS && answer.has_recovered && !is_of_question
+    matches!(violation.cause, FailureCause::Stall(_)) && answer.has_recovered && !is_of_question
 }

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use wavetank_sim::{
-    checking::{checks::Violation, names},
+    checking::checks::{FailureCause, Violation},
     failure::story::Stall,
 };
 
@@ -177,7 +177,7 @@ impl Ending<'_> {
         let question = &answer.question;
         let stall = Stall::of(violation, &answer.trace);
         // Many bugs make a step wait in vain, so the story of its question may blame the wrong server.
-        let has_own_story = is_own && !names::is_about_inaction(&violation.check);
+        let has_own_story = is_own && !violation.is_inaction();
         let title = match (&stall, violation.rule()) {
             // The report begins with the rule.
             (Some(Stall { name, .. }), _) => format!("{name} (seen in question {})", question.title()),
@@ -302,8 +302,8 @@ impl Ending<'_> {
                 0 => name.to_owned(),
                 others => format!("{name} and {others} more"),
             };
-            let Violation { check, about, .. } = alike[0].violation;
-            let rule = about.rule.as_ref().map(|rule| format!(", rule {rule}")).unwrap_or_default();
+            let Violation { check, cause, .. } = alike[0].violation;
+            let rule = cause.rule().map(|rule| format!(", rule {rule}")).unwrap_or_default();
             rows.push(row(Tone::Failed, "stopped", &format!("{questions} ({check}{rule})")));
         }
         rows.extend(self.runs.iter().flat_map(|runs| runs.others.clone()));
@@ -326,5 +326,5 @@ impl Ending<'_> {
 
 /// The steps of a run that is not the same twice show nothing. A remark gives the causes instead.
 fn has_steps(violation: &Violation) -> bool {
-    violation.check != names::DETERMINISM
+    violation.cause != FailureCause::Nondeterminism
 }

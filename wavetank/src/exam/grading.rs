@@ -5,7 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use rayon::prelude::*;
 use wavetank_process::RemovedServer;
 use wavetank_sim::{
-    checking::{checks::Violation, invariants::Warnings, names},
+    checking::{
+        checks::{FailureCause, Violation},
+        invariants::Warnings,
+        names,
+    },
     cluster::{
         event::{Event, Fingerprint},
         implementation::Implementation,
@@ -17,7 +21,7 @@ use wavetank_sim::{
         trial::Feature,
     },
     script::{ScenarioCluster, Step},
-    signature::Signature,
+    signature::{KeyFor, Signature},
 };
 
 use super::{
@@ -37,7 +41,7 @@ use crate::{
 
 /// Whether two violations probably have one cause.
 pub(super) fn is_same_failure(one: &Violation, other: &Violation) -> bool {
-    Signature::of(one) == Signature::of(other)
+    Signature::of(one, KeyFor::Comparing) == Signature::of(other, KeyFor::Comparing)
 }
 
 /// The result of a question.
@@ -183,8 +187,10 @@ impl Answer {
     pub(crate) fn ends_exam(&self) -> bool {
         let is_fatal = match &self.grade {
             Grade::Failed(violation) => {
-                [names::EXPECTATION, names::PROGRESS, names::PANIC].contains(&&*violation.check)
-                    || violation.about.is_self_reported
+                matches!(
+                    violation.cause,
+                    FailureCause::Step(_) | FailureCause::Crash(_) | FailureCause::OwnCheck { .. }
+                ) || violation.check == names::PROGRESS
             }
             Grade::Open(open, _) => *open == Open::Endless,
             Grade::Passed | Grade::Known(_) => false,
@@ -587,7 +593,7 @@ impl UnderTest<'_> {
             }
         };
         let rests_on_expectations = match &grade {
-            Grade::Failed(violation) => violation.check == names::EXPECTATION,
+            Grade::Failed(violation) => matches!(violation.cause, FailureCause::Step(_)),
             grade => *grade == Grade::Passed,
         };
         if rests_on_expectations && question.watches_campaigns() && self.hides_campaigns(question) {
@@ -635,7 +641,9 @@ impl UnderTest<'_> {
         let has_worked = |answer: &Answer| {
             answer.grade == Grade::Passed
                 || answer.is_known()
-                || answer.violation().is_some_and(|violation| violation.check != names::PANIC)
+                || answer
+                    .violation()
+                    .is_some_and(|violation| !matches!(violation.cause, FailureCause::Crash(_)))
         };
         if !answers.iter().any(has_worked) {
             return Evidence::default();

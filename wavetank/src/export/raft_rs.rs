@@ -79,7 +79,7 @@ impl Schedule {
             None => (),
             Some(violation) => {
                 let asserted = ASSERTED.into_iter().find(|check| *check == violation.check);
-                match violation.about.panic.as_ref().map(|panic| &*panic.message).or(asserted) {
+                match violation.cause.panic().map(|panic| &*panic.message).or(asserted) {
                     Some(expected) => attribute = format!("#[should_panic(expected = {expected:?})]\n"),
                     None => {
                         body += &commented("//", &format!("No assertion covers this violation: {violation}"));

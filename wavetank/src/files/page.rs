@@ -116,7 +116,7 @@ struct Facts<'a> {
     check: Option<&'a str>,
     /// The violation's message, or why the run was inconclusive.
     message: Option<String>,
-    /// The servers and indexes that the violation is about, and its rule.
+    /// The servers and indexes that the violation is about.
     about: Option<&'a About>,
     /// The operations that the violation names. They are not in the JSON of `about`.
     operations: &'a [RequestId],
@@ -193,7 +193,7 @@ impl<'a> From<&'a Drawing<'a>> for DrawnRun<'a, Event> {
                 facts.message = Some(violation.message.trim_end().to_owned());
                 facts.about = Some(&violation.about);
                 facts.operations = &violation.about.operations;
-                let rule = violation.about.rule.as_deref().and_then(|rule| invariants::find(rule).ok());
+                let rule = violation.cause.rule().and_then(|rule| invariants::find(rule).ok());
                 facts.omission = rule.and_then(|rule| rule.omission);
                 facts.headline = service_report::headline(violation, trace);
                 facts.promise = service_report::invariant(violation, trace)

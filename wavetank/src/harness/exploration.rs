@@ -5,7 +5,7 @@ use std::{ops::Range, path::Path};
 use wavetank_sim::{
     checking::{invariants, names},
     cluster::Keep,
-    failure::{shrink::Progress, story::Stall},
+    failure::shrink::Progress,
     limits::cutoff::Cutoff,
     random::{
         explore::{Outcome, Summary},
@@ -85,7 +85,7 @@ impl Observer for Notes<'_> {
             )));
             let mut details =
                 Vec::from_iter(violation.finding().lines().take(MESSAGE_LINES).map(report::shortened));
-            if Stall::name(violation).is_some() {
+            if violation.cause.diagnosis().name().is_some() {
                 details.insert(
                     0,
                     format!("where it is stuck: {}", report::shortened(report::first_finding(violation))),

@@ -8,7 +8,10 @@ use std::{
 };
 
 use wavetank_sim::{
-    checking::{checks::Violation, names},
+    checking::{
+        checks::{FailureCause, Violation},
+        names,
+    },
     cluster::event::Fingerprint,
     limits::debugger::BreakError,
     random::{
@@ -540,7 +543,7 @@ impl FailedRun {
         let Self { program, seed, .. } = self;
         match &self.report.verdict {
             Verdict::Pass => format!("seed {seed} of {program} passed"),
-            Verdict::Fail(violation) if violation.check == names::UNSUPPORTED => {
+            Verdict::Fail(violation) if violation.cause == FailureCause::Unsupported => {
                 format!("wavetank refuses to run seed {seed} of {program}")
             }
             Verdict::Fail(violation) => format!("seed {seed} of {program} violates {}", violation.check),

@@ -6,7 +6,7 @@ use std::{
 };
 
 use wavetank_sim::{
-    checking::{checks::Violation, names},
+    checking::checks::{FailureCause, Violation},
     cluster::Keep,
     failure::shrink::Progress,
     limits::cutoff::Cutoff,
@@ -66,11 +66,12 @@ impl Harness {
         let recorded = |keep| Some(run::run(options, self.tested.subject(), *seed, keep));
         let shrink = || self.shrink(options, recorded, Some(*seed), None);
         // What wavetank refuses is no bug to explain.
-        let shrunk = failed.violation().filter(|violation| violation.check != names::UNSUPPORTED).and_then(
-            |violation| {
+        let shrunk = failed
+            .violation()
+            .filter(|violation| violation.cause != FailureCause::Unsupported)
+            .and_then(|violation| {
                 if failed.origin == Origin::Given { self.shrink_once(violation, shrink) } else { shrink() }
-            },
-        );
+            });
         self.saved(failed, shrunk, kept)
     }
 

@@ -16,7 +16,10 @@ use std::{
 };
 
 use wavetank_process::fs::durable;
-use wavetank_sim::{checking::names, signature::StableSignature};
+use wavetank_sim::{
+    checking::{checks::CrashKind, names},
+    signature::Signature,
+};
 
 use super::{
     file::{Case, Entry, KnownFile},
@@ -84,8 +87,8 @@ pub(super) fn update(opened: &KnownFile, seen: &Seen) -> Result<(KnownFile, Chan
 }
 
 /// The crash of a client is a bug in the test, and says nothing about the server. Nor does a limit of wavetank.
-pub(super) fn is_acceptable(signature: &StableSignature) -> bool {
-    signature.kind.as_deref() != Some(names::CLIENT) && signature.check != names::UNSUPPORTED
+pub(super) fn is_acceptable(signature: &Signature) -> bool {
+    signature.kind.as_deref() != CrashKind::Client.name() && signature.check != names::UNSUPPORTED
 }
 
 fn apply(file: &mut KnownFile, seen: &Seen) -> Change {
@@ -266,7 +269,7 @@ fn inherit_records(heir: &mut Entry, outdated: Entry) {
 
 /// Returns the entry for a new signature. It takes over the reason of a broader entry, or of an outdated one that
 /// may have been written for it.
-fn new_entry(signature: &StableSignature, seen: &Seen, entries: &[Entry]) -> Entry {
+fn new_entry(signature: &Signature, seen: &Seen, entries: &[Entry]) -> Entry {
     let broader = entries.iter().find(|entry| seen.applies(&entry.signature, signature));
     let is_similar = |entry: &&Entry| {
         let has_message = entry.signature.message.is_some();

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use serde::Serialize;
-use wavetank_sim::{checking::names, signature::StableSignature};
+use wavetank_sim::{checking::names, signature::Signature};
 
 use super::{
     accept::Change,
@@ -195,7 +195,7 @@ fn unlisted_questions(file: &KnownFile, seen: &Seen) -> Option<String> {
     let mut unlisted = BTreeSet::new();
     for (signature, Occurrences { questions, cases, .. }) in &seen.failures {
         // The signature of an expectation is its step, which an update may have edited.
-        let is_expectation = |signature: &StableSignature| signature.check == names::EXPECTATION;
+        let is_expectation = |signature: &Signature| signature.check == names::EXPECTATION;
         let is_alike = |entry: &&Entry| {
             seen.applies(&entry.signature, signature)
                 || is_expectation(signature) && is_expectation(&entry.signature)
@@ -219,7 +219,7 @@ fn unlisted_questions(file: &KnownFile, seen: &Seen) -> Option<String> {
 /// One entry of the file, and what became of it.
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct EntryStatus {
-    signature: StableSignature,
+    signature: Signature,
     reason: String,
     #[serde(flatten)]
     occurrences: Occurrences,
@@ -382,7 +382,7 @@ fn breadth(entry: &Entry, file: &KnownFile, seen: &Seen) -> Option<String> {
 
 /// Points out the new failures that may be a known bug in other circumstances.
 fn near_misses(file: &KnownFile, seen: &Seen) -> Vec<String> {
-    let is_near = |new: &&StableSignature| file.entries.iter().any(|entry| entry.signature.resembles(new));
+    let is_near = |new: &&Signature| file.entries.iter().any(|entry| entry.signature.resembles(new));
     let remark = |new| {
         format!(
             "the new failure {new} differs from a known one only in its `caller`, `symptom`, `error` or `context`. \

@@ -57,7 +57,7 @@ impl Gate {
             let later = report.verdict.violation();
             // A process may be unable to continue, whatever is allowed.
             let is_repeated = later.and_then(Violation::rule).is_some_and(|it| it.name == rule.name);
-            let allowed_response = later.and_then(|later| later.about.allowed_response.as_deref());
+            let allowed_response = later.and_then(|later| later.cause.allowed_rule());
             if is_repeated || tested.passed_rules.iter().any(|known| Some(&**known) == allowed_response) {
                 break;
             }

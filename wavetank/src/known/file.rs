@@ -40,9 +40,12 @@ use std::{
 use ron::value::RawValue;
 use serde::{Deserialize, de::DeserializeOwned};
 use wavetank_sim::{
-    checking::{checks::Violation, invariants, names},
+    checking::{
+        checks::{FailureCause, Violation},
+        invariants,
+    },
     script::language,
-    signature::StableSignature,
+    signature::Signature,
 };
 
 use super::{
@@ -92,7 +95,7 @@ pub(super) struct KnownFile {
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Entry {
-    pub(super) signature: StableSignature,
+    pub(super) signature: Signature,
     #[serde(default)]
     pub(super) reason: String,
     #[serde(default)]
@@ -230,8 +233,8 @@ impl KnownFile {
         {
             return Some((rule, "there is no such rule: correct it, or remove the entry".to_owned()));
         }
-        if entry.signature.version.is_some_and(|version| version != StableSignature::VERSION) {
-            let current = StableSignature::VERSION;
+        if entry.signature.version.is_some_and(|version| version != Signature::VERSION) {
+            let current = Signature::VERSION;
             return Some((
                 "version",
                 format!("a signature has `version: {current}`, or none: accept its failure again"),
@@ -258,7 +261,7 @@ impl KnownFile {
     /// Returns `true` if the entry excuses this violation.
     pub(super) fn matches(&self, entry: &Entry, violation: &Violation, source: Source<'_>) -> bool {
         let is_same = entry.signature.matches(violation);
-        let is_expectation = violation.check == names::EXPECTATION;
+        let is_expectation = matches!(violation.cause, FailureCause::Step(_));
         match source {
             Source::Seed(_) => is_same,
             Source::Scenario(scenario) => {
@@ -375,7 +378,7 @@ pub fn rewrite_known_failures(source: &str) -> Result<String, String> {
 }
 
 impl Entry {
-    pub(super) fn new(signature: &StableSignature) -> Self {
+    pub(super) fn new(signature: &Signature) -> Self {
         Self {
             signature: signature.clone(),
             reason: String::new(),
@@ -390,7 +393,7 @@ impl Entry {
     }
 
     /// Returns `true` if no narrower entry is needed for a violation with this signature.
-    pub(super) fn fits(&self, signature: &StableSignature) -> bool {
+    pub(super) fn fits(&self, signature: &Signature) -> bool {
         self.signature.covers(signature) && !self.signature.omits_fields_of(signature)
     }
 
@@ -403,14 +406,14 @@ impl Entry {
             Source::Seed(_) => true,
         };
         // Unrelated questions and scenarios have the same expectations.
-        let is_specific = violation.check != names::EXPECTATION;
+        let is_specific = !matches!(violation.cause, FailureCause::Step(_));
         self.signature.matches(violation) && (is_specific || is_listed)
     }
 
     /// Returns `true` if this entry and a violation have the same diagnosis, or neither names one.
     pub(super) fn has_diagnosis_of(&self, violation: &Violation) -> bool {
-        let diagnosis = violation.about.diagnosis.as_ref().map_or("", |diagnosed| &diagnosed.name);
-        self.signature.diagnosis.as_deref().unwrap_or_default() == diagnosis
+        self.signature.diagnosis.as_deref().filter(|name| !name.is_empty())
+            == violation.cause.diagnosis().name()
     }
 
     pub(super) fn has_tests(&self) -> bool {
@@ -422,7 +425,7 @@ impl Entry {
     }
 
     fn to_text(&self) -> String {
-        let StableSignature {
+        let Signature {
             check,
             rule,
             kind,

@@ -6,7 +6,7 @@
 use rayon::prelude::*;
 use wavetank_sim::{
     random::{fault_injector::FaultKind, run::Verdict},
-    signature::StableSignature,
+    signature::{KeyFor, Signature},
 };
 
 /// The number of seeds that are run with a fault disabled. Leaving a fault out changes the rest of
@@ -41,7 +41,7 @@ pub(super) fn is_frequent(hits: u64, runs: u64) -> bool {
 /// Returns the names of faults without which the failure does not occur. The list is empty if there are no such
 /// faults, and `None` if the search was interrupted. The seeds that have `failed` are tried first.
 pub(super) fn find(
-    signature: &StableSignature,
+    signature: &Signature,
     failed: &[u64],
     injected: &[String],
     run: RunWithout<'_>,
@@ -55,7 +55,9 @@ pub(super) fn find(
     let passes_without = |faults: &[String], seed: u64| {
         let verdict = run(faults, seed).ok_or(Stopped::Interrupted)?;
         match verdict.violation() {
-            Some(violation) if signature.covers(&StableSignature::of(violation)) => Err(Stopped::Recurred),
+            Some(violation) if signature.covers(&Signature::of(violation, KeyFor::Storing)) => {
+                Err(Stopped::Recurred)
+            }
             _ => Ok(()),
         }
     };
@@ -77,7 +79,7 @@ mod tests {
     #[test]
     fn an_interrupted_search_has_no_result() {
         let violation = Violation::new("Votes", 1, String::new());
-        let signature = StableSignature::of(&violation);
+        let signature = Signature::of(&violation, KeyFor::Storing);
         let injected = ["loss".to_owned()];
         let find_with = |verdict: Option<Verdict>| find(&signature, &[], &injected, &|_, _| verdict.clone());
         assert_eq!(find_with(Some(Verdict::Pass)), Some(injected.to_vec()));

@@ -3,7 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
-use wavetank_sim::{random::explore::Outcome, signature::StableSignature};
+use wavetank_sim::{
+    random::explore::Outcome,
+    signature::{KeyFor, Signature},
+};
 
 use super::{
     file::{Case, Entry},
@@ -22,9 +25,9 @@ const UNSERVED_PERCENT: u64 = 90;
 
 #[derive(Debug, Default)]
 pub(super) struct Seen {
-    pub(super) failures: BTreeMap<StableSignature, Occurrences>,
+    pub(super) failures: BTreeMap<Signature, Occurrences>,
     /// The faults that the frequent failures need, if that was examined.
-    pub(super) needs: BTreeMap<StableSignature, Vec<String>>,
+    pub(super) needs: BTreeMap<Signature, Vec<String>>,
     /// The questions that passed.
     pub(super) clean_questions: BTreeSet<String>,
     pub(super) clean_cases: BTreeSet<Case>,
@@ -49,16 +52,16 @@ pub(super) struct Seen {
     /// The scenarios with a known failure whose entries list only their names.
     pub(super) listed_without_folder: BTreeSet<ScenarioName>,
     /// The stalls that only entries without their diagnosis have matched.
-    pub(super) unlisted_stalls: BTreeSet<StableSignature>,
+    pub(super) unlisted_stalls: BTreeSet<Signature>,
     pub(super) warnings: SeenWarnings,
     /// The new failures that an update has left out.
-    pub(super) unaccepted: BTreeSet<StableSignature>,
+    pub(super) unaccepted: BTreeSet<Signature>,
     pub(super) runs: u64,
     pub(super) inconclusive: u64,
     /// The number of runs that went on after a known failure.
     pub(super) continued: u64,
     /// The failures of random runs that no entry covers.
-    pub(super) new_failures: BTreeSet<StableSignature>,
+    pub(super) new_failures: BTreeSet<Signature>,
     /// The number of runs that a known failure has ended before their first successful operation.
     pub(super) unserved: u64,
     /// The fingerprint of the search. It is empty for results that were saved without one.
@@ -85,13 +88,13 @@ pub(super) struct Occurrences {
     pub(super) example: String,
     /// The entries that have matched one of these violations. For an outdated entry, the signature does not show that.
     #[serde(skip)]
-    pub(super) matched_by: BTreeSet<StableSignature>,
+    pub(super) matched_by: BTreeSet<Signature>,
 }
 
 /// One of the failures that an entry has matched.
 #[derive(Clone, Debug, Serialize)]
 pub(super) struct Absorbed {
-    pub(super) signature: StableSignature,
+    pub(super) signature: Signature,
     pub(super) example: String,
     pub(super) seeds: u64,
 }
@@ -101,17 +104,17 @@ impl Seen {
     pub(super) fn note_end(&mut self, outcome: &Outcome, is_unserved: bool) {
         self.unserved += u64::from(is_unserved);
         if let Some(violation) = outcome.verdict.violation() {
-            self.failures.entry(StableSignature::of(violation)).or_default().ended += 1;
+            self.failures.entry(Signature::of(violation, KeyFor::Storing)).or_default().ended += 1;
         }
     }
 
     /// Returns the failures that an entry with this signature applies to.
-    pub(super) fn covered_by(&self, signature: &StableSignature) -> Vec<(&StableSignature, &Occurrences)> {
+    pub(super) fn covered_by(&self, signature: &Signature) -> Vec<(&Signature, &Occurrences)> {
         self.failures.iter().filter(|(failure, _)| self.applies(signature, failure)).collect()
     }
 
     /// Returns `true` if an entry with this signature applies to a failure that has occurred.
-    pub(super) fn applies(&self, entry: &StableSignature, failure: &StableSignature) -> bool {
+    pub(super) fn applies(&self, entry: &Signature, failure: &Signature) -> bool {
         entry.covers(failure) || self.failures.get(failure).is_some_and(|it| it.matched_by.contains(entry))
     }
 
@@ -121,7 +124,7 @@ impl Seen {
     }
 
     /// Sums the occurrences of all failures that this signature covers.
-    pub(super) fn occurrences(&self, signature: &StableSignature) -> Occurrences {
+    pub(super) fn occurrences(&self, signature: &Signature) -> Occurrences {
         let mut sum = Occurrences::default();
         for (_, part) in self.covered_by(signature) {
             sum.questions.extend(part.questions.iter().cloned());
@@ -135,8 +138,8 @@ impl Seen {
     }
 
     /// Returns the distinct failures that an entry has absorbed, each with the message of one occurrence.
-    pub(super) fn absorbed_by(&self, entry: &StableSignature) -> Vec<Absorbed> {
-        let absorbed = |(signature, occurrences): (&StableSignature, &Occurrences)| Absorbed {
+    pub(super) fn absorbed_by(&self, entry: &Signature) -> Vec<Absorbed> {
+        let absorbed = |(signature, occurrences): (&Signature, &Occurrences)| Absorbed {
             signature: signature.clone(),
             example: occurrences.example.clone(),
             seeds: occurrences.seeds,
@@ -144,7 +147,7 @@ impl Seen {
         self.covered_by(entry).into_iter().map(absorbed).collect()
     }
 
-    pub(super) fn rate(&self, signature: &StableSignature) -> Rate {
+    pub(super) fn rate(&self, signature: &Signature) -> Rate {
         Rate { hits: self.occurrences(signature).seeds, runs: self.runs, search: self.search.clone() }
     }
 

@@ -9,7 +9,7 @@ use std::{
 };
 
 use wavetank_sim::{
-    checking::{checks::Violation, names},
+    checking::checks::Violation,
     cluster::implementation::Implementation,
     failure::shrink::Work,
     limits::{cutoff::Cutoff, stopwatch::Stopwatch},
@@ -128,8 +128,7 @@ impl Limit {
         violation: &Violation,
         interrupt: &Cutoff,
     ) -> Self {
-        let needs_replay =
-            program.declaration().service.is_some() || names::is_about_inaction(&violation.check);
+        let needs_replay = program.declaration().service.is_some() || violation.is_inaction();
         Self { of_replay: needs_replay.then(|| interrupt.clone()), ..self }
     }
 

@@ -12,7 +12,7 @@ use wavetank_sim::{
     failure::shrink,
     limits::cutoff::Cutoff,
     script::{Messages, Script, Server, Step},
-    signature::Signature,
+    signature::{KeyFor, Signature},
 };
 
 use super::{Account, Found};
@@ -42,7 +42,7 @@ impl Found {
             |step: &Step| cluster.by_hand.is_some() && matches!(step, Step::Complete(..) | Step::Skew { .. });
         let has_fault = |step: &Step| without_fault(step).is_some() && !is_usual(step);
         let faults = taken.filter(|place| has_fault(&steps[*place]));
-        let signature = Signature::of(&account.violation);
+        let signature = Signature::of(&account.violation, KeyFor::Comparing);
         let fails_without = |left_out: &[usize]| {
             let mut script = Script { cluster: cluster.clone(), steps: Vec::new() };
             for (place, step) in steps.iter().enumerate() {
@@ -84,8 +84,10 @@ impl Found {
             !is_repeated
         });
         let has_retry = steps.len() < all;
-        let is_gone =
-            || shrink::signature_of(&Script { cluster, steps }, subject) != Some(Signature::of(violation));
+        let is_gone = || {
+            shrink::signature_of(&Script { cluster, steps }, subject)
+                != Some(Signature::of(violation, KeyFor::Comparing))
+        };
         (has_retry && Cutoff::current().apply(is_gone)?)
             .then(|| "a client retries a request (see `Commands::without_retries`)".to_owned())
     }

@@ -15,7 +15,7 @@ use wavetank_sim::{
     failure::shrink,
     limits::cutoff::Cutoff,
     script::{Script, Server, Step},
-    signature::Signature,
+    signature::{KeyFor, Signature},
 };
 
 use super::{Account, Found};
@@ -44,7 +44,9 @@ impl Found {
         let is_needed = |(number, milder, _): &(usize, Vec<Step>, _)| {
             let steps = [&steps[..*number], milder, &steps[number + 1..]].concat();
             let replay = || shrink::signature_of(&Script { cluster: cluster.clone(), steps }, subject());
-            Cutoff::current().apply(replay).is_some_and(|other| other != Some(Signature::of(violation)))
+            Cutoff::current()
+                .apply(replay)
+                .is_some_and(|other| other != Some(Signature::of(violation, KeyFor::Comparing)))
         };
         let needed = Vec::from_iter(faults).into_iter().rev().take(MAX_TRIED).find(is_needed);
         needed

@@ -7,7 +7,11 @@
 
 use wavetank_process::Declaration;
 use wavetank_sim::{
-    checking::{checks::Violation, invariants::Warnings, names},
+    checking::{
+        checks::{FailureCause, Violation},
+        invariants::Warnings,
+        names,
+    },
     cluster::Subject,
     random::run::{Inconclusive, Report, Verdict},
     script::{Condition, Failure, Instead, Played, Player, Step},
@@ -182,7 +186,7 @@ impl Examiner<'_> {
         let verdict = verdict.and_then(|verdict| match (verdict, &self.failed_expectation) {
             (Verdict::Pass, _) => self.confirm_pass(&report),
             // The usual message shows the place in a file that the user does not have.
-            (Verdict::Fail(violation), Some(message)) if violation.check == names::EXPECTATION => {
+            (Verdict::Fail(violation), Some(message)) if matches!(violation.cause, FailureCause::Step(_)) => {
                 Ok(Verdict::Fail(Violation { message: message.clone(), ..violation }))
             }
             (verdict, _) => Ok(verdict),

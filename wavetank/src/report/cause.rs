@@ -3,7 +3,7 @@
 //! Most checks fire at that very event. A stall is only noticed by its consequence, so its diagnosis comes first.
 
 use wavetank_sim::{
-    checking::{checks::Violation, names},
+    checking::checks::{StallDiagnosis, Violation},
     cluster::event::{Event, What},
     failure::story::{self, Stall},
 };
@@ -36,8 +36,12 @@ pub(super) fn cause(violation: &Violation, trace: &[Event]) -> Vec<Line> {
 
 /// What went wrong first, in a sentence.
 pub(crate) fn first_finding(violation: &Violation) -> &str {
-    let seen = violation.about.diagnosis.as_ref().map(|it| it.seen.as_str()).filter(|seen| !seen.is_empty());
-    seen.unwrap_or_else(|| violation.message.lines().next().unwrap_or_default())
+    match violation.cause.diagnosis() {
+        StallDiagnosis::Found { seen, .. } => seen,
+        StallDiagnosis::NotExamined | StallDiagnosis::NotFound => {
+            violation.message.lines().next().unwrap_or_default()
+        }
+    }
 }
 
 /// Where progress stops, if the violation is that a cluster is stuck.
@@ -56,7 +60,7 @@ pub(crate) fn stall(violation: &Violation, trace: &[Event]) -> Vec<Line> {
 }
 
 fn message(violation: &Violation) -> Vec<Line> {
-    let longest = match &violation.about.panic {
+    let longest = match violation.cause.panic() {
         // A log line in JSON has its reason at the end.
         Some(panic) if panic.is_program => MAX_CRASH_LINE,
         Some(_) => MAX_CHARACTERS,
@@ -74,7 +78,7 @@ fn earlier_warning(violation: &Violation, trace: &[Event]) -> Vec<Line> {
         }
         _ => None,
     });
-    let Some((event, rule, message)) = warning.filter(|_| names::is_about_inaction(&violation.check)) else {
+    let Some((event, rule, message)) = warning.filter(|_| violation.is_inaction()) else {
         return Vec::new();
     };
     paragraph(&format!(
@@ -83,8 +87,8 @@ fn earlier_warning(violation: &Violation, trace: &[Event]) -> Vec<Line> {
     ))
 }
 
-fn allowed_rules(Violation { about, .. }: &Violation) -> Vec<Line> {
-    match (&about.allowed_response, &about.after[..]) {
+fn allowed_rules(Violation { cause, about, .. }: &Violation) -> Vec<Line> {
+    match (cause.allowed_rule(), &about.after[..]) {
         (Some(rule), _) => paragraph(&format!("note: the last response broke {rule}, which this run allows")),
         (None, []) => Vec::new(),
         (None, rules) => paragraph(&format!(

@@ -3,7 +3,7 @@
 use std::{cmp::Reverse, path::PathBuf, time::Duration};
 
 use wavetank_sim::{
-    checking::{checks::Violation, names},
+    checking::checks::{FailureCause, Violation},
     cluster::Keep,
     failure::shrink::Progress,
     limits::{cutoff::Cutoff, stopwatch::Stopwatch},
@@ -11,7 +11,7 @@ use wavetank_sim::{
         explore::{Outcome, Summary},
         run::Report,
     },
-    signature::{Signature, StableSignature},
+    signature::KeyFor,
 };
 
 use super::{Observer, Search};
@@ -80,18 +80,14 @@ fn kinds<'o>(outcomes: impl Iterator<Item = &'o Outcome>) -> Vec<Vec<&'o Outcome
     let mut failed =
         Vec::from_iter(outcomes.filter_map(|outcome| Some((outcome.verdict.violation()?, outcome))));
     failed.sort_by_key(|(_, outcome)| (outcome.events, outcome.seed));
-    // Each entry that `--accept` would add gets its own report.
-    let mut kinds = grouped_by(failed, |violation| {
-        // One cause leaves a stuck cluster in various states.
-        let exact = violation.about.diagnosis.is_none().then(|| Signature::of(violation));
-        (exact, StableSignature::of(violation))
-    });
+    let mut kinds = grouped_by(failed, KeyFor::Grouping);
     kinds.sort_by_key(|alike| {
-        let check = alike[0].check().unwrap_or_default();
+        let violation = alike[0].verdict.violation().expect("only failures are grouped");
         // A run that cannot be repeated makes all other failures doubtful. A crash often follows from a
         // bug that another check names, and a stall says less than a wrong answer.
-        let is_vague = check == names::PANIC || names::is_about_inaction(check);
-        (check != names::DETERMINISM, Directness::of(check), is_vague, Reverse(alike.len()))
+        let is_repeatable = violation.cause != FailureCause::Nondeterminism;
+        let is_vague = matches!(violation.cause, FailureCause::Crash(_)) || violation.is_inaction();
+        (is_repeatable, Directness::of(violation), is_vague, Reverse(alike.len()))
     });
     kinds
 }
@@ -124,10 +120,10 @@ impl Search<'_> {
         let explained = if is_of_all { groups.len() } else { groups.len().min(usize::from(!has_cause)) };
         self.reuse_scenarios(&mut groups);
         let needs_shrinking = |group: &Group| {
-            let check = &group.violation().check;
+            let cause = &group.violation().cause;
             // What wavetank refuses is no bug to keep among a test's scenarios.
-            let is_refused = ends_early && check == names::UNSUPPORTED;
-            group.shrunk.is_none() && check != names::DETERMINISM && !is_refused
+            let is_refused = ends_early && *cause == FailureCause::Unsupported;
+            group.shrunk.is_none() && *cause != FailureCause::Nondeterminism && !is_refused
         };
         if !effort.is_none() && !self.interrupt.is_due() {
             observer.about_to_shrink(&Vec::from_iter(
@@ -187,6 +183,8 @@ impl Search<'_> {
 #[cfg(test)]
 mod tests {
     use wavetank_sim::{cluster::event::Fingerprint, random::run::Verdict};
+
+    use wavetank_sim::checking::names;
 
     use super::*;
 

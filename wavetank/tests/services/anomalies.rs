@@ -6,7 +6,7 @@ use wavetank_sim::{
     client::{KvWorkload, recorder},
     kv::{self, Command, Reply},
     run::{self, Keep},
-    signature::StableSignature,
+    signature::Signature,
     time::Time,
 };
 
@@ -47,7 +47,7 @@ fn old_entries_match_what_they_matched() {
         (r#""symptom": "stale-read""#, [false, false]),
     ] {
         let entry = format!(r#"{{"check": "Linearizability", {fields}}}"#);
-        let entry: StableSignature = serde_json::from_str(&entry).unwrap();
+        let entry: Signature = serde_json::from_str(&entry).unwrap();
         assert_eq!(seen.each_ref().map(|seen| entry.matches(seen)), expected, "{fields}");
     }
 }

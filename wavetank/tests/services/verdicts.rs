@@ -10,7 +10,7 @@ use wavetank::{
 use wavetank_sim::{
     explore::{Summary, explore_implementation},
     run::{Keep, Verdict, run_seed_of},
-    signature::StableSignature,
+    signature::{KeyFor, Signature},
 };
 
 use crate::{
@@ -67,7 +67,8 @@ fn two_bugs_of_one_kind_have_different_signatures() {
         (Bug::StateHasName, "StateMachineSafety/states-differ/while-running"),
         (Bug::StateHasRestarts, "StateMachineSafety/states-differ/after-"),
     ] {
-        let signatures = Vec::from_iter(violations(bug).iter().map(|it| StableSignature::of(it).to_string()));
+        let signatures =
+            Vec::from_iter(violations(bug).iter().map(|it| Signature::of(it, KeyFor::Storing).to_string()));
         // A fault that comes just before a failure may have nothing to do with it.
         let typical = signatures.iter().filter(|signature| signature.starts_with(expected)).count();
         assert!(signatures.len() < 2 * typical, "{bug:?}: {signatures:?}");
@@ -272,7 +273,7 @@ fn served_probers_slow_down_while_another_is_stuck() {
     let run = |bugs: &[Bug], seed| run_seed_of(&black_box::with(bugs), seed, Keep::default());
     let mut runs = (0..8).map(|seed| (seed, run(&[Bug::RefusesKey("once1")], seed)));
     let (seed, stuck) = runs.find(|(_, report)| report.verdict.violation().is_some()).unwrap();
-    assert_eq!(stuck.verdict.violation().unwrap().about.kind.as_deref(), Some("member-does-not-serve"));
+    assert_eq!(stuck.verdict.violation().unwrap().cause.kind(), Some("member-does-not-serve"));
     let answered = [&stuck, &run(&[], seed)].map(|report| report.operations.completed);
     assert!(answered[0] < answered[1] + 400, "{answered:?}");
 }

@@ -36,7 +36,7 @@ use wavetank_sim::{
     implementation,
     run::{Keep, Subject, Verdict, run_seed_of},
     shrink::{self, FailingRun},
-    signature::Signature,
+    signature::{KeyFor, Signature},
     stopwatch::Stopwatch,
     swarm::RunOptions,
 };
@@ -215,7 +215,9 @@ fn shrink_pair(
             [None, Some(same)] => (1, same),
             _ => return None,
         };
-        (Signature::of(&same.violation) == Signature::of(&failure.violation)).then_some((cause, failure))
+        (Signature::of(&same.violation, KeyFor::Comparing)
+            == Signature::of(&failure.violation, KeyFor::Comparing))
+        .then_some((cause, failure))
     };
     let Some((_, (cause, failure))) = shrink::first(&seeds, with_one_cause) else { return Ok(Value::Null) };
     let found = failure.shrunk(both, 0);

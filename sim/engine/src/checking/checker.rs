@@ -17,8 +17,8 @@ use wavetank_process::{ClientId, RequestId, StateHasher, raft_core::NodeId};
 use super::{
     answers::Answers,
     checks::{
-        About, CheckCounters, CheckSet, Fact, Found, Inspector, ObservedServer, RuleWarning, Violation,
-        ViolationDetails,
+        About, CheckCounters, CheckSet, Fact, FailureCause, Found, Inspector, ObservedServer, RuleWarning,
+        Violation, ViolationDetails,
     },
     facts::{Context, InternalFact},
     mistakes::Mistakes,
@@ -133,13 +133,20 @@ impl Checker {
 
     /// A tracker has found that a server breaks a rule.
     #[cold]
-    fn find_broken(&mut self, rule: &'static Rule, server: &ObservedServer, message: String, about: About) {
+    fn find_broken(
+        &mut self,
+        rule: &'static Rule,
+        server: &ObservedServer,
+        message: String,
+        cause: FailureCause,
+        about: About,
+    ) {
         let warning = match self.breaks(rule, server) {
             Consequence::Failure => None,
             Consequence::Warning => Some(rule),
             Consequence::Allowed(_) | Consequence::Inapplicable => return,
         };
-        let details = Box::new(ViolationDetails { message, about: about.servers([server.id]) });
+        let details = ViolationDetails::new(message, cause, about.servers([server.id]));
         self.findings.push(Found { check: rule.check, details, warning });
     }
 }

@@ -26,6 +26,8 @@
 //! better written as an obligation in `checking/progress.rs`, which knows when a server is excused.
 
 mod about;
+mod cause;
+mod violation;
 mod configurations;
 mod appended;
 mod unwritten;
@@ -70,15 +72,14 @@ use wavetank_process::{
     raft_core::{LogIndex, LogSlice, NodeId, Term},
 };
 
-use crate::checking::{
-    members::Members,
-    names,
-    rules::{self, RULES, Rule},
-};
+use crate::checking::{members::Members, rules::RULES};
 
-pub use about::Overdue;
-pub use about::{About, Diagnosed, Panicked};
+pub use about::{About, Overdue};
 pub use catch_up::CatchUp;
+pub use cause::{
+    Anomaly, BrokenInvariant, Complaint, ComplaintKind, CrashKind, CrashSite, CrashedProcess, FailedStep,
+    FailureCause, Panicked, ServiceOutage, StallDiagnosis, StuckCluster,
+};
 pub use commit_durability::CommitDurability;
 pub use commit_term::CommitTerm;
 pub use configuration_safety::ConfigurationSafety;
@@ -105,6 +106,7 @@ pub use state_machine_safety::StateMachineSafety;
 pub(crate) use state_machine_safety::{STATES_DIFFER, states_differ};
 pub use step_down::StepDown;
 pub use term_origin::TermOrigin;
+pub use violation::{SENT, Violation};
 pub use votes::Votes;
 pub use warnings::{RuleWarning, Warnings};
 
@@ -252,7 +254,7 @@ pub enum Finding {
 /// One part of an invariant.
 #[derive(Clone, Copy)]
 struct Clause {
-    /// See [`About::kind`].
+    /// See [`FailureCause::kind`].
     kind: &'static str,
     text: &'static str,
 }
@@ -265,12 +267,22 @@ pub struct ViolationDetails {
     /// The servers, terms and indexes involved. The server and term of the fact itself are added
     /// later.
     pub about: About,
+    /// What tells this violation from others of its check.
+    pub cause: FailureCause,
+    /// Whether the evidence rules out the correct designs for whose sake the rule only warns.
+    pub(crate) is_certain: bool,
+}
+
+impl ViolationDetails {
+    pub(crate) fn new(message: String, cause: FailureCause, about: About) -> Box<Self> {
+        Box::new(Self { message, about, cause, is_certain: false })
+    }
 }
 
 impl Finding {
     /// Creates a violation. The message should name the servers, terms and indexes involved.
     pub fn violated(message: impl Into<String>) -> Self {
-        Self::Violated(Box::new(ViolationDetails { message: message.into(), about: About::default() }))
+        Self::Violated(ViolationDetails::new(message.into(), FailureCause::default(), About::default()))
     }
 
     /// Marks these servers as involved in the violation, so that the explanation includes their
@@ -297,31 +309,43 @@ impl Finding {
     pub fn breaks(self, rule: impl AsRef<str>) -> Self {
         let rule = rule.as_ref();
         assert!(RULES.iter().any(|known| known.name == rule), "unknown rule {rule}");
-        self.about(|about| About { rule: Some(rule.to_owned()), ..about })
+        self.with_cause(|broken| broken.rule = Some(rule.to_owned()))
     }
 
-    /// Lets the violation fail the run although its rule only warns, if `is_certain`. See [`About::is_certain`].
+    /// Lets the violation fail the run although its rule only warns, if `is_certain`.
     #[must_use]
-    fn failing_if(self, is_certain: bool) -> Self {
-        self.about(|about| About { is_certain, ..about })
+    fn failing_if(mut self, is_certain: bool) -> Self {
+        if let Self::Violated(details) = &mut self {
+            details.is_certain = is_certain;
+        }
+        self
     }
 
-    /// Names the way in which the invariant is broken. See [`About::kind`].
+    /// Names the way in which the invariant is broken. See [`FailureCause::kind`].
     #[must_use]
     fn of_kind(self, kind: &str) -> Self {
-        self.about(|about| About { kind: Some(kind.into()), ..about })
+        self.with_cause(|broken| broken.kind = Some(kind.to_owned()))
     }
 
     /// Attributes the violation to one part of the check's invariant.
     #[must_use]
     fn against(self, Clause { kind, text }: Clause) -> Self {
-        self.of_kind(kind).about(|about| About { clause: Some(text.into()), ..about })
+        self.of_kind(kind).with_cause(|broken| broken.clause = Some(text.to_owned()))
     }
 
     /// Says what to change in the adapter, if that is the likely cause.
     #[must_use]
     fn with_remedy(self, remedy: Option<&str>) -> Self {
         self.about(|about| About { remedy: remedy.map(Box::from), ..about })
+    }
+
+    fn with_cause(mut self, edit: impl FnOnce(&mut BrokenInvariant)) -> Self {
+        if let Self::Violated(details) = &mut self
+            && let FailureCause::Invariant(broken) = &mut details.cause
+        {
+            edit(broken);
+        }
+        self
     }
 
     fn about(mut self, add: impl FnOnce(About) -> About) -> Self {
@@ -594,63 +618,6 @@ impl CheckCounters {
     fn count(&mut self, is_exercised: bool) {
         self.evaluations += 1;
         self.non_trivial += u64::from(is_exercised);
-    }
-}
-
-/// A violation of an invariant.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Violation {
-    /// The check that found the violation.
-    pub check: String,
-    /// The event after which the violation was found.
-    pub event: u64,
-    /// A description of the violation.
-    pub message: String,
-    /// The servers, terms and indexes involved.
-    pub about: About,
-}
-
-impl Violation {
-    /// Creates a violation that does not involve any particular server.
-    pub fn new(check: &str, event: u64, message: String) -> Self {
-        Self { check: check.to_owned(), event, message, about: About::default() }
-    }
-
-    /// Returns the broken rule, if it is one that can be allowed.
-    pub fn rule(&self) -> Option<&'static Rule> {
-        // The signature of a wrong refusal has no rule, so that is its detail.
-        rules::find(self.about.rule.as_deref().or(self.about.detail.as_deref())?).ok()
-    }
-
-    /// Attaches the peer message that violated the invariant.
-    pub fn add_sent(&mut self, sent: String) {
-        self.message += &sent_line(&sent);
-        self.about.sent = Some(sent);
-    }
-
-    /// Returns the description of the violation without the [offending message](About::sent).
-    pub fn finding(&self) -> &str {
-        let line = self.about.sent.as_deref().map(sent_line).unwrap_or_default();
-        self.message.strip_suffix(&line).unwrap_or(&self.message)
-    }
-}
-
-/// The prefix of the line in a violation's description that shows the offending message.
-pub const SENT: &str = "with this message: ";
-
-fn sent_line(sent: &str) -> String {
-    format!("\n{SENT}{sent}")
-}
-
-impl fmt::Display for Violation {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} violated at event {}: {}", self.check, self.event, self.message)?;
-        // This check finds that something does not happen, so the state is all there is to see.
-        if self.check == names::LIVENESS && !self.about.state.is_empty() {
-            f.write_str("\nfinal state:")?;
-            self.about.state.iter().try_for_each(|line| write!(f, "\n  {line}"))?;
-        }
-        Ok(())
     }
 }
 

@@ -3,7 +3,7 @@
 //! "Paper" refers to "In Search of an Understandable Consensus Algorithm (Extended Version)", and
 //! "dissertation" refers to "Consensus: Bridging Theory and Practice".
 
-pub use super::checks::{RuleWarning, Warnings};
+pub use super::checks::{FailureCause, RuleWarning, Warnings};
 use super::checks::{Violation, built_in};
 pub use super::rules::{
     Level, Omission, RULES, Rule, declaration, depends_on_design, find, is_for_scenarios,
@@ -101,13 +101,13 @@ pub fn of(check: &str) -> Option<&'static str> {
 /// Returns the part of the invariant that was violated, falling back to the check's whole
 /// invariant. Returns `None` if the check is not built in.
 pub fn broken_by(violation: &Violation) -> Option<String> {
-    let Violation { check, about, .. } = violation;
+    let Violation { check, cause, .. } = violation;
     let source = SOURCES.iter().find(|(name, _)| name == check).map(|(_, source)| source);
-    let rule = about.rule.as_deref().and_then(|rule| find(rule).ok());
-    let clause = rule.map(Rule::as_clause).or_else(|| about.clause.as_deref().map(str::to_owned));
+    let rule = cause.rule().and_then(|rule| find(rule).ok());
+    let clause = rule.map(Rule::as_clause).or_else(|| cause.clause().map(str::to_owned));
     match (clause, source) {
         (Some(clause), Some(source)) => Some(format!("{clause} ({source}).")),
-        (Some(clause), None) if about.is_self_reported => Some(clause),
+        (Some(clause), None) if matches!(cause, FailureCause::OwnCheck { .. }) => Some(clause),
         _ => of(check).map(str::to_owned),
     }
 }
@@ -115,14 +115,16 @@ pub fn broken_by(violation: &Violation) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::checking::checks::BrokenInvariant;
 
     #[test]
     fn a_violation_names_the_part_of_the_invariant_that_it_breaks() {
         let mut violation = Violation::new(names::MONOTONIC, 1, String::new());
         assert_eq!(broken_by(&violation).as_deref(), of(names::MONOTONIC));
-        violation.about.clause = Some("terms only grow".into());
+        let clause = Some("terms only grow".to_owned());
+        violation.cause = FailureCause::Invariant(BrokenInvariant { clause, ..BrokenInvariant::default() });
         assert_eq!(broken_by(&violation).unwrap(), "terms only grow (paper, Figure 2).");
-        violation.about.rule = Some("vote-kept".to_owned());
+        violation.cause.set_rule(Some("vote-kept"));
         assert_eq!(
             broken_by(&violation).unwrap(),
             "a server keeps its vote until the term ends (paper, Figure 2)."

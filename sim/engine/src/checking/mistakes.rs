@@ -6,7 +6,7 @@ use litemap::LiteMap;
 use wavetank_process::{OperatorMistake, raft_core::NodeId};
 
 use super::{
-    checks::{About, Found, ObservedServer},
+    checks::{About, FailureCause, Found, ObservedServer},
     invariants, names,
 };
 
@@ -49,7 +49,12 @@ impl Mistakes {
             server.id,
             words(*unnoticed)
         );
-        Some(Found::violation(names::OPERATOR_MISTAKE, message, About::default().servers([server.id])))
+        Some(Found::violation(
+            names::OPERATOR_MISTAKE,
+            message,
+            FailureCause::default(),
+            About::default().servers([server.id]),
+        ))
     }
 
     pub(super) fn is_empty(&self) -> bool {

@@ -1,7 +1,7 @@
 //! The names of the built-in checks, as they appear in [violations](super::checks::Violation).
 //!
-//! Names are strings rather than an enum because user-defined checks have names too. Code that
-//! special-cases a check should refer to it by its constant.
+//! Names are strings rather than an enum because user-defined checks have names too. To tell a crash from a
+//! stall or a wrong answer, match on the violation's [cause](super::checks::FailureCause) instead.
 
 #![expect(missing_docs, reason = "`invariants` says what each check demands")]
 
@@ -51,14 +51,6 @@ pub const ASSERTION: &str = "Assertion";
 pub const EXPECTATION: &str = "Expectation";
 // A process uses something that wavetank cannot simulate.
 pub const UNSUPPORTED: &str = "Unsupported";
-/// The kind of a panic in the client of a binary.
-pub const CLIENT: &str = "client";
-/// The kind of a crash without a known place.
-pub const EXITED: &str = "exited";
-/// The kind of a panic for a process that does not answer.
-pub const HUNG: &str = "hung";
-/// The kind of a panic for a process that exceeds its memory limit.
-pub const OUT_OF_MEMORY: &str = "out-of-memory";
 /// This stops a run as a violation does, but its report is inconclusive.
 pub const OVER_BUDGET: &str = "OverBudget";
 // A run is not the same twice.

@@ -34,7 +34,7 @@ use super::{
 };
 use crate::{
     checking::{
-        checks::{self, About, Check, CheckCounters},
+        checks::{self, About, Check, CheckCounters, FailureCause},
         names,
     },
     environment::{disk::FileDamage, order::inserted, time::Span},
@@ -176,7 +176,7 @@ impl View for BlackBoxView {
         recovery::check(cluster, demand, self.service.has(Function::Status));
     }
 
-    fn describe(&self, check: &str, about: &About, world: &World) -> Vec<String> {
+    fn describe(&self, _: &str, cause: &FailureCause, about: &About, world: &World) -> Vec<String> {
         // The checks of a Raft group have described its members.
         if !about.state.is_empty() {
             return about.state.clone();
@@ -189,7 +189,7 @@ impl View for BlackBoxView {
         let warnings = counters.keys().filter_map(Counter::lack);
         lines.extend(warnings.map(|text| format!("warning: {text}")));
         // If a process has ended, its own message already lists the features that were not simulated.
-        if ![names::PANIC, names::UNSUPPORTED].contains(&check) {
+        if !matches!(cause, FailureCause::Crash(_)) && !cause.is_limitation() {
             lines.extend(counter::lines_about_gaps(counters.keys().filter_map(Counter::gap)));
         }
         lines

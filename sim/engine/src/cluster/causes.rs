@@ -10,7 +10,7 @@ use super::{
     action::{Action, Effect},
     event::{BEGIN_SYNC, Event, Loss, Message, SYNC_ENDS, What},
 };
-use crate::checking::{checks::Violation, names};
+use crate::checking::checks::{FailureCause, Violation};
 
 impl Violation {
     /// Returns the events that led to this violation, which must be at the end of `trace`. These
@@ -51,10 +51,10 @@ impl Violation {
                 What::Refused { from: None, .. } if follows_order_to_campaign(trace, place) => false,
                 // A wrong answer is explained by the messages from and to clients, and by the
                 // leaders at that time.
-                What::Message(Message { from, to, .. }) if self.check == names::LINEARIZABILITY => {
+                What::Message(Message { from, to, .. }) if matches!(self.cause, FailureCause::Answer(_)) => {
                     from.server().is_none() || to.server().is_none()
                 }
-                What::Durable { .. } if self.check == names::LINEARIZABILITY => false,
+                What::Durable { .. } if matches!(self.cause, FailureCause::Answer(_)) => false,
                 What::Message(message) => matters(message.to.server()),
                 // What was durable matters only for the servers that the violation is about.
                 What::Durable { server, .. } => self.about.servers.contains(server),

@@ -12,12 +12,11 @@ use std::{
 use wavetank_process::{Abort, Broken, CrashCause, CrashInfo, FailedCheck};
 
 use crate::checking::{
-    checks::{About, Panicked, Violation},
+    checks::{
+        About, BrokenInvariant, CrashKind, CrashSite, CrashedProcess, FailureCause, Panicked, Violation,
+    },
     names,
 };
-
-/// The kind of a violation that the host machine has caused.
-const HOST: &str = "host";
 
 /// How the abort for a broken invariant is reported.
 struct Invariant {
@@ -147,12 +146,24 @@ impl Panic {
         }
     }
 
+    pub(crate) fn cause(&self) -> FailureCause {
+        match self {
+            Self::InRust { words, place } => FailureCause::Crash(Box::new(crash_in_rust(words, place))),
+            Self::Aborted(abort) => cause_of_abort(abort),
+        }
+    }
+
+    /// The cause if an operator's error excuses the check. A broken invariant then counts only as a crash.
+    pub(crate) fn excused_cause(&self) -> FailureCause {
+        let Self::Aborted(Abort::Broken { invariant, .. }) = self else { return self.cause() };
+        let kind = CrashKind::Excused(invariant_of(*invariant).kind.to_owned());
+        FailureCause::Crash(Box::new(CrashedProcess { kind, ..CrashedProcess::default() }))
+    }
+
     /// What this is about, apart from its server.
     pub(crate) fn about(&self) -> About {
-        match self {
-            Self::InRust { words, place } => about_rust_panic(words, place),
-            Self::Aborted(abort) => about_abort(abort),
-        }
+        let Self::Aborted(Abort::Broken { indexes, .. }) = self else { return About::default() };
+        About::default().indexes(indexes.iter().copied())
     }
 }
 
@@ -175,7 +186,7 @@ fn message_of_abort(abort: &Abort, who: impl Display) -> String {
     }
 }
 
-fn about_rust_panic(words: &str, place: &str) -> About {
+fn crash_in_rust(words: &str, place: &str) -> CrashedProcess {
     let error = words.lines().next().unwrap_or_default();
     let panic = Panicked {
         message: words.to_owned(),
@@ -186,82 +197,82 @@ fn about_rust_panic(words: &str, place: &str) -> About {
         whole_error: error.to_owned(),
         is_program: false,
     };
-    About { panic: Some(Box::new(panic)), ..About::default() }
+    CrashedProcess { site: CrashSite::Known(panic), ..CrashedProcess::default() }
 }
 
-fn about_abort(abort: &Abort) -> About {
+fn cause_of_abort(abort: &Abort) -> FailureCause {
     match abort {
-        Abort::Crash(crash) => about_crash(crash),
-        Abort::Broken { invariant, indexes, .. } => {
+        Abort::Crash(crash) => FailureCause::Crash(Box::new(crash_of_program(crash))),
+        Abort::ProtocolError(_) => FailureCause::Crash(Box::default()),
+        Abort::Broken { invariant, .. } => {
             let Invariant { kind, clause, .. } = *invariant_of(*invariant);
-            let about = About { clause: clause.map(Box::from), kind: Some(kind.into()), ..About::default() };
-            about.indexes(indexes.iter().copied())
+            let clause = clause.map(str::to_owned);
+            FailureCause::Invariant(BrokenInvariant {
+                clause,
+                kind: Some(kind.to_owned()),
+                ..BrokenInvariant::default()
+            })
         }
         Abort::FailedCheck(FailedCheck { invariant, .. }) => {
-            About { clause: invariant.as_deref().map(Box::from), is_self_reported: true, ..About::default() }
+            FailureCause::OwnCheck { invariant: invariant.clone() }
         }
-        Abort::Host(_) => About { kind: Some(HOST.into()), ..About::default() },
-        Abort::ProtocolError(_) | Abort::Unsupported(_) => About::default(),
+        Abort::Host(_) => FailureCause::Host,
+        Abort::Unsupported(_) => FailureCause::Unsupported,
     }
 }
 
-fn about_crash(crash: &CrashInfo) -> About {
+fn crash_of_program(crash: &CrashInfo) -> CrashedProcess {
     let CrashInfo { report, place, function, caller, error, whole_error, .. } = crash;
     let kind = match place {
-        _ if crash.is_of_client => Some(names::CLIENT),
-        Some(_) => exceeded_limit(crash),
-        None => exceeded_limit(crash).or(Some(names::EXITED)),
+        _ if crash.is_of_client => CrashKind::Client,
+        Some(_) => exceeded_limit(crash).unwrap_or(CrashKind::Panicked),
+        None => exceeded_limit(crash).unwrap_or(CrashKind::Exited),
     };
-    let about = About {
-        kind: kind.map(Box::from),
-        context: crash.context.clone().map(Box::from),
-        last_output: crash.last_output.clone().map(Box::new),
-        ..About::default()
+    let whole_line = (!whole_error.is_empty()).then(|| whole_error.clone());
+    let site = match place {
+        None => CrashSite::Unknown { line: Some(error.clone()), whole_line },
+        Some(place) => CrashSite::Known(Panicked {
+            message: report.clone(),
+            place: place.clone(),
+            function: function.clone(),
+            caller: caller.clone(),
+            error: error.clone(),
+            whole_error: whole_line.unwrap_or_else(|| error.clone()),
+            is_program: true,
+        }),
     };
-    let Some(place) = place else {
-        return About {
-            detail: (crash.cause == CrashCause::EndlessOutput).then(|| "endless-output".into()),
-            error: (!whole_error.is_empty()).then(|| whole_error.as_str().into()),
-            reason: Some(error.as_str().into()),
-            ..about
-        };
-    };
-    let panic = Panicked {
-        message: report.clone(),
-        place: place.clone(),
-        function: function.clone(),
-        caller: caller.clone(),
-        error: error.clone(),
-        whole_error: if whole_error.is_empty() { error } else { whole_error }.clone(),
-        is_program: true,
-    };
-    About { panic: Some(Box::new(panic)), ..about }
+    CrashedProcess {
+        kind,
+        site,
+        context: crash.context.clone(),
+        has_endless_output: place.is_none() && crash.cause == CrashCause::EndlessOutput,
+        last_output: crash.last_output.clone(),
+    }
 }
 
-/// The kind of the violation, if the process has exceeded one of wavetank's limits.
-pub(crate) fn exceeded_limit(crash: &CrashInfo) -> Option<&'static str> {
+/// The kind of the crash, if the process has exceeded one of wavetank's limits.
+pub(crate) fn exceeded_limit(crash: &CrashInfo) -> Option<CrashKind> {
     match crash.cause {
-        CrashCause::OutOfMemory => Some(names::OUT_OF_MEMORY),
-        _ => crash.has_hung.then_some(names::HUNG),
+        CrashCause::OutOfMemory => Some(CrashKind::OutOfMemory),
+        _ => crash.has_hung.then_some(CrashKind::Hung),
     }
 }
 
 impl Violation {
-    /// Returns `true` if the cause is a problem of this computer, such as a process that was killed from outside.
-    #[must_use]
-    pub fn is_of_host(&self) -> bool {
-        self.about.kind.as_deref() == Some(HOST)
-    }
-
     /// Returns `true` if this violation terminated a process. In that case, the recorded state of
     /// the process is the one from before its last input.
     #[must_use]
     pub fn ends_process(&self) -> bool {
-        [names::PANIC, names::UNSUPPORTED].contains(&&*self.check)
-            || self.about.is_self_reported
-            || INVARIANTS
-                .iter()
-                .any(|it| self.check == it.check && self.about.kind.as_deref() == Some(it.kind))
+        match &self.cause {
+            FailureCause::Crash(_)
+            | FailureCause::OwnCheck { .. }
+            | FailureCause::Unsupported
+            | FailureCause::Host => true,
+            FailureCause::Invariant(broken) => {
+                INVARIANTS.iter().any(|it| self.check == it.check && broken.kind.as_deref() == Some(it.kind))
+            }
+            _ => false,
+        }
     }
 }
 
@@ -324,8 +335,8 @@ mod tests {
         assert!(told.starts_with("no room for 7 (n1 panicked at ") && told.contains("panics.rs:"), "{told}");
         assert!(
             panic
-                .about()
-                .panic
+                .cause()
+                .panic()
                 .is_some_and(|details| details.message == "no room for 7" && told.contains(&details.place))
         );
         let error = Abort::ProtocolError("./raft: it has ended".to_owned());

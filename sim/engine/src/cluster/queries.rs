@@ -19,7 +19,7 @@ use super::{
 use crate::{
     checking::{
         checker::Checker,
-        checks::{About, CheckCounters, ObservedServer, Violation},
+        checks::{About, CheckCounters, FailureCause, ObservedServer, Violation},
     },
     environment::{
         client::Recorder,
@@ -67,8 +67,8 @@ impl Cluster {
     }
 
     /// Describes the state of the servers, for a violation of this check.
-    pub(super) fn describe(&self, check: &str, about: &About) -> Vec<String> {
-        self.world.view.describe(check, about, &self.world)
+    pub(super) fn describe(&self, check: &str, cause: &FailureCause, about: &About) -> Vec<String> {
+        self.world.view.describe(check, cause, about, &self.world)
     }
 
     /// Returns the options that the cluster was created with.

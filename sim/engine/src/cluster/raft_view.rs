@@ -19,7 +19,7 @@ use super::{
 use crate::{
     checking::{
         checker::START_FAILS,
-        checks::{self, About, CheckCounters, ObservedServer},
+        checks::{self, About, CheckCounters, FailureCause, ObservedServer},
         names, rules,
     },
     environment::client,
@@ -80,18 +80,18 @@ impl View for RaftView {
     }
 
     fn check_demand(&self, demand: Demand, cluster: &mut Cluster) {
-        let Some((message, about)) = Demands::of(cluster).violation(demand) else { return };
+        let Some((message, cause, about)) = Demands::of(cluster).violation(demand) else { return };
         let world = &mut cluster.world;
-        let rule = about.rule.as_deref().and_then(|name| rules::find(name).ok());
+        let rule = cause.rule().and_then(|name| rules::find(name).ok());
         let rule = rule.zip(checks::leader(&world.observed).map(|leader| leader.id));
         if rule.is_none_or(|(rule, leader)| world.breaks(rule, leader, &message)) {
-            world.violate(names::LIVENESS, message, about);
+            world.violate(names::LIVENESS, message, cause, about);
         }
     }
 
     /// Describes the servers that the violation names, and the leader. If it names none, or says that
     /// something has not happened, the other servers follow. If a quorum is missing, the other voters follow.
-    fn describe(&self, check: &str, about: &About, world: &World) -> Vec<String> {
+    fn describe(&self, check: &str, cause: &FailureCause, about: &About, world: &World) -> Vec<String> {
         let leader = checks::leader(&world.observed).map(|leader| leader.id);
         let is_concerned =
             |server: &&ObservedServer| about.servers.contains(&server.id) || Some(server.id) == leader;
@@ -108,7 +108,7 @@ impl View for RaftView {
             shown.extend(uncounted);
         }
         let has_unreadable_disk = |server: &&ObservedServer| {
-            about.symptom.as_deref() == Some(START_FAILS) && about.servers.contains(&server.id)
+            cause.symptom() == Some(START_FAILS) && about.servers.contains(&server.id)
         };
         // The auditor of such a disk holds an empty or an old state.
         let (unreadable, shown): (Vec<_>, Vec<_>) = shown.into_iter().partition(has_unreadable_disk);

@@ -55,7 +55,10 @@ use super::{
     world::World,
 };
 use crate::{
-    checking::{checks::About, names},
+    checking::{
+        checks::{About, FailureCause},
+        names,
+    },
     environment::{
         disk::SectorDisk,
         shared::Fork,
@@ -252,13 +255,16 @@ impl SimulatedServer {
 
     /// Reports a violation by this server.
     fn violate(&self, world: &mut World, check: &str, message: String) {
-        world.violate(check, message, About::default().servers([self.id]));
+        world.violate(check, message, FailureCause::default(), About::default().servers([self.id]));
     }
 
     fn violate_by(&self, world: &mut World, panic: &panics::Panic) {
         // The process is gone, so the run has to end even where an operator's error excuses the check.
-        let check = if world.checker.excuses(panic.check()) { names::PANIC } else { panic.check() };
+        let (check, cause) = match world.checker.excuses(panic.check()) {
+            true => (names::PANIC, panic.excused_cause()),
+            false => (panic.check(), panic.cause()),
+        };
         world.annotate(Detail::Ended { server: self.id });
-        world.violate(check, panic.message_for(self.id), panic.about().servers([self.id]));
+        world.violate(check, panic.message_for(self.id), cause, panic.about().servers([self.id]));
     }
 }

@@ -6,7 +6,10 @@ use wavetank_process::{RequestId, raft_core::NodeId};
 use super::{event::What, world::World};
 use crate::{
     checking::{
-        checks::{About, Found, Inspector, RuleWarning, Violation, ViolationDetails},
+        checks::{
+            About, Anomaly, Complaint, FailureCause, Found, Inspector, RuleWarning, Violation,
+            ViolationDetails,
+        },
         facts::{Context, InternalFact},
         names,
         rules::{self, Consequence, Rule},
@@ -55,22 +58,33 @@ impl World {
     }
 
     pub(super) fn record(&mut self, Found { check, details, warning }: Found) {
-        let ViolationDetails { message, about } = *details;
+        let ViolationDetails { message, cause, about, .. } = *details;
         match warning {
             Some(rule) => self.warn(rule, &message),
-            None => self.violate(check, message, about),
+            None => self.violate(check, message, cause, about),
         }
     }
 
     /// Records a violation. Only the first one counts.
-    pub(super) fn violate(&mut self, check: &str, message: String, mut about: About) {
+    pub(super) fn violate(&mut self, check: &str, message: String, cause: FailureCause, mut about: About) {
         if !self.is_over() && !self.checker.excuses(check) {
             about.after = self.options.allow.clone();
-            about.state = self.view.describe(check, &about, self);
+            about.state = self.view.describe(check, &cause, &about, self);
             self.note(None, || What::Violation { check: check.to_owned(), message: message.clone() });
             let event = self.journal.shown_events();
-            self.checker.record_violation(Violation { check: check.to_owned(), event, message, about });
+            self.checker.record_violation(Violation {
+                check: check.to_owned(),
+                event,
+                message,
+                cause,
+                about,
+            });
         }
+    }
+
+    /// Records that the implementation, or the test of a service, says that something is wrong.
+    pub(super) fn complain(&mut self, complaint: Complaint, message: String, about: About) {
+        self.violate(complaint.kind.check(), message, FailureCause::Complaint(complaint), about);
     }
 
     /// A server has broken a rule that the simulator itself checks. Returns whether the run fails.
@@ -100,13 +114,12 @@ impl World {
             let symptom = self.recorder.symptom().or_else(|| self.recorder.anomaly());
             let is_allowed =
                 response.is_some_and(|(id, reply)| self.checker.checks().has_allowed_stale(id, reply));
-            let about = About {
-                operations,
-                symptom: symptom.map(Box::from),
-                allowed_response: is_allowed.then(|| rules::ANSWER_CURRENT.name.into()),
-                ..About::default()
-            };
-            self.violate(names::LINEARIZABILITY, message, about);
+            let cause = FailureCause::Answer(Anomaly {
+                symptom: symptom.map(str::to_owned),
+                allowed_rule: is_allowed.then_some(rules::ANSWER_CURRENT.name),
+                ..Anomaly::default()
+            });
+            self.violate(names::LINEARIZABILITY, message, cause, About { operations, ..About::default() });
         }
     }
 }

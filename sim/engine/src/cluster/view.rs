@@ -16,7 +16,7 @@ use super::{
     world::World,
 };
 use crate::{
-    checking::checks::{About, CheckCounters},
+    checking::checks::{About, CheckCounters, FailureCause},
     environment::disk::FileDamage,
 };
 
@@ -95,7 +95,7 @@ pub(super) trait View {
     // How to describe it.
 
     /// Describes the state of the servers, for a violation of this check.
-    fn describe(&self, check: &str, about: &About, world: &World) -> Vec<String>;
+    fn describe(&self, check: &str, cause: &FailureCause, about: &About, world: &World) -> Vec<String>;
 
     /// Adds the final state to the trace, from which a report finds out where progress has stopped.
     fn finish_trace(&self, cluster: &mut Cluster);

@@ -22,7 +22,11 @@ use super::{
 };
 use crate::{
     checking::{
-        checker::Checker, checks::About, facts::InternalFact, members::Members, names,
+        checker::Checker,
+        checks::{About, FailureCause},
+        facts::InternalFact,
+        members::Members,
+        names,
         servers::ObservedServers,
     },
     environment::{
@@ -159,7 +163,12 @@ impl World {
                 "{from} sent another message with {MAX_IN_FLIGHT} already in flight: servers are sending \
                  messages faster than they can be received"
             );
-            return self.violate(names::FLOOD, message, About::default().servers(from.server()));
+            return self.violate(
+                names::FLOOD,
+                message,
+                FailureCause::default(),
+                About::default().servers(from.server()),
+            );
         }
         if let (Sent::Dropped(reason), Some(packet)) = (&sent, &lost) {
             let reason = match reason {

@@ -38,7 +38,7 @@ use crate::{
 };
 use wavetank_engine::{
     checking::{
-        checks::{About, CheckCounters, ObservedServer, Violation},
+        checks::{About, Anomaly, CheckCounters, FailureCause, ObservedServer, Violation},
         members::listed,
         names,
     },
@@ -83,12 +83,12 @@ pub enum Verdict {
 impl Verdict {
     /// Returns the verdict of a run that this violation has ended. It fails only if the implementation is to blame.
     pub fn of_violation(violation: Violation) -> Self {
-        if violation.is_of_host() {
-            Self::Inconclusive(Inconclusive::EndedByHost.because(violation.message))
-        } else if violation.check == names::OVER_BUDGET {
-            Self::Inconclusive(Inconclusive::WorkBudget.because(violation.message))
-        } else {
-            Self::Fail(violation)
+        match violation.cause {
+            FailureCause::Host => Self::Inconclusive(Inconclusive::EndedByHost.because(violation.message)),
+            FailureCause::OverBudget => {
+                Self::Inconclusive(Inconclusive::WorkBudget.because(violation.message))
+            }
+            _ => Self::Fail(violation),
         }
     }
 
@@ -551,7 +551,7 @@ impl Run {
             (None, None) => verdict_of(&self.cluster),
         };
         let is_checked = match &verdict {
-            Verdict::Fail(violation) => violation.check == names::LIVENESS,
+            Verdict::Fail(violation) => matches!(violation.cause, FailureCause::Stall(_)),
             Verdict::Pass | Verdict::Inconclusive(_) => self.stage == Stage::Over,
         };
         let mut faults = self.injector.counters(&self.cluster);
@@ -585,14 +585,10 @@ pub fn check_history(cluster: &Cluster) -> Verdict {
         linearizability::Verdict::Linearizable { .. } => Verdict::Pass,
         linearizability::Verdict::Violation(violation) => {
             let Explanation { message, operations } = cluster.recorder().explain(&violation);
-            let symptom = cluster.recorder().anomaly().map(Box::from);
+            let symptom = cluster.recorder().anomaly().map(str::to_owned);
             Verdict::Fail(Violation {
-                about: About {
-                    operations,
-                    symptom,
-                    after: cluster.options().allow.clone(),
-                    ..About::default()
-                },
+                cause: FailureCause::Answer(Anomaly { symptom, ..Anomaly::default() }),
+                about: About { operations, after: cluster.options().allow.clone(), ..About::default() },
                 ..Violation::new(names::LINEARIZABILITY, cluster.journal().shown_events(), message)
             })
         }

@@ -17,7 +17,10 @@ use super::{
 };
 use crate::steering::{Defeat, Sending, Steering};
 use wavetank_engine::{
-    checking::{checks::Violation, rules},
+    checking::{
+        checks::{FailedStep, Violation},
+        rules,
+    },
     cluster::{
         Cluster, ClusterOptions, Demands, Entry, Journal, Keep, Subject,
         action::{Action, Applied, Effect, Impossible},
@@ -333,12 +336,9 @@ impl Player {
                 EndpointName::Client(name) => client = Some(ClientId(name.0)),
             }
         }
-        let mut violation = Demands::of(&self.cluster).unexpected(&servers, client, message);
-        violation.about.kind = Some(step.to_string().into());
-        if let Step::ExpectRule(rule, _) = step {
-            violation.about.rule = Some(rule.clone());
-        }
-        violation
+        let rule = if let Step::ExpectRule(rule, _) = step { Some(rule.clone()) } else { None };
+        let failed = FailedStep { step: Some(step.to_string()), rule, ..FailedStep::default() };
+        Demands::of(&self.cluster).unexpected(failed, &servers, client, message)
     }
 
     /// Returns why the candidate did not win, if the last step was such an `elect`.

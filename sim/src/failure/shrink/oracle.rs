@@ -4,7 +4,10 @@
 use std::{slice, sync::Arc};
 
 use wavetank_engine::{
-    checking::{checks::Violation, names},
+    checking::{
+        checks::{FailureCause, Violation},
+        names,
+    },
     cluster::{
         Cluster, ClusterOptions, Entry, Keep, Subject,
         action::Action,
@@ -26,7 +29,11 @@ use super::{
     settings::{self, Means},
     transcript::transcript,
 };
-use crate::{failure::story::Stall, random::trial::Feature, signature::Signature};
+use crate::{
+    failure::story::Stall,
+    random::trial::Feature,
+    signature::{KeyFor, Signature},
+};
 
 /// To start the servers of a run takes about as long as this many events.
 pub(super) const EVENTS_TO_START: u64 = 20;
@@ -74,13 +81,13 @@ pub struct FailingRun<'r, 'a> {
 /// Returns `true` if the script violates the given check. Steps that cannot be executed are
 /// skipped.
 pub fn violates(script: &Script, subject: Subject<'_>, check: &str) -> bool {
-    signature_of(script, subject).is_some_and(|signature| signature.check() == check)
+    signature_of(script, subject).is_some_and(|signature| signature.check == check)
 }
 
 /// Runs a script, and returns the signature of its violation. Impossible steps are skipped.
 pub fn signature_of(script: &Script, subject: Subject<'_>) -> Option<Signature> {
     let report = conclude(played(script, subject, Keep::default()), run::RECOVERY_LIMIT);
-    report.verdict.violation().map(Signature::of)
+    report.verdict.violation().map(|violation| Signature::of(violation, KeyFor::Comparing))
 }
 
 /// A player at the end of a script that only has to fail. Steps that cannot be taken are skipped.
@@ -196,7 +203,10 @@ impl<'s, 'a> Oracle<'s, 'a> {
 
     /// The same oracle for scripts that get stuck where the run with this violation has, if that was diagnosed.
     pub(super) fn stuck_as_in(self, violation: &'s Violation) -> Self {
-        Self { diagnosis: Stall::name(violation).filter(|_| Stall::is_unexplained(violation)), ..self }
+        Self {
+            diagnosis: violation.cause.diagnosis().name().filter(|_| Stall::is_unexplained(violation)),
+            ..self
+        }
     }
 
     /// The same oracle for scripts that get stuck where this one does, unless it has a diagnosis already.
@@ -251,10 +261,10 @@ impl<'s, 'a> Oracle<'s, 'a> {
     }
 
     fn is_wanted(&self, violation: &Violation) -> bool {
-        if self.symptom.is_some() && self.symptom != violation.about.symptom.as_deref() {
+        if self.symptom.is_some() && self.symptom != violation.cause.symptom() {
             return false;
         }
-        let is_same = |wanted: &Signature| *wanted == Signature::detailed(violation);
+        let is_same = |wanted: &Signature| *wanted == Signature::of(violation, KeyFor::Shrinking);
         violation.check == self.check && self.signature.is_none_or(is_same)
     }
 
@@ -390,8 +400,8 @@ impl Oracle<'_, '_> {
         if is_wanted && self.diagnosis.is_some() && self.diagnosis != self.diagnosis_of(&taken) {
             return Attempt { events, ..Attempt::default() };
         }
-        let signature = Signature::detailed(&violation);
-        let is_certain = !depends_on_time(&violation.check) && violation.check != names::UNSUPPORTED;
+        let signature = Signature::of(&violation, KeyFor::Shrinking);
+        let is_certain = !depends_on_time(&violation.check) && violation.cause != FailureCause::Unsupported;
         let failing =
             Some(Failing { script: taken, violation, signature, recovery_steps: steps, is_rebuilt: false });
         if is_wanted {

@@ -24,7 +24,7 @@
 
 use std::{mem, ops::ControlFlow};
 
-use wavetank_engine::{checking::names, limits::cutoff};
+use wavetank_engine::{checking::checks::CrashKind, limits::cutoff};
 use wavetank_runs::{random::run::STEPS_UNTIL_CLIENTS_ARE_SERVED, script::Script};
 
 use super::{
@@ -88,7 +88,7 @@ pub(super) fn simplest(whole: &Failing, oracle: &Oracle<'_, '_>, budget: &mut Bu
 /// tried them all. A readable script is short, so this takes little more.
 fn without_idle_settings(mut best: Failing, oracle: &Oracle<'_, '_>, budget: &mut Budget<'_>) -> Failing {
     // Each hang would be waited for again.
-    let is_slow = !is_readable(&best.script) || best.violation.about.kind.as_deref() == Some(names::HUNG);
+    let is_slow = !is_readable(&best.script) || best.violation.cause.crash_kind() == Some(&CrashKind::Hung);
     if is_slow || budget.is_of_runs() && budget.is_over() {
         return best;
     }

@@ -10,7 +10,10 @@ mod log_lines;
 use std::collections::{BTreeMap, BTreeSet};
 
 use wavetank_engine::{
-    checking::{checks::Violation, members::listed, names},
+    checking::{
+        checks::{FailureCause, Violation},
+        members::listed,
+    },
     cluster::{
         action::{Action, Effect},
         event::{DAMAGED, Event, UNDONE, What},
@@ -48,7 +51,7 @@ pub(super) fn events(violation: &Violation, trace: &[Event]) -> Selection {
     let is_answer = |what: &What| matches!(what, What::Message(it) if it.known_kind() == MessageKind::Reply);
     let mut positions = last(usize::MAX, trace, is_frame);
     // Requests from the recovery phase are only relevant to a linearizability violation.
-    let is_wrong_answer = violation.check == names::LINEARIZABILITY;
+    let is_wrong_answer = matches!(violation.cause, FailureCause::Answer(_));
     let answered = if is_wrong_answer { trace } else { &trace[..recovery(trace)] };
     positions.extend(last(ANSWERS, answered, is_answer));
     positions.extend(last(MILESTONES, trace, is_milestone));

@@ -22,10 +22,7 @@ use std::fmt::Display;
 use diagnoses::Diagnosis;
 use period::{Period, changes_leadership};
 use wavetank_engine::{
-    checking::{
-        checks::{Diagnosed, Violation},
-        names,
-    },
+    checking::checks::{FailureCause, StallDiagnosis, Violation},
     cluster::{
         backdrop::HealthyServer,
         event::{Event, What},
@@ -89,8 +86,8 @@ impl Stall {
     /// Returns the stall that explains a violation at the end of `trace`, or `None` if none can be
     /// identified.
     pub fn of(violation: &Violation, trace: &[Event]) -> Option<Self> {
-        let deadline = match violation.check.as_str() {
-            names::EXPECTATION => Some(deadline_for_progress(trace)?),
+        let deadline = match violation.cause {
+            FailureCause::Step(_) => Some(deadline_for_progress(trace)?),
             _ if Self::is_unexplained(violation) => None,
             _ => return None,
         };
@@ -103,23 +100,22 @@ impl Stall {
 
     /// Returns `true` if a cluster has not recovered, and no broken rule says why.
     pub fn is_unexplained(violation: &Violation) -> bool {
-        violation.check == names::LIVENESS && violation.about.rule.is_none()
+        matches!(&violation.cause, FailureCause::Stall(stuck) if stuck.rule.is_none())
     }
 
     /// Adds its diagnosis to a violation, if that is a stall of a Raft and `trace` is the one of its run.
     pub fn diagnose(violation: &mut Violation, trace: &[Event]) {
         let can_be_examined = Event::backdrop(trace).is_some_and(|backdrop| backdrop.end.is_some());
-        let has_waited = violation.check == names::EXPECTATION && deadline_for_progress(trace).is_some();
-        let is_stall = has_waited || Self::is_unexplained(violation);
-        violation.about.diagnosis = match Self::of(violation, trace) {
-            Some(Self { name, seen, .. }) => Some(Box::new(Diagnosed { name: name.to_owned(), seen })),
-            None => (can_be_examined && is_stall).then(Box::default),
+        let diagnosis = match Self::of(violation, trace) {
+            Some(Self { name, seen, .. }) => StallDiagnosis::Found { name: name.to_owned(), seen },
+            None if can_be_examined => StallDiagnosis::NotFound,
+            None => StallDiagnosis::NotExamined,
         };
-    }
-
-    /// Returns the name of the diagnosis that was [added](Self::diagnose) to a violation.
-    pub fn name(violation: &Violation) -> Option<&str> {
-        violation.about.diagnosis.as_ref().map(|it| it.name.as_str()).filter(|name| !name.is_empty())
+        match &mut violation.cause {
+            FailureCause::Stall(stuck) if stuck.rule.is_none() => stuck.diagnosis = diagnosis,
+            FailureCause::Step(step) if deadline_for_progress(trace).is_some() => step.diagnosis = diagnosis,
+            _ => (),
+        }
     }
 
     /// The stall in a period in which no server begins or ceases to lead.

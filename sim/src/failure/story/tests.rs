@@ -3,7 +3,7 @@
 use std::iter;
 
 use wavetank_engine::{
-    checking::checks::About,
+    checking::{checks::About, names},
     cluster::{
         action::Action,
         event::{EntryWords, Message},
@@ -60,7 +60,12 @@ fn report(violation: &Violation, trace: &[Event]) -> Vec<String> {
 
 fn violation(about: About) -> Violation {
     let message = "n3 leads t4 without the entry 2@2".to_owned();
-    Violation { check: "LeaderCompleteness".to_owned(), event: 9, message, about }
+    Violation { about, ..Violation::new("LeaderCompleteness", 9, message) }
+}
+
+/// The same violation, as another check would report it.
+fn found_by(check: &str, Violation { event, message, about, .. }: Violation) -> Violation {
+    Violation { about, ..Violation::new(check, event, message) }
 }
 
 #[test]
@@ -211,7 +216,7 @@ fn the_recover_step_shows_its_actions_and_the_resulting_leader() {
     let recovery = [event(2, step("recover")), event(3, done(Action::Start(server(2)))), event(4, leads)];
     let messages = (5..30).map(|number| event(number, message(2, 4)));
     let trace = start.into_iter().chain(recovery).chain(messages).collect::<Vec<_>>();
-    let violation = Violation { check: "Liveness".to_owned(), ..violation(About::default()) };
+    let violation = found_by("Liveness", violation(About::default()));
     let told = lines(&violation, &trace, 20);
     assert_eq!(told[..4], ["crash(n2)", "recover", "    n2 restarts", "    n1 t4 candidate → leader"]);
     assert_eq!(told[4..], ["    n1 → n2  AppendEntries t4 (25 times)"]);
@@ -223,7 +228,7 @@ fn repeated_events_become_one_line_and_silence_is_shown() {
     let messages = (2..700).map(|number| event(number, message(3, number)));
     let trace = iter::once(begin).chain(messages).collect::<Vec<_>>();
     let about = About::default().servers([server(1), server(3)]);
-    let violation = Violation { check: "Liveness".to_owned(), ..violation(about) };
+    let violation = found_by("Liveness", violation(about));
     let told = [
         "recover",
         "    n1 → n3  AppendEntries t699 (698 times)",
@@ -319,7 +324,7 @@ fn a_request_that_is_in_the_log_twice_is_named() {
         event(2, entries(2, 2, 2, &["no-op"], true)),
         event(3, entries(2, 3, 2, &["\"c1 #1 put x=1\""], true)),
     ];
-    let violation = Violation { check: "Linearizability".to_owned(), ..violation(About::default()) };
+    let violation = found_by("Linearizability", violation(About::default()));
     let twice = ["    n2 appends 2@3 no-op", "    n2 appends 2@4 \"c1 #1 put x=1\" (same request as 1@2)"];
     assert_eq!(lines(&violation, &trace, 20)[1..], twice);
 }
@@ -427,7 +432,7 @@ fn a_missing_quorum_is_shown_with_the_counted_replies() {
     let trace = long_ago([step("settle"), reply].into_iter().chain(noise(3, 30)));
     let is_told = |check: &str| {
         let about = About::default().servers([server(3)]);
-        let told = report(&Violation { check: check.to_owned(), ..violation(about) }, &trace);
+        let told = report(&found_by(check, violation(about)), &trace);
         told.contains(&"    n4 → n3  AppendEntriesReply t1".to_owned())
     };
     assert!(is_told(names::COMMIT_DURABILITY) && !is_told(names::LOG_MATCHING));
@@ -456,7 +461,7 @@ fn both_entries_of_a_comparison_are_shown() {
         )
     };
     let about = About::default().servers([server(1), server(3)]).indexes([LogIndex(2)]);
-    let differ = Violation { check: names::LOG_MATCHING.to_owned(), ..violation(about) };
+    let differ = found_by(names::LOG_MATCHING, violation(about));
     let rivals = rival_entries(&differ, &[writes(1, "put"), writes(2, "unrelated"), writes(3, "get")]);
     assert_eq!(rivals, ["n1 wrote 1@2 put", "n3 wrote 1@2 get"]);
     assert!(rival_entries(&differ, &[writes(1, "put"), writes(3, "put")]).is_empty());

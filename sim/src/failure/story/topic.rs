@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use litemap::LiteMap;
 use wavetank_engine::{
     checking::{
-        checks::{About, Violation},
+        checks::{About, FailureCause, Violation},
         names,
     },
     cluster::{
@@ -45,8 +45,8 @@ pub(super) fn events(
     let about = &violation.about;
     let mut topic = Topic {
         about,
-        has_all_entries: violation.check == names::LINEARIZABILITY,
-        is_idle: names::is_about_inaction(&violation.check),
+        has_all_entries: matches!(violation.cause, FailureCause::Answer(_)),
+        is_idle: violation.is_inaction(),
         committed: LogIndex(0),
         durable: LiteMap::new(),
     };
@@ -250,7 +250,7 @@ fn last_exchange(about: &About, trace: &[Event]) -> Option<usize> {
 /// If a violation is about a client that was not served: the positions of the messages that belong to other requests
 /// than its last one. Beside that request, they would look like its effects.
 pub(super) fn of_other_requests(violation: &Violation, trace: &[Event]) -> BTreeSet<usize> {
-    let is_unserved = names::is_about_inaction(&violation.check);
+    let is_unserved = violation.is_inaction();
     let Some(client) = violation.about.client.filter(|_| is_unserved).map(Endpoint::from) else {
         return BTreeSet::new();
     };
@@ -295,7 +295,7 @@ fn last_messages(
     let about = &violation.about;
     let client = about.client.map(Endpoint::from);
     // If something does not happen, it matters what has happened instead, also with other servers.
-    let is_idle = names::is_about_inaction(&violation.check);
+    let is_idle = violation.is_inaction();
     let counted = names::counted_reply(&violation.check);
     let mut last = BTreeMap::new();
     for (place, event) in trace.iter().enumerate().filter(|(place, _)| !of_others.contains(place)) {

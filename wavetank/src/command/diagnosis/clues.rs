@@ -12,7 +12,7 @@ use wavetank_process::{
     service::Dial,
 };
 use wavetank_sim::{
-    checking::{checks::Violation, names},
+    checking::checks::{FailureCause, Violation},
     cluster::{
         backdrop::Clues,
         event::{Event, What},
@@ -41,7 +41,7 @@ pub(super) fn lines(trial: &Report, violation: &Violation) -> Vec<String> {
     let Some(backdrop) = Event::backdrop(&trial.trace) else { return Vec::new() };
     let servers = &backdrop.clues;
     // A crash ends the run while other servers are still starting, and its message already has the log.
-    let has_waited = violation.check == names::LIVENESS;
+    let has_waited = matches!(violation.cause, FailureCause::Stall(_));
     let mut lines = Vec::new();
     if has_waited {
         lines.extend(grouped(servers, |clues| {
@@ -57,7 +57,10 @@ pub(super) fn lines(trial: &Report, violation: &Violation) -> Vec<String> {
     let has_failed_dials = !failed_dials.is_empty();
     lines.extend(failed_dials);
     let has_started = servers.values().all(|clues| !clues.listeners.is_empty());
-    if has_started && !has_failed_dials && ![names::PANIC, names::UNSUPPORTED].contains(&&*violation.check) {
+    if has_started
+        && !has_failed_dials
+        && !matches!(violation.cause, FailureCause::Crash(_) | FailureCause::Unsupported)
+    {
         // A server whose client has got no answer may well lead.
         let all_answer = servers.values().all(|clues| clues.has_refused || clues.applied.is_some());
         let is_leaderless =
@@ -66,8 +69,10 @@ pub(super) fn lines(trial: &Report, violation: &Violation) -> Vec<String> {
         lines.splice(..0, finding.map(str::to_owned));
     }
     // A server that listens has got over the files that it missed.
-    let is_suspect =
-        |id| has_waited || violation.check == names::PANIC && violation.about.servers.contains(id);
+    let is_suspect = |id| {
+        has_waited
+            || matches!(violation.cause, FailureCause::Crash(_)) && violation.about.servers.contains(id)
+    };
     if let Some((_, clues)) = servers.iter().find(|(id, clues)| is_suspect(*id) && clues.listeners.is_empty())
     {
         lines.extend(missing_files(clues));

@@ -3,9 +3,9 @@
 use std::path::Path;
 
 use wavetank_sim::{
-    checking::{checks::Violation, names},
+    checking::checks::{FailureCause, Violation},
     cluster::event::Event,
-    signature::Signature,
+    signature::{KeyFor, Signature},
 };
 
 use super::first_line;
@@ -107,7 +107,7 @@ impl<'g> Reported<'g> {
         let has_scenario =
             self.file.is_some() && self.group.shrunk.iter().any(|shrunk| shrunk.found.scenario.is_some());
         let subcommand = if has_scenario { "run" } else { "replay" };
-        let option = if self.group.violation().check == names::DETERMINISM {
+        let option = if self.group.violation().cause == FailureCause::Nondeterminism {
             "--check-determinism"
         } else {
             "--trace"
@@ -152,8 +152,9 @@ impl<'g> Reported<'g> {
 
     /// The other failures that shrinking has met, unless one of the `listed` groups has their signature.
     pub(in crate::command) fn failures_met(&self, listed: &[Self]) -> Vec<String> {
-        let is_new =
-            |met: &Signature| listed.iter().all(|other| Signature::of(other.group.violation()) != *met);
+        let is_new = |met: &Signature| {
+            listed.iter().all(|other| Signature::of(other.group.violation(), KeyFor::Comparing) != *met)
+        };
         self.group.shrunk.iter().flat_map(|shrunk| shrunk.other_failures_among(is_new)).collect()
     }
 
@@ -165,7 +166,7 @@ impl<'g> Reported<'g> {
         };
         let next = if self.group.shrunk.as_ref().is_some_and(is_worth_more) {
             format!("to shrink further: {}", self.longer_command())
-        } else if self.group.violation().check == names::DETERMINISM {
+        } else if self.group.violation().cause == FailureCause::Nondeterminism {
             format!("to see where the runs differ: {}", self.command())
         } else {
             format!("to see the full trace: {}", self.command())

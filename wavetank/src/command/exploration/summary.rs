@@ -67,7 +67,7 @@ pub(super) fn print_json(
         .with("origin", &found.stamp)
         .with("changes", summary.changes)
         .with("installed_snapshots", summary.installed_snapshots)
-        .with("branches", &summary.branches)
+        .with("branches", summary.branches.by_name())
         .with("inputs", &summary.inputs)
         .with("first_seeds", &summary.first_seeds)
         .with("first_seeds_text", BTreeMap::from_iter(first_seeds_text))

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use serde::Deserialize;
 use wavetank_process::RaftOption;
 use wavetank_sim::{
-    checking::names,
+    checking::checks::FailureCause,
     cluster::{
         Subject,
         event::{Event, What},
@@ -87,9 +87,9 @@ fn happenings(outcome: &Outcome) -> impl Iterator<Item = &Event> {
 /// The number of the step that was impossible, or whose expectation failed.
 fn failed_step(outcome: &Outcome) -> Option<usize> {
     let has_stopped = match &outcome.verdict {
-        Ok(verdict) => verdict
-            .violation()
-            .is_some_and(|violation| violation.check == names::EXPECTATION && violation.about.rule.is_none()),
+        Ok(verdict) => verdict.violation().is_some_and(|violation| {
+            matches!(violation.cause, FailureCause::Step(_)) && violation.cause.rule().is_none()
+        }),
         Err(_) => true,
     };
     has_stopped.then(|| outcome.trace.iter().filter(|event| matches!(event.what, What::Step { .. })).count())

@@ -96,7 +96,7 @@ fn a_change_that_the_old_members_commit_has_a_rule_of_its_own() {
     let adds = "campaign(n1), settle, change(add: [n4]), settle_among([n1, n2])";
     let undeclared = raft("old_members", &[OLD_MEMBERS_COMMIT], "");
     let found = violation(&undeclared, cluster, adds).expect("two of four are no majority");
-    assert_eq!(found.about.rule.as_deref(), Some("committed-by-new-members"));
+    assert_eq!(found.cause.rule(), Some("committed-by-new-members"));
 
     let narrow = "deviations: { 'committed-by-new-members': 'the majorities overlap' }";
     let wide = "deviations: { 'committed-on-majority': 'the majorities overlap' }";
@@ -107,7 +107,7 @@ fn a_change_that_the_old_members_commit_has_a_rule_of_its_own() {
     // The narrower rule leaves the rest of the check on.
     let too_few = [OLD_MEMBERS_COMMIT, ("old.length / 2", "0")];
     let found = violation(&raft("too_few", &too_few, narrow), cluster, "campaign(n1), settle");
-    assert_eq!(found.expect("one is no majority").about.rule.as_deref(), Some("committed-on-majority"));
+    assert_eq!(found.expect("one is no majority").cause.rule(), Some("committed-on-majority"));
 }
 
 #[test]

@@ -140,13 +140,16 @@ fn a_declared_commit_quorum_of_half_allows_two_of_four_but_not_two_of_five() {
     let steps = "elect(server: n1), settle_among([n1, n2]), expect(commit_at_least(n1, 1))";
     let rule = |semantics, cluster| {
         let found = violation(&raft("commits-with-two", &[with_two], semantics), cluster, steps);
-        found.map(|violation| violation.about.rule.unwrap_or(violation.message))
+        found.map(|violation| violation.cause.rule().unwrap_or(&violation.message).to_owned())
     };
     let broken = Some("committed-on-majority".to_owned());
     assert_eq!(rule("", "voters: 4"), broken);
     let declared = starting("commits-with-half", "", "  commit_quorum: 'half',", &[with_two]);
     assert_passes(&declared, "voters: 4", steps);
-    assert_eq!(violation(&declared, "voters: 5", steps).and_then(|violation| violation.about.rule), broken);
+    assert_eq!(
+        violation(&declared, "voters: 5", steps).and_then(|it| it.cause.rule().map(str::to_owned)),
+        broken
+    );
 }
 
 #[test]
@@ -192,7 +195,7 @@ fn a_stuck_cluster_says_how_it_is_stuck() {
     let kind = |name, edit, steps| {
         let raft = raft(name, &[edit], "deviations: {'acknowledged-committed': 'to get stuck'}");
         let violation = violation(&raft, "", steps).expect("it is stuck");
-        violation.about.kind.expect("liveness has kinds").into_string()
+        violation.cause.kind().expect("liveness has kinds").to_owned()
     };
     let never_wins = ("if (!this.majority((id) => this.votes.has(id))) return;", "return;");
     assert_eq!(kind("never-wins", never_wins, "recover"), "no-leader");
@@ -205,13 +208,13 @@ fn a_stuck_cluster_says_how_it_is_stuck() {
 #[test]
 #[ignore = "needs node"]
 fn a_cluster_without_a_leader_says_how_far_its_elections_get() {
-    let about = |name, edit, cluster| {
-        violation(&raft(name, &[edit], ""), cluster, "recover").expect("it is stuck").about
+    let cause = |name, edit, cluster| {
+        violation(&raft(name, &[edit], ""), cluster, "recover").expect("it is stuck").cause
     };
-    let diagnosis = |name, edit| about(name, edit, "").diagnosis.expect("it has a trace").name;
+    let diagnosis = |name, edit| cause(name, edit, "").diagnosis().name().expect("it has a trace").to_owned();
     let never_wins = ("if (!this.majority((id) => this.votes.has(id))) return;", "return;");
     assert_eq!(diagnosis("ignores-majority", never_wins), "votes-not-counted");
-    assert_eq!(about("ignores-own-vote", never_wins, "voters: 1").detail.as_deref(), Some("lone-voter"));
+    assert_eq!(cause("ignores-own-vote", never_wins, "voters: 1").detail(), Some("lone-voter"));
     let never_asks =
         ("const request = { type: 'RequestVote',", "return; const request = { type: 'RequestVote',");
     assert_eq!(diagnosis("never-asks", never_asks), "voter-not-asked");

@@ -201,7 +201,7 @@ fn a_deaf_leader_fails_under_either_rule_even_after_a_pause() {
     let wide = implementation::enforcing(raft("deaf", &[], ""), "isolated-leader-steps-down").unwrap();
     for (program, rule) in [(declared, "deaf-leader-steps-down"), (wide, "isolated-leader-steps-down")] {
         let found = violation(&program, "heartbeat_ticks: 1", steps);
-        assert_eq!(found.and_then(|found| found.about.rule).as_deref(), Some(rule));
+        assert_eq!(found.as_ref().and_then(|found| found.cause.rule()), Some(rule));
     }
 }
 

@@ -102,7 +102,7 @@ fn a_learner_may_only_lead_if_that_is_declared() {
     let steps = r#"elect(n1), settle, change(to: n1, learn: [n1]), run_for("1s")"#;
     assert_passes(&raft("steps-down", &[], ""), "", steps);
     let found = violation(&raft("learner-leads", &[LEADS_AS_LEARNER], ""), "", steps).expect("it fails");
-    assert_eq!(found.about.rule.as_deref(), Some("learner-steps-down"));
+    assert_eq!(found.cause.rule(), Some("learner-steps-down"));
     assert_passes(&raft("learner-may-lead", &[LEADS_AS_LEARNER], "removed_leader_stays: true"), "", steps);
 }
 

@@ -196,8 +196,8 @@ pub(super) fn assert_watched(rule: &str, design: &[Edit], bug: &[Edit], cluster:
         broken = implementation::enforcing(broken, rule).unwrap();
     }
     // The signature of a wrong refusal has its rule as a detail.
-    let about = violation(&broken, cluster, steps).expect("the rule is broken").about;
-    assert_eq!(about.rule.as_deref().or(about.detail.as_deref()), Some(rule));
+    let cause = violation(&broken, cluster, steps).expect("the rule is broken").cause;
+    assert_eq!(cause.rule().or(cause.detail()), Some(rule));
 
     let correct = raft(&format!("{name}-kept"), design, "");
     assert_passes(&implementation::enforcing(correct, rule).unwrap(), cluster, steps);
@@ -226,7 +226,7 @@ fn a_deviation_for_a_lease_does_not_allow_one_without_an_end() {
         "confirms_answers: true, deviations: { 'answer-confirmed': 'a lease' }",
     );
     let found = violation(&raft, "voters: 2, clients: 2", STALE_LEASE);
-    assert_eq!(found.and_then(|found| found.about.rule).as_deref(), Some("answer-recent"));
+    assert_eq!(found.as_ref().and_then(|found| found.cause.rule()), Some("answer-recent"));
 }
 
 #[test]

@@ -147,7 +147,7 @@ pub(crate) fn comes_down_in(
     let (check, kind) = check.split_once('/').map_or((check, None), |(check, kind)| (check, Some(kind)));
     let is_found = |seed: &u64| {
         let Verdict::Fail(violation) = run(program, *seed).verdict else { return false };
-        violation.check == check && kind.is_none_or(|kind| violation.about.kind.as_deref() == Some(kind))
+        violation.check == check && kind.is_none_or(|kind| violation.cause.kind() == Some(kind))
     };
     let subject = || Subject::new(slice::from_ref(program));
     let find = |seed| {

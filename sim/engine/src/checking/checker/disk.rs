@@ -5,7 +5,7 @@ use wavetank_process::raft_core::{LogIndex, NodeId};
 use super::Checker;
 use crate::checking::{
     audit::{Advance, Images},
-    checks::{About, Fact, Found, Inspector, ObservedServer},
+    checks::{About, BrokenInvariant, Fact, FailureCause, Found, Inspector, ObservedServer},
     facts::FileWrite,
     names,
     servers::ObservedServers,
@@ -89,7 +89,12 @@ impl Checker {
         let advance = durable.advance(files);
         if let Some(words) = durable.unsupported() {
             let about = About::default().servers([server.id]);
-            return self.findings.push(Found::violation(names::UNSUPPORTED, words.to_owned(), about));
+            return self.findings.push(Found::violation(
+                names::UNSUPPORTED,
+                words.to_owned(),
+                FailureCause::Unsupported,
+                about,
+            ));
         }
         if let Some(reason) = &advance.illegible {
             self.find_failed_start(server.id, "lost power now", reason);
@@ -126,7 +131,11 @@ impl Checker {
 
     #[cold]
     fn find_failed_recovery(&mut self, id: NodeId, symptom: &str, error: Option<&str>, message: String) {
-        let about = About { symptom: Some(symptom.into()), error: error.map(Box::from), ..About::default() };
-        self.findings.push(Found::violation(names::RECOVERY, message, about.servers([id])));
+        let cause = FailureCause::Invariant(BrokenInvariant {
+            symptom: Some(symptom.to_owned()),
+            error: error.map(str::to_owned),
+            ..BrokenInvariant::default()
+        });
+        self.findings.push(Found::violation(names::RECOVERY, message, cause, About::default().servers([id])));
     }
 }

@@ -9,7 +9,7 @@ use wavetank_process::{
 use super::Checker;
 use crate::{
     checking::{
-        checks::{About, CampaignRequest, ObservedServer},
+        checks::{About, Anomaly, CampaignRequest, FailureCause, ObservedServer},
         refusals::WrongRefusal,
         servers::ObservedServers,
     },
@@ -99,17 +99,18 @@ impl Checker {
     pub(super) fn find_wrong_refusal(&mut self, wrong: WrongRefusal, servers: &ObservedServers) {
         let WrongRefusal { rule, request, server, entry, witness, message } = wrong;
         let server = &servers[server];
+        let cause = FailureCause::Answer(Anomaly {
+            symptom: Some("refused-write-took-effect".to_owned()),
+            refusal_rule: Some(rule.name.to_owned()),
+            is_enforced: server.stance(rule).is_enforced,
+            ..Anomaly::default()
+        });
         let about = About {
-            // Set the rule only if it is enforced. Older known-failure files list this bug without
-            // a rule, and an entry matches only if its rule is equal.
-            rule: server.stance(rule).is_enforced.then(|| rule.name.to_owned()),
-            detail: Some(rule.name.into()),
-            symptom: Some("refused-write-took-effect".into()),
             client: Some(request.client),
             operations: [request].into_iter().chain(witness).collect(),
             ..About::default()
         };
-        self.find_broken(rule, server, message, about.indexes(entry.map(|entry| entry.index)));
+        self.find_broken(rule, server, message, cause, about.indexes(entry.map(|entry| entry.index)));
     }
 }
 

@@ -10,7 +10,9 @@ use wavetank_process::{
 use super::Checker;
 use crate::{
     checking::{
-        checks::{About, Fact, Found, Inspector, ObservedServer, has_applied_more},
+        checks::{
+            About, BrokenInvariant, Fact, FailureCause, Found, Inspector, ObservedServer, has_applied_more,
+        },
         facts::{Installation, Rest, Sighting},
         names,
         progress::{Broken, Step},
@@ -133,7 +135,12 @@ impl Checker {
             let shown = term_and_vote(now.term, now.vote);
             let written = term_and_vote(log.term, log.vote);
             let message = format!("{id} reports {shown}, but has already written {written}");
-            self.findings.push(Found::violation(names::OBSERVATION, message, About::default().servers([id])));
+            self.findings.push(Found::violation(
+                names::OBSERVATION,
+                message,
+                FailureCause::default(),
+                About::default().servers([id]),
+            ));
         }
         if let Some(wrong) = self.refusals.check_log(log, now, recorder) {
             self.find_wrong_refusal(wrong, servers);
@@ -177,12 +184,12 @@ impl Checker {
     fn find_overdue(&mut self, broken: Vec<Broken>, server: &ObservedServer, term: Term) {
         for Broken { rule, message, about } in broken {
             if !self.excuses(rule.check) {
-                let about = About {
+                let cause = FailureCause::Invariant(BrokenInvariant {
                     rule: Some(rule.name.to_owned()),
-                    clause: Some(rule.as_clause().into()),
-                    ..about
-                };
-                self.find_broken(rule, server, message, about.terms([term]));
+                    clause: Some(rule.as_clause()),
+                    ..BrokenInvariant::default()
+                });
+                self.find_broken(rule, server, message, cause, about.terms([term]));
             }
         }
     }

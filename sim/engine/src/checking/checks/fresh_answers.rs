@@ -214,7 +214,7 @@ mod tests {
         let mut cluster = cluster(3);
         cluster[0].semantics.deviations.insert(rules::ANSWER_CURRENT.name.to_owned(), String::new());
         let Finding::Violated(details) = answers_among(cluster, &[], 6, false) else { panic!("it holds") };
-        assert_eq!(details.about.rule.as_deref(), Some(rules::ANSWER_CONFIRMED.name));
+        assert_eq!(details.cause.rule(), Some(rules::ANSWER_CONFIRMED.name));
     }
 
     #[test]

@@ -225,7 +225,7 @@ mod tests {
             let Finding::Violated(details) = Promises.check(&fact, 0, &cluster) else {
                 panic!("it is early")
             };
-            details.about.clause.unwrap()
+            details.cause.clause().unwrap().to_owned()
         };
         assert_eq!(&*clause(&[1, 3]), REPLACEMENT_IS_DURABLE.text);
         assert_eq!(&*clause(&[1, 2]), ONLY_LEADERS_ENTRIES.text);

@@ -394,9 +394,7 @@ impl Group {
         let (elections, logs, leaders, commits) = &mut self.checks;
         let matching = match logs.check(fact, position, &self.observed) {
             // Some services begin each log with a snapshot whose entries never existed.
-            Finding::Violated(details)
-                if details.about.kind.as_deref() == Some(super::log_matching::UNKNOWN_BASE) =>
-            {
+            Finding::Violated(details) if details.cause.kind() == Some(super::log_matching::UNKNOWN_BASE) => {
                 logs.check(&Fact::Wrote { kept: None }, position, &self.observed)
             }
             finding => finding,

@@ -1,12 +1,12 @@
 //! The set of checks used in a run.
 
-use std::{collections::BTreeMap, mem, sync::Arc};
+use std::{collections::BTreeMap, sync::Arc};
 
 use bytes::Bytes;
 use wavetank_process::{Description, MessageKind, Promise, RequestId, StateHasher, raft_core::NodeId};
 
 use super::{
-    About, Answer, Check, CheckCounters, Fact, FactKind, Finding, ObservedServer, RuleWarning,
+    About, Answer, Check, CheckCounters, Fact, FactKind, FailureCause, Finding, ObservedServer, RuleWarning,
     ViolationDetails, Warnings, built_in,
 };
 use crate::{
@@ -27,8 +27,13 @@ pub(crate) struct Found {
 
 impl Found {
     /// A violation that fails the run.
-    pub(in crate::checking) fn violation(check: &'static str, message: String, about: About) -> Self {
-        Self { check, details: Box::new(ViolationDetails { message, about }), warning: None }
+    pub(in crate::checking) fn violation(
+        check: &'static str,
+        message: String,
+        cause: FailureCause,
+        about: About,
+    ) -> Self {
+        Self { check, details: ViolationDetails::new(message, cause, about), warning: None }
     }
 }
 
@@ -101,12 +106,12 @@ impl Tolerated {
         &mut self,
         check: &dyn Check,
         fact: &Fact<'_>,
-        mut details: Box<ViolationDetails>,
+        details: Box<ViolationDetails>,
         counters: &mut CheckCounters,
         server: &ObservedServer,
     ) -> Option<Found> {
         // A user's check may name a rule of its own.
-        let rule = details.about.rule.as_deref().and_then(|name| rules::find(name).ok());
+        let rule = details.cause.rule().and_then(|name| rules::find(name).ok());
         let consequence = rule.map_or(Consequence::Failure, |rule| self.note(rule, server));
         // A response that breaks another rule is up to date, so it does not explain a wrong history.
         if let Fact::Answered(answer) = fact
@@ -115,10 +120,9 @@ impl Tolerated {
             self.note_stale_response(answer);
         }
         counters.count(consequence != Consequence::Inapplicable);
-        let is_certain = mem::take(&mut details.about.is_certain);
         let warning = match consequence {
             Consequence::Failure => None,
-            Consequence::Warning if is_certain => None,
+            Consequence::Warning if details.is_certain => None,
             Consequence::Warning => Some(rule.filter(|rule| !self.warnings.has(rule.name))?),
             Consequence::Allowed(_) | Consequence::Inapplicable => return None,
         };

@@ -7,7 +7,7 @@ use wavetank_process::{
     raft_core::{LogIndex, NodeId, Term},
 };
 
-use super::{About, BuiltIn, Fact, FactKind, Finding, ObservedServer, Unhashed, most_serious};
+use super::{BuiltIn, Fact, FactKind, Finding, ObservedServer, Unhashed, most_serious};
 use crate::checking::{audit::AuditEntry, names};
 
 /// Checks that committed entries are identical on all servers throughout the run, and that servers
@@ -127,7 +127,7 @@ impl StateMachineSafety {
     }
 }
 
-/// Returns how a server has come to its state, as the [symptom](About::symptom) of a wrong one.
+/// Returns how a server has come to its state, as the [symptom](super::FailureCause::symptom) of a wrong one.
 fn origin_of_state(fact: &Fact<'_>, server: &ObservedServer) -> &'static str {
     match fact {
         Fact::Observed { before, .. } if before.is_restored() => {
@@ -138,7 +138,7 @@ fn origin_of_state(fact: &Fact<'_>, server: &ObservedServer) -> &'static str {
     }
 }
 
-/// The [kind](About::kind) of a violation in which two states at one index differ.
+/// The [kind](super::FailureCause::kind) of a violation in which two states at one index differ.
 pub(crate) const STATES_DIFFER: &str = "states-differ";
 
 /// Returns the message for that violation.
@@ -175,7 +175,7 @@ impl BuiltIn for StateMachineSafety {
         let committed = self.compare_committed(server, now);
         let state_machines = self
             .compare_state_machines(server.id, now, opened)
-            .about(|about| About { symptom: Some(origin_of_state(fact, server).into()), ..about });
+            .with_cause(|broken| broken.symptom = Some(origin_of_state(fact, server).into()));
         // If both are violated, the entries are reported.
         most_serious([state_machines, committed])
     }

@@ -10,7 +10,7 @@ use wavetank_process::{ClientId, raft_core::NodeId, service::Thread};
 
 use crate::{
     checking::{
-        checks::{About, Violation},
+        checks::{Anomaly, FailureCause, Violation},
         names,
     },
     cluster::{Cluster, action::Action, stacks::stacks},
@@ -32,15 +32,18 @@ const TIMEOUTS: u64 = 3;
 
 impl Cluster {
     /// Adds to what identifies the violation of a service.
-    pub fn examine(mut self, Violation { check, about, .. }: &mut Violation) {
-        match (check.as_str(), about.symptom.as_deref()) {
+    pub fn examine(mut self, violation: &mut Violation) {
+        match &mut violation.cause {
             _ if self.service().is_none() => (),
-            (names::LINEARIZABILITY, Some(STALE_READ | LOST_WRITE)) => reread(&mut self, about),
-            (names::LIVENESS, _) => {
-                let stuck =
+            FailureCause::Answer(answer)
+                if matches!(answer.symptom.as_deref(), Some(STALE_READ | LOST_WRITE)) =>
+            {
+                reread(&mut self, answer);
+            }
+            FailureCause::Stall(stuck) => {
+                let threads =
                     BTreeSet::from_iter(self.ids().filter_map(|server| stuck_thread(&mut self, server)));
-                let context = about.context.take().into_iter().flatten();
-                about.context = Some(context.chain(stuck).collect());
+                stuck.outage.context.get_or_insert_default().extend(threads);
             }
             _ => (),
         }
@@ -61,14 +64,14 @@ fn stuck_thread(cluster: &mut Cluster, server: NodeId) -> Option<String> {
 }
 
 /// Corrects the symptom of a read that has missed a write.
-fn reread(cluster: &mut Cluster, about: &mut About) {
+fn reread(cluster: &mut Cluster, answer: &mut Anomaly) {
     let missed = cluster.recorder().missed_write();
     calm_down(cluster);
     let symptom = missed.as_ref().and_then(|missed| fate_of(cluster, missed));
 
-    about.symptom = symptom.map(Box::from).or(about.symptom.take());
+    answer.symptom = symptom.map(str::to_owned).or(answer.symptom.take());
     let doubt = symptom.is_none().then_some("later reads are inconclusive");
-    about.context =
+    answer.context =
         Some(missed.iter().map(MissedWrite::what_was_seen).chain(doubt).map(str::to_owned).collect());
 }
 

@@ -4,7 +4,10 @@
 use std::{env, sync::LazyLock};
 
 use crate::{
-    checking::{checks::About, names},
+    checking::{
+        checks::{About, FailureCause},
+        names,
+    },
     cluster::{black_box_state::Work, world::World},
 };
 
@@ -40,7 +43,7 @@ pub(super) fn enforce(world: &mut World, activity: impl Fn() -> String) {
             let advice = format!("if that is intended, set {VARIABLE}={}", PERCENT.saturating_mul(10));
             let message =
                 format!("the run exceeded its budget of {limit} {unit}: {}\n  {advice}", activity());
-            world.violate(names::OVER_BUDGET, message, About::default());
+            world.violate(names::OVER_BUDGET, message, FailureCause::OverBudget, About::default());
         }
     }
 }

@@ -14,7 +14,7 @@ use super::{budget, findings};
 use crate::{
     checking::{
         checks::{
-            About, Finding, ObservedServer, ViolationDetails,
+            About, FailureCause, Finding, ObservedServer, ViolationDetails,
             reported::{Group, Property, Reporter},
         },
         names, rules,
@@ -97,7 +97,7 @@ pub(super) fn note_power_loss(server: NodeId, world: &mut World) {
 /// Without one of its facts, the checks could pass or accuse a Raft wrongly. So an invalid one ends the run.
 pub(super) fn refuse(problem: &str, server: NodeId, world: &mut World) {
     let message = format!("{server} reports an invalid Raft fact: {problem}");
-    world.violate(names::UNSUPPORTED, message, About::default().servers([server]));
+    world.violate(names::UNSUPPORTED, message, FailureCause::Unsupported, About::default().servers([server]));
 }
 
 fn check(
@@ -150,14 +150,14 @@ fn violate(
     if property.rule.is_some_and(|rule| !world.breaks(rule, server, &details.message)) {
         return;
     }
-    let ViolationDetails { message, about } = details;
+    let ViolationDetails { message, mut cause, about, .. } = details;
     let about = about.servers([server]);
     if name.is_empty() && group.may_be_separate(&about.servers) {
         return stop_checking(SEPARATE_GROUPS, world);
     }
     let message = if name.is_empty() { message } else { format!("{message} (group {name:?})") };
-    let about = About { rule: property.rule.map(|rule| rule.name.to_owned()), state: group.state(), ..about };
-    world.violate(property.check, message, about);
+    cause.set_rule(property.rule.map(|rule| rule.name));
+    world.violate(property.check, message, cause, About { state: group.state(), ..about });
 }
 
 /// Describes a fact for the trace.

@@ -12,7 +12,7 @@ use wavetank_process::{
 
 use super::history;
 use crate::{
-    checking::{checks::About, names},
+    checking::checks::{About, Complaint, ComplaintKind},
     cluster::world::World,
 };
 
@@ -28,27 +28,22 @@ pub(super) fn note_lack(lack: Lack, world: &mut World) {
 }
 
 /// A signature masks the numbers in a reason. But those in a name that the user has chosen do not vary.
-fn named(name: &str) -> About {
-    let context = (template_of(name) != name).then(|| name.to_owned());
-    About { reason: Some(name.into()), context: Some(context.into_iter().collect()), ..About::default() }
+fn named(kind: ComplaintKind, name: &str, clause: Option<&str>) -> Complaint {
+    let context = Vec::from_iter((template_of(name) != name).then(|| name.to_owned()));
+    Complaint { kind, words: name.to_owned(), clause: clause.map(str::to_owned), context: Some(context) }
 }
 
 pub(super) fn forbidden_line(server: NodeId, part: &str, line: &str, service: &Service, world: &mut World) {
-    let about = named(part);
-    let context = about.context.iter().flatten().cloned().chain([template_of(line)]).collect();
-    let about = About {
-        kind: Some("forbidden-log".into()),
-        clause: Some(service.spell("no server logs a line that matches `ForbiddenLogs`").into()),
-        context: Some(context),
-        ..about
-    };
+    let invariant = service.spell("no server logs a line that matches `ForbiddenLogs`");
+    let mut complaint = named(ComplaintKind::ForbiddenLog, part, Some(&invariant));
+    complaint.context.get_or_insert_default().push(template_of(line));
     let message = format!("{server} logs the forbidden text \"{part}\"\n  {line}");
-    world.violate(names::ASSERTION, message, about.servers([server]));
+    world.complain(complaint, message, About::default().servers([server]));
 }
 
 pub(super) fn failed_assertion(server: NodeId, name: &str, details: &str, world: &mut World) {
     let message = format!("{server} fails the assertion \"{name}\"\n{details}");
-    world.violate(names::ASSERTION, message, named(name).servers([server]));
+    world.complain(named(ComplaintKind::Assertion, name, None), message, About::default().servers([server]));
 }
 
 pub(super) fn of_call(id @ (server, _): (NodeId, u64), finding: &Finding, world: &mut World) {
@@ -59,8 +54,10 @@ pub(super) fn of_call(id @ (server, _): (NodeId, u64), finding: &Finding, world:
             let mut message = format!("{kind}, in {}", describe(call));
             let details = Some(plain_text(details)).filter(|text| !details.is_null() && !text.is_empty());
             message.extend(details.map(|details| format!(": {details}")));
-            let about = about_calls(kind, "operation-failed", "no operation sees a wrong result", &[call]);
-            world.violate(names::ASSERTION, message, about);
+            let complaint =
+                named(ComplaintKind::FailedOperation, kind, Some("no operation sees a wrong result"));
+            let about = about_calls(&[call]);
+            world.complain(complaint, message, about);
         }
         Finding::Agree { subject, index, value } => {
             let index = plain_text(index);
@@ -84,8 +81,12 @@ fn compare(position: usize, subject: &str, index: &str, value: &str, world: &mut
             describe(call)
         );
         let invariant = "all operations see the same value of a subject at the same index";
-        let about = about_calls(subject, "values-differ", invariant, &[first, call]);
-        return world.violate(names::ASSERTION, message, about);
+        let about = about_calls(&[first, call]);
+        return world.complain(
+            named(ComplaintKind::DifferentValues, subject, Some(invariant)),
+            message,
+            about,
+        );
     }
     let is_other_server = first.server != call.server;
     world.statistics.count(if is_other_server {
@@ -99,12 +100,10 @@ fn describe(call: &Call) -> String {
     format!("{} ({} on n{})", call.arguments.caller(), call.arguments.name, call.server)
 }
 
-fn about_calls(name: &str, kind: &str, invariant: &str, calls: &[&Call]) -> About {
+fn about_calls(calls: &[&Call]) -> About {
     About {
-        kind: Some(kind.into()),
-        clause: Some(invariant.into()),
         calls: calls.iter().map(|call| call.arguments.request()).collect(),
         servers: calls.iter().filter_map(|call| NodeId::new(call.server)).collect(),
-        ..named(name)
+        ..About::default()
     }
 }

@@ -57,7 +57,7 @@ pub(super) fn reserve(server: NodeId, bytes: usize, world: &mut World) -> bool {
     if !has_room {
         let words = format!("records a value beyond the {MAX_MIB} MiB that a history may have. Record less");
         let limit = Panic::Aborted(Abort::Unsupported(words));
-        world.violate(limit.check(), limit.message_for(server), limit.about());
+        world.violate(limit.check(), limit.message_for(server), limit.cause(), limit.about());
     }
     has_room
 }

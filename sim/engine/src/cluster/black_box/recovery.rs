@@ -10,7 +10,7 @@ use wavetank_process::{
 
 use crate::{
     checking::{
-        checks::About,
+        checks::{About, Complaint, ComplaintKind, FailureCause, ServiceOutage, StuckCluster},
         members::listed,
         names::{self, stuck::CHANGE_UNFINISHED},
     },
@@ -106,15 +106,18 @@ pub(super) fn check(cluster: &mut Cluster, demand: Demand, has_status: bool) {
         LastError::Exit(line) => Some(line),
         LastError::Call(_) => None,
     });
-    let about = About {
+    let mut stuck = StuckCluster {
         clause: Some(if indispensable.is_some() { FAILOVER_INVARIANT } else { INVARIANT }.into()),
         kind: Some(if indispensable.is_some() { Unsettled::NO_FAILOVER } else { kind }.into()),
-        symptom: symptom(cluster, kind, has_status).map(Box::from),
-        error: root_error(cluster, &servers).map(Box::from),
-        context: own_error(cluster, kind, &servers).map(|error| [error].into()),
-        // Otherwise accepting this failure would hide every other outage.
-        reason: last_exit.as_deref().map(Box::from),
-        ..About::default()
+        symptom: symptom(cluster, kind, has_status),
+        outage: ServiceOutage {
+            error: root_error(cluster, &servers),
+            context: own_error(cluster, kind, &servers).map(|error| vec![error]),
+            // Otherwise accepting this failure would hide every other outage.
+            last_exit,
+            message_without_faults: None,
+        },
+        ..StuckCluster::default()
     };
     let mut details = String::new();
     let lost = cluster.lost_member().or(finally_lost);
@@ -140,8 +143,13 @@ pub(super) fn check(cluster: &mut Cluster, demand: Demand, has_status: bool) {
     }
     // The run may have had no fault at all.
     let message = format!("{words}, even after a long time without faults{details}");
-    let about = About { message_without_faults: Some(format!("{words}{details}").into()), ..about };
-    cluster.world.violate(names::LIVENESS, message, about.servers(servers));
+    stuck.outage.message_without_faults = Some(format!("{words}{details}"));
+    cluster.world.violate(
+        names::LIVENESS,
+        message,
+        FailureCause::Stall(Box::new(stuck)),
+        About::default().servers(servers),
+    );
 }
 
 /// Returns a symptom that distinguishes failures of a generic kind, such as an unserved client.
@@ -237,21 +245,22 @@ pub(super) fn check_history(program: &dyn Implementation, service: &Service, wor
         Some(Objection::Violated(error)) => {
             // Keep only the text before the first colon. The guide tells users to put details
             // that differ between runs after it.
-            let reason = error.split([':', '\n']).next().map(Box::from);
+            let reason = error.split([':', '\n']).next().unwrap_or_default();
+            let complaint = Complaint::new(ComplaintKind::History, reason);
             // The user's error is free text, so its calls are recognised by their names.
             let all = world.service.history.calls.iter().map(|call| &call.arguments);
             let calls =
                 all.filter(|call| error.contains(&(call.caller() + " "))).map(Arguments::request).collect();
-            world.violate(names::HISTORY, error, About { reason, calls, ..About::default() });
+            world.complain(complaint, error, About { calls, ..About::default() });
         }
         Some(Objection::Broken(report)) => {
             let message =
                 service.spell("this is a bug in your function `Check`, not in the service: ") + &report;
-            world.violate(names::BROKEN_CHECK, message, About::default());
+            world.violate(names::BROKEN_CHECK, message, FailureCause::default(), About::default());
         }
         Some(Objection::NotRun(report)) => {
             let problem = Panic::Aborted(Abort::Host(service.spell("`Check`: ") + &report));
-            world.violate(problem.check(), problem.message_for("wavetank"), problem.about());
+            world.violate(problem.check(), problem.message_for("wavetank"), problem.cause(), problem.about());
         }
     }
 }

@@ -9,7 +9,9 @@ use wavetank_process::{
 
 use crate::{
     checking::{
-        checks::{About, STATES_DIFFER, reported::Disagreement, states_differ},
+        checks::{
+            About, BrokenInvariant, FailureCause, STATES_DIFFER, reported::Disagreement, states_differ,
+        },
         facts::InternalFact,
         members::listed,
         names,
@@ -82,6 +84,15 @@ fn compare(index: LogIndex, digest: u128, server: NodeId, world: &mut World) {
         message += &format!("\n{server} differs from what a majority ({}) has reported", listed(&agreeing));
         blamed = vec![server];
     }
-    let about = About { kind: Some(STATES_DIFFER.into()), symptom: Some(symptom.into()), ..About::default() };
-    world.violate(names::STATE_MACHINE_SAFETY, message, about.servers(blamed).indexes([index]));
+    let cause = FailureCause::Invariant(BrokenInvariant {
+        kind: Some(STATES_DIFFER.into()),
+        symptom: Some(symptom.into()),
+        ..BrokenInvariant::default()
+    });
+    world.violate(
+        names::STATE_MACHINE_SAFETY,
+        message,
+        cause,
+        About::default().servers(blamed).indexes([index]),
+    );
 }

@@ -2,11 +2,10 @@
 //!
 //! The demand that a stuck cluster missed says little, since it misses whichever demand comes first. The first
 //! broken link in the chain from election to reply says more, and needs no trace. The cause is the
-//! [diagnosis](crate::checks::About::diagnosis), which is added later. The kind identifies a stall until then, or if
+//! [diagnosis](crate::checks::StallDiagnosis), which is added later. The kind identifies a stall until then, or if
 //! no cause is found.
 //!
-//! The names of the kinds are stored in users' files as [`About::kind`](crate::checks::About::kind),
-//! so they must not change.
+//! The names of the kinds are stored in users' files, so they must not change.
 
 use wavetank_process::Observation;
 
@@ -33,14 +32,7 @@ impl Demands<'_> {
         self.broken_link().unwrap_or(otherwise)
     }
 
-    /// Returns the [`detail`](crate::checks::About::detail) of a stuck cluster.
-    pub(super) fn stuck_detail(&self) -> Option<&'static str> {
-        // A lone voter needs no message to be elected or to commit, so it runs different code.
-        let members = self.cluster.latest_members();
-        self.cluster.ids().any(|id| members.is_only_voter(id)).then_some("lone-voter")
-    }
-
-    /// Returns the [`symptom`](crate::checks::About::symptom) of a cluster that does not serve a client.
+    /// Returns the [`symptom`](crate::checks::FailureCause::symptom) of a cluster that does not serve a client.
     pub(in crate::cluster) fn outage(&self) -> &'static str {
         if self.cluster.recorder().has_served() { "stopped-serving" } else { "never-served" }
     }

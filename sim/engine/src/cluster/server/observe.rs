@@ -11,7 +11,7 @@ use wavetank_process::{
 use super::SimulatedServer;
 use crate::{
     checking::{
-        checks::{About, has_applied_more},
+        checks::{About, BrokenInvariant, FailureCause, has_applied_more},
         facts::{InternalFact, Sighting},
         members::Members,
         names,
@@ -170,8 +170,9 @@ impl SimulatedServer {
                 "{} responded to a client before restoring its state machine to index {}",
                 self.id, now.applied
             );
-            let about = About { symptom: Some("answered-before-restore".into()), ..About::default() };
-            world.violate(names::RECOVERY, message, about.servers([self.id]));
+            let symptom = Some("answered-before-restore".to_owned());
+            let cause = FailureCause::Invariant(BrokenInvariant { symptom, ..BrokenInvariant::default() });
+            world.violate(names::RECOVERY, message, cause, About::default().servers([self.id]));
         }
     }
 

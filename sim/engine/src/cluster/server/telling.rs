@@ -71,7 +71,7 @@ impl SimulatedServer {
 
     /// Adds what the check could not see to the message of a violation.
     fn complete(&self, found: &mut Found, world: &mut World) {
-        let ViolationDetails { message, about } = &mut *found.details;
+        let ViolationDetails { message, cause, about, .. } = &mut *found.details;
         match found.check {
             names::STATE_MACHINE_SAFETY => {
                 let interrupted = self.file_history.interrupted.as_ref();
@@ -87,7 +87,7 @@ impl SimulatedServer {
                     *message += &format!("; {} itself reports that its log ends at {}", self.id, now.last);
                 }
             }
-            names::RECOVERY if about.kind.as_deref() == Some(STATE_LOST) && !self.disk.is_sound() => {
+            names::RECOVERY if cause.kind() == Some(STATE_LOST) && !self.disk.is_sound() => {
                 *message += ", or refuse to start";
             }
             _ => (),

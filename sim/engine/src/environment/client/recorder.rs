@@ -178,7 +178,7 @@ pub trait Recorder {
         false
     }
 
-    /// Returns the [symptom](crate::checks::About::symptom) of the violation that was just found.
+    /// Returns the [symptom](crate::checks::FailureCause::symptom) of the violation that was just found.
     fn symptom(&self) -> Option<&'static str> {
         None
     }
@@ -218,7 +218,7 @@ pub trait Recorder {
 /// The reason why a service has not recovered.
 #[derive(Debug)]
 pub struct Unsettled {
-    /// See [`About::kind`](crate::checks::About::kind).
+    /// See [`FailureCause::kind`](crate::checks::FailureCause::kind).
     pub kind: &'static str,
     pub servers: Vec<NodeId>,
     pub words: String,

@@ -4,8 +4,9 @@ use std::fmt;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// A reason why a run or a search is inconclusive.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+/// A reason why a run or a search is inconclusive. Explorations store these names.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum Inconclusive {
     /// A run has exceeded its limit of events, or its messages never stop.
@@ -58,7 +59,8 @@ pub enum Inconclusive {
     IncompleteResults,
     /// In a scenario, no server has campaigned, led or sent a message to another.
     IdleRaft,
-    /// The result was read from a file, which keeps only the message.
+    /// The result was read from a file, which has no reason that this version knows.
+    #[serde(other)]
     Stored,
 }
 
@@ -85,7 +87,7 @@ impl fmt::Display for Doubt {
 }
 
 impl Serialize for Doubt {
-    /// JSON reports and stored results have only the message.
+    /// In JSON, a doubt is its message. An exploration stores the reason beside it.
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.serialize_str(&self.message)
     }

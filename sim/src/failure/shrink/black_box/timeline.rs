@@ -26,7 +26,7 @@ use crate::failure::shrink::{
     oracle::{FailingRun, Oracle},
     steps::{ask, step_for},
 };
-use crate::signature::Signature;
+use crate::signature::{KeyFor, Signature};
 
 /// A script's recovery phase makes different random choices than the original run's. This many
 /// seeds are tried for it.
@@ -40,8 +40,8 @@ pub(super) fn script_of_seed(run: &FailingRun<'_, '_>, seed: u64) -> Option<Scri
     let mut original = Run::new(run.options.clone(), (run.subject)().brief(), seed, keep);
     while original.step() {}
 
-    let signature = Signature::detailed(run.violation);
-    let oracle = Oracle::new(run.options, run.subject, signature.check(), RECOVERY_LIMIT).only(&signature);
+    let signature = Signature::of(run.violation, KeyFor::Shrinking);
+    let oracle = Oracle::new(run.options, run.subject, &signature.check, RECOVERY_LIMIT).only(&signature);
     let timeline = original.cluster().journal().timeline();
     let recovers = timeline.iter().any(|moment| moment.action == Action::StopClients);
     let recoveries = if recovers { RECOVERIES } else { 1 };

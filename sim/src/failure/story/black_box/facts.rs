@@ -23,7 +23,8 @@ pub(super) fn events(violation: &Violation, trace: &[Event]) -> Vec<usize> {
     let Some(What::Reported { reported: cause, .. }) = trace[..end].last().map(|event| &event.what) else {
         return Vec::new();
     };
-    let About { servers, terms, indexes, rule, .. } = &violation.about;
+    let About { servers, terms, indexes, .. } = &violation.about;
+    let rule = violation.cause.rule();
     let latest = |count, is_wanted: &dyn Fn(NodeId, &RaftFact) -> bool| {
         let is_shown = |position: &usize| match &trace[*position].what {
             What::Reported { server, reported, .. } => {
@@ -43,9 +44,7 @@ pub(super) fn events(violation: &Violation, trace: &[Event]) -> Vec<usize> {
     let states = latest(STATES, &|server, fact| match fact {
         RaftFact::State { role: Role::Leader, .. } => true,
         RaftFact::Started { .. } | RaftFact::State { .. } | RaftFact::Deleted {} => servers.contains(&server),
-        RaftFact::Members(_) => {
-            rule.as_deref() == Some(rules::MEMBERS_AGREE.name) && servers.contains(&server)
-        }
+        RaftFact::Members(_) => rule == Some(rules::MEMBERS_AGREE.name) && servers.contains(&server),
         _ => false,
     });
     let entries = latest(ENTRIES, &|server, fact| match fact {
@@ -69,7 +68,7 @@ pub(super) fn events(violation: &Violation, trace: &[Event]) -> Vec<usize> {
 
 /// Returns the last file operations of a server that has not synced in time.
 fn senders_files(violation: &Violation, trace: &[Event]) -> Vec<usize> {
-    if violation.about.rule.as_deref() != Some(rules::WRITTEN_BEFORE_SENT.name) {
+    if violation.cause.rule() != Some(rules::WRITTEN_BEFORE_SENT.name) {
         return Vec::new();
     }
     let receiver = trace.last().map(|event| event.what.about().servers).unwrap_or_default();

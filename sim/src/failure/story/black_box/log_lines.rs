@@ -10,7 +10,7 @@ use std::{
 
 use linearizability::printable::printable;
 use wavetank_engine::{
-    checking::{checks::Violation, members::listed, names},
+    checking::{checks::Violation, members::listed},
     cluster::event::{Event, What},
 };
 use wavetank_process::{
@@ -104,7 +104,7 @@ pub(super) fn unusual(violation: &Violation, trace: &[Event]) -> Selection {
         group.servers.insert(*server);
     }
     let first_fault = first_fault(trace);
-    let is_stuck = names::is_about_inaction(&violation.check);
+    let is_stuck = violation.is_inaction();
     let score = |shape: &[String], group: &Group| -> i32 {
         let is_repeated = OFTEN * group.servers.len() <= group.count;
         // Many services log a failed attempt at a low level.

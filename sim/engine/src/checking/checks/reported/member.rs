@@ -16,10 +16,7 @@ use super::{
     configuration::Configuration,
     log,
 };
-use crate::checking::{
-    audit::DurableState,
-    checks::{About, Finding},
-};
+use crate::checking::{audit::DurableState, checks::Finding};
 
 const RELIED_ON: &str = "is relied on";
 
@@ -64,9 +61,10 @@ impl Breach {
     fn finding(&self, server: NodeId, promise: &ReportedPromise, usage: &str) -> Finding {
         let indexes = Some(promise.holds).filter(|index| LogIndex(0) < *index);
         let message = format!("{server}'s {} {usage}, but {server} {}", describe(promise), self.words);
-        let kind = self.kind.as_deref().map(Box::from);
-        let symptom = self.symptom.map(Box::from);
-        let finding = Finding::violated(message).about(|about| About { kind, symptom, ..about });
+        let finding = Finding::violated(message).with_cause(|broken| {
+            broken.kind.clone_from(&self.kind);
+            broken.symptom = self.symptom.map(str::to_owned);
+        });
         finding.with([server]).in_terms([promise.term]).at(indexes)
     }
 }

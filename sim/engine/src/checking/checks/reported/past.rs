@@ -1,7 +1,7 @@
 //! Records what has happened to each server since its state was last known to be right.
 //!
 //! Many bugs make two states differ. In a black box, a recent crash or snapshot restore is the best hint at
-//! which bug it was, so it becomes the [symptom](crate::checks::About::symptom) of the violation.
+//! which bug it was, so it becomes the [symptom](crate::checks::FailureCause::symptom) of the violation.
 
 use litemap::LiteMap;
 use wavetank_process::raft_core::NodeId;

@@ -3,7 +3,7 @@
 use wavetank_process::service::GroupFact;
 
 use super::*;
-use crate::checking::checks::About;
+use crate::checking::checks::FailureCause;
 
 /// A group of three members that have started, and whose election timeout is a second.
 struct Bench {
@@ -12,7 +12,7 @@ struct Bench {
     writes: u64,
     /// Each change from this write on is not durable.
     first_unsynced: u64,
-    found: Vec<(&'static str, About)>,
+    found: Vec<(&'static str, FailureCause)>,
 }
 
 #[derive(Clone, Copy)]
@@ -53,7 +53,7 @@ impl Bench {
             let fact = GroupFact::parse(&format!("{{{fields}}}")).unwrap().fact;
             for (property, finding) in self.group.check(&fact, &reporter).unwrap().findings {
                 if let Finding::Violated(details) = finding {
-                    self.found.push((property.rule.map_or(property.check, |rule| rule.name), details.about));
+                    self.found.push((property.rule.map_or(property.check, |rule| rule.name), details.cause));
                 }
             }
         }
@@ -83,7 +83,7 @@ impl Bench {
     }
 
     fn kinds(&self) -> Vec<&str> {
-        self.found.iter().filter_map(|(_, about)| about.kind.as_deref()).collect()
+        self.found.iter().filter_map(|(_, cause)| cause.kind()).collect()
     }
 }
 
@@ -170,8 +170,8 @@ fn a_signature_names_what_is_lost_and_how() {
             r#"2 "fact":"arrived","from":1,"promise":{"term":2,"vote":2}"#,
         ]);
         bench.end_n1(ending).report(&[&format!(r#"1 "fact":"started","id":1,{state}"#)]);
-        let (_, About { kind, symptom, .. }) = bench.found.remove(0);
-        format!("{} {}", kind.unwrap(), symptom.unwrap())
+        let (_, cause) = bench.found.remove(0);
+        format!("{} {}", cause.kind().unwrap(), cause.symptom().unwrap())
     };
     let entries = r#""entries":[{"index":1,"term":1}]"#;
     assert_eq!(restarts(Ending::Kill, r#""term":2,"vote":2"#), "entries-lost after-restart");
