@@ -2,10 +2,7 @@
 
 use std::{num::NonZeroU64, ops::RangeInclusive, sync::LazyLock};
 
-use serde::{
-    Deserialize, Deserializer, Serialize,
-    de::{DeserializeOwned, IntoDeserializer as _},
-};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::value::RawValue;
 use wavetank_process::{Declaration, DeclarationSyntax, DeclaredFields, InForce, Integration, Setup};
 
@@ -15,7 +12,7 @@ pub(crate) struct ProgramDeclaration {
     /// What every implementation may declare.
     pub(crate) common: Declaration,
     /// What else the program understands.
-    supports: Extras,
+    supports: Vec<Extra>,
     /// Whether it takes snapshots by itself.
     pub(crate) own_snapshots: bool,
     /// After how many starts another process takes over.
@@ -28,7 +25,7 @@ impl Default for ProgramDeclaration {
         common.members_change = false;
         common.integration = Integration::Program;
         let mut declaration =
-            Self { common, supports: Extras::default(), own_snapshots: false, servers_per_process: None };
+            Self { common, supports: Vec::new(), own_snapshots: false, servers_per_process: None };
         declaration.common.untold_settings = declaration.untold_settings();
         declaration
     }
@@ -64,20 +61,6 @@ pub(crate) enum Extra {
     RepeatedRead,
     /// `ProgramInput::Applied`: applying may lag behind committing.
     ApplyLater,
-}
-
-/// The list `supports`.
-#[derive(Debug, Default)]
-struct Extras(Vec<Extra>);
-
-impl<'de> Deserialize<'de> for Extras {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let mut names = Vec::<String>::deserialize(deserializer)?;
-        // Every program gets requests in every role, whether or not it says so.
-        names.retain(|name| name != "any_role");
-        let extras = names.into_iter().map(|name| Extra::deserialize(name.into_deserializer()));
-        extras.collect::<Result<_, _>>().map(Self)
-    }
 }
 
 /// The field of `semantics` in which it matters whether the default was written out.
@@ -196,7 +179,7 @@ impl ProgramDeclaration {
     }
 
     pub(crate) fn supports(&self, extra: Extra) -> bool {
-        self.supports.0.contains(&extra)
+        self.supports.contains(&extra)
     }
 
     /// Whether the program gets snapshots.

@@ -185,9 +185,9 @@ mod tests {
     }
 
     #[test]
-    fn a_program_may_list_any_role_but_no_unknown_name() {
+    fn a_program_may_list_no_unknown_name() {
         let supports = |names: &str| try_out(&declaring(&format!(r#", "supports": [{names}]"#)));
-        assert!(supports(r#""any_role", "read""#).unwrap().supports(crate::declaration::Extra::Read));
+        assert!(supports(r#""read""#).unwrap().supports(crate::declaration::Extra::Read));
         assert!(supports(r#""no_role""#).unwrap_err().words.contains("unknown variant `no_role`"));
     }
 

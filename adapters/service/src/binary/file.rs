@@ -10,7 +10,7 @@ use wavetank_linux::{CALLS, name_of_call};
 use wavetank_loader::protocol::Fork;
 use wavetank_process::{
     Service, named_fields,
-    service::{Function, plain_text, snake_case},
+    service::{plain_text, snake_case},
 };
 
 use super::template::{BUILT_IN, List};
@@ -149,8 +149,7 @@ impl ServiceFile {
         }
         let service = declaration::complete(service, election_timeout)?;
         // The client could not tell such an operation from the request.
-        // Earlier releases had no `started`, so that name is free unless the request is used.
-        for function in FUNCTIONS.into_iter().filter(|it| *it != Function::Started || service.has(*it)) {
+        for function in FUNCTIONS {
             let name = snake_case(&format!("{function:?}"));
             let message = "this is a built-in request: move it to `requests`, or rename it";
             ensure(service.operation(&name).is_none(), &name, message)?;

@@ -71,9 +71,8 @@ fn a_member_that_stays_sealed_is_not_taken_for_a_follower() {
 }
 
 #[test]
-fn an_operation_may_still_be_named_started() {
-    client("", r#"requests: [], operations: ["started"]"#).play(&[WAIT, "recover"]).passes();
-    client("", r#"requests: [started], operations: ["started"]"#).start().is_rejected(&["built-in request"]);
+fn an_operation_may_not_be_named_like_an_unused_request() {
+    client("", r#"requests: [], operations: ["started"]"#).start().is_rejected(&["built-in request"]);
 }
 
 #[test]

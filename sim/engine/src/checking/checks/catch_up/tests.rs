@@ -177,7 +177,7 @@ fn a_leader_may_repeat_a_snapshot_while_it_or_its_replies_are_lost() {
 fn a_raft_that_sends_its_own_snapshots_without_end_gets_a_warning() {
     let timeout = cluster(1)[0].election_timeout;
     let is_certain = |kind| match snapshots(kind, 3, timeout, None) {
-        Finding::Violated(details) => details.about.is_certain,
+        Finding::Violated(details) => details.is_certain,
         other => panic!("{other:?}"),
     };
     assert_eq!(rules::SNAPSHOT_NEEDED.level, rules::Level::Warns);
