@@ -96,7 +96,7 @@ mod tests {
         assert_ne!(reads.open(RequestId { sequence: 8, ..request }), read);
         for _ in 0..2 {
             assert_eq!(reads.open(request), read);
-            let closed = reads.close(ReadAnswer { read, index: Some(3) });
+            let closed = reads.close(ReadAnswer { read, index: Some(3), reason: None });
             assert_eq!(closed, Ok(Some((request, ReadOutcome::At(LogIndex(3))))));
         }
         assert!(reads.close(ReadAnswer { read: 1, index: None, reason: None }).is_err());
