@@ -464,8 +464,6 @@ impl<'a> Drawing<'a> {
 
 #[cfg(test)]
 mod tests {
-    use wavetank_sim::checking::checks::About;
-
     use wavetank_sim::script::Step;
 
     use super::*;
@@ -491,7 +489,7 @@ mod tests {
     #[test]
     fn a_report_says_what_is_right_and_which_rule_is_broken() {
         let mut account = account("Monotonic", "n2: it withdrew its vote", &["wake(n1)", "settle"]);
-        account.violation.about = About { rule: Some("vote-kept".to_owned()), ..About::default() };
+        account.violation.cause.set_rule(Some("vote-kept"));
         account.needs = vec!["n2 crashes".to_owned(), "together(…)".repeat(90)];
         let report = steps(&account, Some("(voters: 2)".to_owned()));
         let long_need = format!("{}…", "together(…)".repeat(9));
