@@ -337,7 +337,7 @@ pub enum Step {
         until: Option<Condition>,
     },
 
-    /// Heals all faults and checks that the cluster recovers, as at the end of every random run:
+    /// Heals all faults and checks that the cluster recovers, as at the end of most random runs:
     /// `recover`. Messages that are still in flight are lost. It must be the last step.
     Recover,
 
