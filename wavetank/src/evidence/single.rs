@@ -10,7 +10,7 @@ use wavetank_sim::{
     },
 };
 
-use super::{Evidence, JobVerdict, Lack, Reason, Topic, Weight, features};
+use super::{Evidence, JobVerdict, Lack, Reason, Topic, Weight, features, state};
 use crate::{
     files::scenario::{Scenario, folder::LeftOut},
     tested::Tested,
@@ -36,7 +36,8 @@ impl Evidence {
         evidence
     }
 
-    /// The [doubts](Self::doubt) about a scenario or a scope that makes a request which the implementation always ignores.
+    /// The [doubts](Self::doubt) about a scenario or a scope that makes a request which the implementation always
+    /// ignores, or a write that changes no state.
     pub(crate) fn of_requests(scenario: &Scenario, tested: &Tested, verdict: &Verdict) -> Self {
         let mut evidence = Self::default();
         let profile = tested.profile_with(&scenario.cluster().settings);
@@ -52,6 +53,9 @@ impl Evidence {
                     &mut evidence,
                 );
             }
+        }
+        if *verdict == Verdict::Pass && features::is_requested_in(scenario, Feature::Writes) {
+            state::doubt_by_trial(tested, &mut evidence);
         }
         evidence
     }

@@ -620,3 +620,11 @@ fn no_search_passes_with_a_constant_digest_of_a_state_machine() {
     let doubts = doubts_of(Harness::implementation(planted::state_machines::with_constant_digest()), 2);
     assert!(matches!(&doubts[..], [(Inconclusive::ConstantState, _)]), "{doubts:?}");
 }
+
+#[test]
+fn no_scenario_with_a_write_passes_with_a_constant_digest() {
+    let harness = Harness::implementation(planted::state_machines::with_constant_digest());
+    harness.play("elect(n1), settle");
+    let failure = harness.try_play(r#"elect(n1), put(key: "x", value: "1"), settle"#).unwrap_err();
+    assert!(failure.to_string().contains("Inconclusive::ConstantState"), "{failure}");
+}
