@@ -267,7 +267,11 @@ fn explorations_of_earlier_and_later_versions_are_read() {
     let stretch: Value = serde_json::from_str(FIRST_RELEASE).expect("JSON");
     let read = |summary: &Value| serde_json::from_value::<Summary>(summary.clone());
     let whole = &stretch["summary"];
-    assert_eq!(serde_json::to_value(read(whole).expect("a summary")).expect("JSON"), *whole);
+    // Writing it again loses nothing, and adds the counters and the reason as data.
+    let mut rewritten = whole.clone();
+    rewritten["counters"] = Value::Array(Vec::new());
+    rewritten["inconclusive"][0]["doubt"] = "stored".into();
+    assert_eq!(serde_json::to_value(read(whole).expect("a summary")).expect("JSON"), rewritten);
 
     // Each counter was new once: a version before it wrote none, and one after it may write another beside it.
     let counters = ["", "/faults/crash", "/checks/CatchUp", "/richness/0", "/failed/0/verdict/fail/about"];
