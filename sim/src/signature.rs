@@ -77,7 +77,8 @@ pub struct Signature {
     /// The circumstances, for a check or a kind that covers many bugs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub symptom: Option<String>,
-    /// The words of the implementation's error. Unlike `message`, they are not cut short.
+    /// The words of the implementation's error. `message` has only the first few. This has more, and all
+    /// of them if the cause has a context (see `texts.rs`).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
     /// What else tells this failure from similar ones, such as the lines before a crash. In an entry, the item `"*"`
@@ -88,7 +89,8 @@ pub struct Signature {
     /// broken them too, since its failure may be a mere consequence.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub after: Vec<String>,
-    /// The rules that have produced the texts. A signature without texts has none.
+    /// The version of the algorithm that has derived `message`, `error` and `context` from the
+    /// implementation's output. `None` if the signature quotes no output.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<u64>,
     /// What tells failures apart only within one build.

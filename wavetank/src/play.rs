@@ -123,7 +123,8 @@ pub(crate) fn play_to_report(
     let mut skipped = Vec::new();
     let mut take = |player: &mut Player, position, Scripted { step, .. }: &Scripted| match skipping {
         Skipping::Never => take_step(player, step),
-        // A refused campaign is skipped too: the script has `elect` for a Raft that takes no requests.
+        // Unlike `take_step`, this skips a refused `campaign` instead of waiting for an election timeout.
+        // For a Raft that takes no operator requests, the script has `elect`.
         Skipping::Impossible => match player.take(step) {
             Err(Failure::Step(_)) => {
                 skipped.push(position);

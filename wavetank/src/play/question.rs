@@ -119,7 +119,7 @@ impl Examiner<'_> {
     /// Takes a step of `script`. An expectation that does not hold is no failure of the implementation there.
     fn set_the_scene(&self, player: &mut Player, scripted: &Scripted) -> Played {
         match self.take_in_any_design(player, scripted) {
-            Err(Failure::Expectation(instead)) => Err(instead.into()),
+            Err(Failure::Expectation(instead)) => Err(Failure::Step(instead.into_words())),
             played => played,
         }
     }
@@ -147,10 +147,14 @@ impl Examiner<'_> {
 
     /// Takes a step, and makes up for the ways in which correct implementations differ.
     fn take_in_any_design(&self, player: &mut Player, Scripted { step, exemption, .. }: &Scripted) -> Played {
+        // Detect an endless message exchange after fewer events than usual.
         player.stop_sooner();
+        // An `elect` tries everything to win, even if `even_if_refused` allows it to lose.
         player.insists = true;
         let began = player.cluster().events();
         let played = player.take(step);
+        // An exemption names a design that need not meet this expectation. `Failure::Step` makes the
+        // verdict an error, whereas `Failure::Expectation` would fail the implementation.
         if let (Err(Failure::Expectation(_)), Some(exemption)) = (&played, exemption) {
             return Err(Failure::Step(exemption.reason().to_owned()));
         }
@@ -174,7 +178,8 @@ impl Examiner<'_> {
         }
     }
 
-    /// `even_if_refused` tolerates only the defeats that Raft demands.
+    /// Records that the latest step was an `elect` that lost, unless every correct Raft would lose it.
+    /// With `even_if_refused`, the run continues after such a defeat, but the question cannot pass.
     fn note_defeat(&mut self, player: &Player, scripted: &Scripted) {
         if let Some(defeat) = player.defeat().filter(|defeat| !defeat.is_inevitable()) {
             let why = format!("`{}` did not elect its server: {defeat}", heading(self.question, scripted));

@@ -1,7 +1,15 @@
 //! Visits states sequentially and computes the successors of each.
 //!
-//! A visit tries every [turn](SearchTurn) that is possible in a state. A turn consumes a position, so each gets a
-//! copy. If the scope asks for it, a state that leads to no other must also survive the recovery phase.
+//! - A [`Position`] is a live cluster, with what remains of the budgets in the [`Scope`].
+//! - A [`State`] is the digest of a position. The [`Tree`] numbers the states with a `u32`. A position
+//!   that has no digest is *unrecognised*, and counts as new each time.
+//! - A *step* ([`Next`]) is one action, such as the delivery of a message.
+//! - A [turn](SearchTurn) is a step, which a power loss or a slow disk may interrupt.
+//! - A state *covers* another if everything that can happen after the other can also happen after it.
+//!
+//! A visit tries the turns that are possible in a state, except for steps that are tried in another order.
+//! A turn consumes a position, so each gets a copy. If the scope asks for it, a state that covers all its
+//! successors must also survive the recovery phase.
 
 use std::{collections::BTreeMap, ops::Range};
 
@@ -40,8 +48,8 @@ pub(super) struct Discoveries {
     pub(super) why_unrecognised: Option<Unrecognised>,
     /// The first reason why the states prove nothing.
     pub(super) doubt: Option<Doubt>,
-    /// The first turn that led to a violation, or `None` if the cluster did not recover after this
-    /// state. Nothing was tried after it.
+    /// The first violation: the number of a state, and the turn from it that failed. The turn is `None` if
+    /// the recovery phase failed from that state. Nothing was tried after the violation.
     pub(super) violation: Option<(u32, Option<SearchTurn>)>,
 }
 
@@ -55,7 +63,8 @@ impl Discoveries {
         *self.kinds.last_mut().expect("recoveries are the last kind") += 1;
     }
 
-    /// Counts a step by the place of its kind, and what has interrupted it.
+    /// Counts a step and its interruption, and records the checks that were exercised. `kind` is an index
+    /// into `kinds`. `interruption` is an index into the scope's options, which begin at `kinds[1]`.
     fn count(&mut self, kind: usize, interruption: Option<usize>, after: &Position) {
         self.kinds[kind] += 1;
         if let Some(option) = interruption {

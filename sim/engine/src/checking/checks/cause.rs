@@ -80,7 +80,8 @@ pub enum CrashKind {
     OutOfMemory,
     /// The client of a binary has failed, and not its server.
     Client,
-    /// It cannot continue after a broken invariant of this kind, although an operator's error excuses that.
+    /// It has aborted because of a broken invariant, whose kind this is. An operator error excuses the
+    /// violation of that invariant, so only the crash is reported.
     Excused(String),
 }
 
@@ -173,11 +174,12 @@ pub struct Anomaly {
     pub symptom: Option<String>,
     /// For a service: what the read has returned, and whether later reads confirm that.
     pub context: Option<Vec<String>>,
-    /// The rule that is broken if the answer is a refusal of a write that has taken effect.
+    /// Set if a server has refused a write that took effect nevertheless: the rule that forbids this.
     pub refusal_rule: Option<String>,
-    /// Whether the test enforces that rule. Only then is the failure named after it.
+    /// Whether the test enforces `refusal_rule`. Only then does [`FailureCause::rule`] return it.
     pub is_enforced: bool,
-    /// The allowed rule that a server has broken with this answer. It is not stored.
+    /// Set if this stale answer has also broken a rule whose violations are allowed: the name of that rule.
+    /// The answer is still not linearizable, so the run fails. This field is not stored in JSON.
     pub allowed_rule: Option<&'static str>,
 }
 

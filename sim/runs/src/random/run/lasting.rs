@@ -7,6 +7,11 @@
 //! guarantees made by the Raft paper and the dissertation.
 //!
 //! This module has the steps that all lasting faults share. What each one does is its [`Behaviour`].
+//! A fault acts in *turns*: the first begins it, and later ones may lift it or repeat it.
+//!
+//! `STEPS` in `recovery.rs` gives the order of the steps. A step returns the [`Stage`] that the run waits
+//! for, `Stage::Over` to end the run, or `None` to continue with the next step. Only
+//! `begin_lasting_fault` differs: after its `None`, the caller crashes the leader instead.
 
 mod behaviours;
 
@@ -120,7 +125,9 @@ impl Run {
     /// Removes a faulty server, if members change in this run. The others must be able to do this
     /// without it.
     pub(super) fn remove_faulty(&mut self) -> Option<Stage> {
-        // If a removal was accepted before, new clients show whether it has ended.
+        // This step runs a second time, with `has_retried` set, if an accepted removal times out. If the
+        // first call requests no removal, the run ends. If the second requests none, the first removal may
+        // still be in progress, so the next step checks that new clients are served.
         let without_removal = (!self.recovery.has_retried).then_some(Stage::Over);
         let faulty = &self.lasting.as_ref()?.servers;
         let leader = self.cluster.leading_server()?;

@@ -33,7 +33,15 @@ struct JsonAbout {
     cause: JsonCause,
 }
 
-/// The fields of all causes.
+/// The fields of all causes. Some have a different meaning for each cause:
+///
+/// | cause | `reason` | `error` | `detail` |
+/// |---|---|---|---|
+/// | `Invariant` | | `error` | |
+/// | `Crash` | `line` of an unknown site | its `whole_line` | set if `has_endless_output` |
+/// | `Stall` | `outage.last_exit` | `outage.error` | set if `has_lone_voter` |
+/// | `Answer` | | | `refusal_rule`, which is also in `rule` if it is enforced |
+/// | `Complaint` | `words` | | |
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct JsonCause {

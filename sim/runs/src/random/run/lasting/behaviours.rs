@@ -274,7 +274,8 @@ impl Behaviour for Load {
         true
     }
 
-    /// Once the servers are back, only the operations since then hinder them.
+    /// The number of operations acknowledged since the latest turn. After the restart, these are the
+    /// writes that compete with the servers' catching up.
     fn impact(&self, _: &[NodeId], cluster: &Cluster) -> u64 {
         self.operations_before.map_or(0, |before| cluster.acknowledged_operations().saturating_sub(before))
     }
