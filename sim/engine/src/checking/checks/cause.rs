@@ -241,7 +241,7 @@ impl FailureCause {
         let name = name.map(str::to_owned);
         match self {
             Self::Invariant(BrokenInvariant { rule, .. }) | Self::Step(FailedStep { rule, .. }) => {
-                *rule = name
+                *rule = name;
             }
             Self::Stall(stuck) => stuck.rule = name,
             Self::Answer(answer) => {
