@@ -40,7 +40,8 @@ impl Steering<'_> {
             return Err(defeat);
         }
         self.sending = Sending::Batched;
-        self.elect_despite_leaders(candidate, voters)
+        // A Raft that only repeats its requests looks the same, until the batches make a difference.
+        self.elect_despite_leaders(candidate, voters).inspect_err(|_| self.sending = Sending::Immediate)
     }
 
     /// Repeats a series of campaigns after removing each earlier leader that was in its way.
