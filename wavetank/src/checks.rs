@@ -2,5 +2,6 @@
 
 #[doc(inline)]
 pub use wavetank_sim::checking::checks::{
-    About, Answer, Check, Fact, FactKind, FailureCause, Finding, ObservedServer, Violation, ViolationDetails,
+    About, Answer, Check, CrashKind, Fact, FactKind, FailureCause, Finding, ObservedServer, StallDiagnosis,
+    Violation, ViolationDetails,
 };

@@ -1,5 +1,5 @@
-//! Matches and updates the entries of known failures that earlier versions have written. No other module knows how
-//! those versions described a failure.
+//! Matches and updates the entries of known failures that earlier versions have written. Elsewhere, only the loader and
+//! [`LastOutput`] keep what such entries quote.
 //!
 //! An entry of file versions 1 to 3 has no `version`. It cannot be converted, because it stores only some words of its failure. Those often come from another
 //! line than the one that today's signature quotes. So this module looks for them in the violation, and in the

@@ -14,7 +14,7 @@ use super::{
     reading::{Reading, Readings, Unreadable},
 };
 use crate::{
-    evidence::{Evidence, features},
+    evidence::{Evidence, Topic, features},
     exam::promotions,
     files::{
         mistake::{Cause, Mistake},
@@ -139,7 +139,9 @@ fn gap_before_running(tested: &Tested, scenario: &Scenario) -> Option<Gap> {
             return unsupported(&feature.to_string());
         }
     }
-    match Evidence::of_requests(scenario, tested, &Verdict::Pass).doubt(Verdict::Pass) {
+    // No figure depends on what a check can compare.
+    let doubts = Evidence::of_requests(scenario, tested, &Verdict::Pass).without(Topic::Check);
+    match doubts.doubt(Verdict::Pass) {
         Verdict::Inconclusive(doubt) => Some(Gap::Undecided(doubt.message)),
         Verdict::Pass | Verdict::Fail(_) => None,
     }

@@ -3,7 +3,7 @@
 mod idle;
 
 use wavetank_sim::{
-    cluster::event::Event,
+    cluster::{event::Event, implementation::Capability, trial::ReportedState},
     random::{
         run::{Inconclusive, Verdict},
         trial::Feature,
@@ -54,7 +54,13 @@ impl Evidence {
                 );
             }
         }
-        if *verdict == Verdict::Pass && features::is_requested_in(scenario, Feature::Writes) {
+        let writes_in_vain = || {
+            let is_unchanged = |state| matches!(state, ReportedState::Constant | ReportedState::Missing);
+            features::is_requested_in(scenario, Feature::Writes)
+                && tested.program.offers(Capability::VisibleState)
+                && profile.reported_state().is_some_and(is_unchanged)
+        };
+        if *verdict == Verdict::Pass && writes_in_vain() {
             state::doubt_by_trial(tested, &mut evidence);
         }
         evidence

@@ -218,7 +218,7 @@ impl Harness {
         let profile = self.tested.profile_with(&options.cluster.settings);
         if 0 < options.faults.changes && self.tested.has_fixed_members(&profile) {
             self.announce_untested_once(FAILED_TRIAL, |record| {
-                features::list_failed_trial(&self.tested, record)
+                features::list_failed_trial(&self.tested, record);
             });
             options.faults.changes = 0;
             options.cluster.learners = 0;
