@@ -241,7 +241,8 @@ mod tests {
             (r#"{"role": "leader", "commit": 0}"#, "missing field `term`"),
             (r#"{"role": "leader", "term": 0}"#, "missing field `commit`"),
             (r#"{"sent": []}"#, "unknown field `sent`, expected one of `role`, "),
-            (r#"{"member_change": true}"#, "`threads`, `members_change`, "),
+            (r#"{"member_change": true}"#, "`threads`, `semantics`, "),
+            (r#"{"member_change": true}"#, ", `members_change`, "),
         ] {
             let found = ProgramAnswer::read(line).unwrap_err();
             assert!(found.contains(error), "{line}: {found}");
