@@ -11,8 +11,6 @@ import (
 	"runtime"
 	"runtime/coverage"
 	"syscall"
-
-	"wavetank/internal/bubble"
 )
 
 // sendCoverage sends the blocks that have run, if the program counts them.
@@ -58,7 +56,8 @@ func (k *Kernel) mayChangeFile(c *call) bool {
 func (k *Kernel) sendStack() {
 	// Those are Callers, this function, serve and trap.
 	const ownCalls = 4
-	key := bubble.DeepStack()
+	// An init function may change a file before package bubble is initialised.
+	key := runtime.WavetankDeepReturns()
 	hash, ok := k.stackHashes[key]
 	if !ok {
 		var calls stack
