@@ -12,7 +12,7 @@ use std::{
 
 use super::{Cluster, Running, ask, free_address, ports_of_a_local_cluster, start, try_ask, wait};
 
-fn run(arguments: &[&str]) -> Output {
+pub(super) fn run(arguments: &[&str]) -> Output {
     Command::new(env!("CARGO_BIN_EXE_wavetank-kv")).args(arguments).stdin(Stdio::null()).output().unwrap()
 }
 

@@ -15,7 +15,11 @@ use rustix::{
     thread::set_thread_uid,
 };
 
-use super::{Running, ask, free_address, operation::other_fsync, start, try_ask, wait};
+use super::{
+    Running, ask, free_address,
+    operation::{other_fsync, run},
+    start, try_ask, wait,
+};
 
 /// Less than the time for which a member waits for a greeting.
 const SHORT_WAIT: Duration = Duration::from_secs(2);
@@ -47,6 +51,10 @@ impl Member {
             try_ask(member.http, "PUT", "/kv/x", "", b"mine").is_some_and(|put| put.0 == 204)
         });
         member
+    }
+
+    fn dump(&self) -> String {
+        String::from_utf8(run(&["dump", &format!("http://{}", self.http)]).stdout).unwrap()
     }
 }
 
@@ -165,7 +173,7 @@ fn a_backup_is_not_replaced_with_the_dump_of_another_user() {
     assert!(dump(member.http, &[]).status.success());
     let mine = fs::read_to_string(&backup).unwrap();
     assert_eq!(ask(member.http, "PUT", "/kv/x", "", "theirs").0, 204);
-    let theirs = ask(member.http, "GET", "/dump", "", "").2;
+    let theirs = member.dump();
 
     let dump_of_other_user = |options: &[&str]| {
         let listener = as_other_user(|| TcpListener::bind("127.0.0.1:0").unwrap());
@@ -195,7 +203,7 @@ fn a_backup_is_not_replaced_with_the_dump_of_another_user() {
 fn a_name_in_a_folder_that_cannot_be_read_is_synced_with_its_file_system() {
     let member = Member::serving(&[]);
     let home = tempfile::tempdir().unwrap();
-    fs::write(home.path().join("backup"), ask(member.http, "GET", "/dump", "", "").2).unwrap();
+    fs::write(home.path().join("backup"), member.dump()).unwrap();
     let library = other_fsync(home.path());
     // The other user may have no access to the folder of the build.
     let prepare = r#"install "$0" wavetank-kv && chmod -R a+rX . && mkdir -m 733 drop"#;
