@@ -127,10 +127,12 @@ fn reports_quote_a_crash_as_text_and_do_not_grow_with_the_seeds() {
     let page = sandbox.read("night/index.html");
     assert!(page.contains(r"\u003c/script> [a]") && !page.contains("</script> [a]"));
 
-    let mut stretch: serde_json::Value = serde_json::from_str(&sandbox.read("night/explored.jsonl")).unwrap();
+    let stored = sandbox.read("night/explored.jsonl");
+    let (stretch, conclusion) = stored.split_once('\n').unwrap();
+    let mut stretch: serde_json::Value = serde_json::from_str(stretch).unwrap();
     stretch["summary"]["passed"] = 999_000.into();
     stretch["summary"]["failed"] = vec![stretch["summary"]["failed"][0].clone(); 1_000].into();
-    sandbox.write("night/explored.jsonl", &format!("{stretch}\n"));
+    sandbox.write("night/explored.jsonl", &format!("{stretch}\n{conclusion}"));
     sandbox.wavetank(&["merge", "night", "--shrink=0", "--html=many.html"]).exited(1).says("1,000,000 seeds");
     assert!(sandbox.read("many.html").len().abs_diff(page.len()) < 2_000);
 }
@@ -186,7 +188,7 @@ fn a_result_names_its_builds() {
     let first = shard("1/2", "first");
     assert_eq!(shard("2/2", "same"), first);
     sandbox.write("raft.py", &(sandbox.read("raft.py") + "# Another build.\n"));
-    let other = shard("2/2", "other");
+    assert_ne!(shard("2/2", "other"), first);
 
     let origin = format!("build {first}, wavetank {}, 20", env!("CARGO_PKG_VERSION"));
     assert!(!sandbox.wavetank(&["merge", "first", "same"]).says(&origin).stdout.contains("different builds"));
@@ -194,7 +196,11 @@ fn a_result_names_its_builds() {
     for report in ["first/index.html", "first/summary.md"] {
         assert!(sandbox.read(report).contains(&format!("build {first}, wavetank")), "{report}");
     }
-    sandbox.wavetank(&["exam", &raft, "--only=no-write"]).says(&format!("build {other}, wavetank"));
+    // Only a stored build has the files that Python reads at its start, such as the host's `.pth` files.
+    let bare = "python3 -S ./raft.py";
+    let stored = sandbox.wavetank(&["explore", bare, "--seeds=1", "--output=bare", "--json"]).last_json();
+    let build = stored["origin"]["builds"][0].as_str().unwrap();
+    sandbox.wavetank(&["exam", bare, "--only=no-write"]).says(&format!("build {build}, wavetank"));
 }
 
 #[test]

@@ -209,7 +209,7 @@ fn the_first_hang_is_shown_at_once_and_the_third_is_the_last() {
         (
             "exam",
             "question no-election: the implementation hung",
-            "1 failed, 0 not reached, 0 not supported, 253 not asked",
+            "1 failed, 0 not reached, 0 not supported, 254 not asked",
         ),
         (
             "exam --only quorum-off-by-one --only second-vote-in-a-term --only stale-vote-counted --only half-of-the-voters-commit",
